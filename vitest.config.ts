@@ -22,7 +22,8 @@ const CONTAINERS = 'test-e2e/test/containers/**/*.test.ts'
 
 /** The timeouts are generous and only detect hangs, because CI machines are sometimes busy. */
 const EVERY_SUITE: Settings = {
-  // Use Node's own loader. Vite's wraps every use of an import, which takes a fifth of the simulations' time.
+  // Use Node's module loader. Vite's loader wraps every access to an import, which costs a fifth of the simulations'
+  // run time.
   experimental: { viteModuleRunner: false, nodeLoader: false },
   pool: 'forks',
   // Disable Testcontainers' reaper by default, because not every machine can pull its image.
@@ -32,7 +33,7 @@ const EVERY_SUITE: Settings = {
   provide: { depth: Number(process.env['MILLRACE_DEPTH'] ?? 1) },
 }
 
-/** A worker runs many files, so that it loads and compiles each module once. */
+/** Reuses each worker for many files, so that modules are loaded and compiled only once. */
 const SHARED_WORKERS: Settings = {
   isolate: false,
   setupFiles: ['scripts/tests/setup.ts'],

@@ -7,7 +7,8 @@ import { readFileSync } from 'node:fs'
 import { dirname, join, posix } from 'node:path'
 import { entryOf, installedSpecifier, publicEntry, workspaceName } from './workspace.ts'
 
-// The compiler writes every import and export in these forms, and in one line unless its names have comments.
+// Patterns for the imports and exports that the compiler emits. Each statement is on one line, unless its names have
+// comments.
 const NAMES = /^(import|export)( type)? \{ (.*?),? \} from '(@millrace\/[^']+)';$/gm
 const TYPE_IN_EXPRESSION = /\bimport\("(@millrace\/[^"]+)"\)\.(\w+)/g
 const SPECIFIER = /(^\w.* from '|\bimport\(")([^'"]+)(?=['"])/gm

@@ -34,7 +34,7 @@ const pages = [
   'examples/shop/README.md',
 ]
 
-/** A path with a placeholder, as in `apis/NN-name.ts`, names no file. */
+/** Matches paths with a placeholder, such as `apis/NN-name.ts`, which do not refer to a real file. */
 const PLACEHOLDER = /NN-name|\*|…/
 
 const problems: string[] = []

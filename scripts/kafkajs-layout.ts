@@ -20,7 +20,8 @@ export const KAFKAJS_MANIFEST = {
   main: 'index.js',
   types: 'types/index.d.ts',
   exports: undefined,
-  // The declarations of the client need TypeScript 5.7, and many applications of kafkajs have an older one.
+  // Provide fallback types, because the client's declarations need TypeScript 5.7 and many kafkajs applications use an
+  // older version.
   typesVersions: { '<5.7': { 'types*': [`${STANDALONE_TYPES}/index.d.ts`] } },
 }
 

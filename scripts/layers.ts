@@ -1,6 +1,7 @@
-// Checks the dependencies between packages, in every package.json and every import. Also checks that packages
-// which receive time, randomness and input/output as parameters do not use them directly, and the length of source
-// files.
+// Checks three rules:
+// - Dependencies between packages follow the layering, in every package.json and every import.
+// - Packages that receive time, randomness and I/O as parameters do not access them directly.
+// - Source files stay within the length limit.
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { dirname, join, relative, sep } from 'node:path'
 import { findStaleCopies } from './release/version-copies.ts'
@@ -151,7 +152,9 @@ const TIMELESS = [...PURE, 'records', 'protocol', 'rpc', 'storage', 'tiering', '
 const FORBIDDEN =
   /\bDate\.now\(|\bnew Date\(\)|\bMath\.random\(|\bsetTimeout\(|\bsetInterval\(|\bsetImmediate\(|\bprocess\.nextTick\(|\bqueueMicrotask\(|\bperformance\.now\(|\bprocess\.hrtime/
 
-/** Comments do not count toward this limit, so that nobody shortens an explanation to meet it. */
+/**
+ * The maximum length of a source file. Comments do not count, so that nobody shortens an explanation to meet the limit.
+ */
 const MAX_LINES = 400
 const MAX_WIDTH = 120
 const COMMENT_LINE = /^\s*(\/\/|\/\*|\*( |\/|$))/
@@ -291,7 +294,10 @@ function checkLength(where: string, source: string): void {
     problems.push(`${where}: remove it from LONG_FILES of scripts/layers.ts`)
 }
 
-/** The formatter wraps code but not comments. A lint directive must stay on one line. */
+/**
+ * Checks the width of comments, which the formatter does not wrap. Lint directives are exempt, because they must stay
+ * on one line.
+ */
 function checkCommentWidth(where: string, source: string): void {
   for (const [index, line] of source.split('\n').entries())
     if (line.length > MAX_WIDTH && COMMENT_LINE.test(line) && !line.includes('oxlint-disable'))

@@ -35,8 +35,8 @@ import {
  */
 const SHARED = 'base'
 /**
- * The package that is bundled into its users and has no workspace dependency, so that a connector installs from a
- * single tarball. It is safe to have several copies of it.
+ * This package is bundled into every package that uses it, and is published without workspace dependencies. A connector
+ * therefore installs from a single tarball. Loading several copies of the package is safe.
  */
 const SELF_CONTAINED = 'connect'
 /**

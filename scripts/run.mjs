@@ -26,7 +26,7 @@ function readManifest(directory) {
   try {
     return JSON.parse(readFileSync(join(directory, 'package.json'), 'utf8'))
   } catch (error) {
-    // The manifest in .tools may be missing or only partly written.
+    // Ignore errors for the manifest in .tools, which may be missing or only partly written.
     if (directory === root) throw error
     return {}
   }
@@ -170,7 +170,8 @@ async function lock() {
 }
 
 /**
- * Returns the result of `find`, calling `install` first if it is missing and no other process installs it meanwhile.
+ * Returns the result of `find`. If it finds nothing, calls `install` first, unless another process completes the
+ * installation meanwhile.
  */
 async function provide(find, install) {
   const found = find()

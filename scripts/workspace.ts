@@ -29,8 +29,8 @@ export interface Manifest {
 export type Conditions = Readonly<Record<string, string>>
 
 /**
- * Returns a library's `exports` entry. Node, bundlers and Bun can require ES modules, so they always get the ES module
- * and load each class once. The CommonJS build is for loaders that cannot, such as Jest's.
+ * Returns a library's `exports` entry. Node, bundlers and Bun can require ES modules, so they always use the ES module
+ * and load each class once. Other loaders, such as Jest's, use the CommonJS build.
  */
 export function libraryExport(name: string, entry = 'index'): Conditions {
   const file = `./dist/${name}/${entry}.js`

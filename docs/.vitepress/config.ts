@@ -1,10 +1,10 @@
-// The configuration of VitePress. `npm run docs` writes the pages and the sidebar into .cache before it is loaded.
+// The VitePress configuration. `npm run docs` first writes the pages and the sidebar into .cache.
 import type { MarkdownRenderer, UserConfig } from 'vitepress'
 import { anchorOf } from '../../scripts/site/anchors.ts'
 import sidebar from './.cache/sidebar.json' with { type: 'json' }
 import { addRowAnchors, search } from './search.ts'
 
-/** Vue would evaluate text in double braces, which GitHub shows as it is. */
+/** Escapes double braces, so that Vue displays them literally instead of evaluating them. */
 function escapeBraces({ renderer: { rules } }: MarkdownRenderer): void {
   for (const name of ['text', 'code_inline']) {
     const render = rules[name]!

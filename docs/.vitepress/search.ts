@@ -36,7 +36,7 @@ export const search: DefaultTheme.LocalSearchOptions = {
         (text.replaceAll(/&#?\w+;/g, ' ').match(/\w+(?:\.\w+)*/g) ?? []).flatMap((name) => [
           ...new Set([name, ...name.split(/[._]|(?<=[a-z])(?=[A-Z])/)]),
         ]),
-      // Questions match better without their filler words, and when "producers" and "produce" have the same stem.
+      // Drop filler words and reduce words to their stems, so that "producers" matches "produce".
       processTerm(term) {
         const filler = /^(?:an?|and|are|be|can|do|does|for|how|i|if|in|is|it|my|of|on|or|should|the|to|what|when|why)$/i
         if (filler.test(term)) return null

@@ -29,7 +29,7 @@ export function findUndocumented(report: Report): string[] {
     const { name, module, statements } = item.declaration
     if (item.isDeprecated || FOREIGN_TYPES.test(`${module.path} ${name}`)) return []
     const values = statements.filter(declaresValue).map((node) => ({ node, path: name }))
-    // Editors show the comment of the first overload for those that have none.
+    // Use the first overload's comment, which editors also show for overloads without a comment.
     const comments = new Map(
       [...values, ...item.surface.members].toReversed().map(({ node, path }) => [path, module.docComment(node)]),
     )
@@ -60,7 +60,7 @@ function needsComment({ name, directions }: Item, { node, path, isReversed }: Pu
 
 function findProblem(path: string, comments: ReadonlyMap<string, string>): string | null {
   const comment = comments.get(path) ?? ''
-  // The comment of a method may explain the options that its signature declares inline.
+  // An inline option needs no comment if its method's comment mentions it.
   const [, method = '', option] = /^(.+\..+)\.(.+)$/.exec(path) ?? []
   if (comment === '') return comments.get(method)?.includes(`\`${option}\``) ? null : 'has no doc comment'
   if (/^(?:Default|By default|In (?:milli)?seconds)\b/.test(comment))

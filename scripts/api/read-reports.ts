@@ -5,7 +5,10 @@ import { entryOf, publicEntry, workspaceName, workspacePackages } from '../works
 import { COMPILER } from './compatibility.ts'
 import { createReports, type Report } from './report.ts'
 
-/** The packages whose types others use. Their reports come first, so that the others import from them. */
+/**
+ * The packages whose types other packages use. Their reports are built first, so that later reports can import from
+ * them.
+ */
 const FOUNDATIONS = ['client', 'registry', 'connect', 'streams']
 
 /** Compiles the declarations of a checkout into `output`, and returns the report of each published package. */

@@ -1,5 +1,5 @@
-// A test runner plugin for Stryker that loads the tests once. Most of them take a millisecond, far less than the start
-// of a Vitest run.
+// A Stryker test runner plugin that loads the tests only once. Starting Vitest for each mutant would take far longer
+// than the tests, most of which run in a millisecond.
 import { existsSync, globSync, readFileSync, writeFileSync } from 'node:fs'
 import { registerHooks } from 'node:module'
 import { join, relative } from 'node:path'

@@ -1,4 +1,4 @@
-/** The first row is the header, and the first column names the rows. */
+/** A table whose first row is the header, and whose first column holds the row names. */
 export type Table = readonly (readonly string[])[]
 
 const WIDTH = 760
@@ -24,7 +24,7 @@ export function barChart(title: string, [head = [], ...rows]: Table): string {
     const bars = cells
       .map((cell, column) => ({ cell, column, value: Number.parseFloat(cell.replaceAll(',', '')) }))
       .filter(({ value }) => value > 0)
-    // A single bar would compare nothing.
+    // Skip rows with only one number, because there is nothing to compare.
     if (bars.length < 2) continue
     const max = Math.max(...bars.map(({ value }) => value))
     shapes.push(`<text x="${NAME_WIDTH - 10}" y="${top + 10}" text-anchor="end">${name}</text>`)

@@ -1,6 +1,6 @@
-// Generates the tables and charts of the benchmarks from the saved results. A page shows the result NAME.json between
-// the markers `<!--results:NAME-->` and `<!--/results-->`. The file holds the rows of the table, unless `DERIVED` reads
-// it in the format of a benchmark program.
+// Generates the benchmark tables and charts from saved results. The table for NAME.json is inserted between the markers
+// `<!--results:NAME-->` and `<!--/results-->`. A result file holds the table's rows, or raw benchmark output if it has
+// a converter in `DERIVED`.
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Measurement } from '../../test-e2e/src/bench/nexmark/measure.ts'
@@ -21,7 +21,7 @@ const DERIVED: Readonly<Record<string, () => Table>> = {
   headline,
 }
 
-/** Each row of the README's table has a title, and repeats the row of a result that begins with the given text. */
+/** The rows of the README's summary table, as [title, result name, start of the row to copy from that result]. */
 const HEADLINE: readonly (readonly [title: string, result: string, row: string])[] = [
   ['Records/s of 1 KB, default batches', 'default-batches', '1 KB'],
   ['Records/s with lz4 and TLS', 'kafka-producers', 'lz4'],

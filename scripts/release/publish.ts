@@ -1,4 +1,5 @@
-// Publishes the tarballs of a release. It imports no dependency, because it runs with the registry's credentials.
+// Publishes the tarballs of a release. This script imports no third-party code, because it runs with the registry's
+// credentials.
 import { execFileSync, spawnSync, type SpawnSyncReturns } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { existsSync, globSync, readFileSync } from 'node:fs'
@@ -40,7 +41,7 @@ function sortByDependencies(tarballs: readonly Tarball[]): readonly Tarball[] {
 }
 
 function npm(...args: readonly string[]): SpawnSyncReturns<string> {
-  // A registry that the user has configured for the scope would take precedence over --registry.
+  // Also set the scope's registry, because a user's own setting for it would override --registry.
   const options = [`--registry=${values.registry}`, `--@millrace:registry=${values.registry}`, '--loglevel=error']
   return spawnSync('npm', [...args, ...options], { encoding: 'utf8' })
 }

@@ -12,8 +12,9 @@ const COPIES: Readonly<Record<string, RegExp>> = {
 }
 
 /**
- * Returns the version under which a package is published. `@millrace/kafkajs` is installed under the name kafkajs, and
- * tracers and peer dependencies accept only versions 2.x of that. So 0.2.1 becomes 2.4.1, and 1.0.0 becomes 2.102.0.
+ * Returns the version under which a package is published. `@millrace/kafkajs` needs a 2.x version, because it is
+ * installed as `kafkajs`, and tracers and peer dependencies accept only that range. For example, 0.2.1 becomes 2.4.1,
+ * and 1.0.0 becomes 2.102.0.
  */
 export function packageVersion(name: string, version: string): string {
   if (name !== 'kafkajs') return version

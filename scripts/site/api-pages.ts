@@ -13,7 +13,10 @@ export interface ApiPage {
 /** The Markdown link to the section of each declaration. */
 type Links = Map<Declaration | Import, string>
 
-/** A report refers only to itself and to earlier reports, so the targets of its links are always known. */
+/**
+ * Builds a reference page for each report. One pass resolves all links, because a report refers only to itself and to
+ * earlier reports.
+ */
 export function apiPages(reports: ReadonlyMap<string, Report>): ApiPage[] {
   const links: Links = new Map()
   return Array.from(reports, ([name, report]) => {
@@ -67,7 +70,8 @@ function section(report: Report, item: Item, links: Links): string[] {
     ...properties.map(
       ({ node, path }) => `- \`${path.replace(/^\w+\./, '')}\`: ${prose(module, node).replaceAll('\n', '\n  ')}`,
     ),
-    // The last word keeps the anchor of a member such as `Queue.job` apart from that of a type `QueueJob`.
+    // The suffix "property" or "method" keeps a member such as `Queue.job` from having the same anchor as the type
+    // `QueueJob`.
     ...methods.flatMap(({ node, path }) => [
       `### ${path} ${'kind' in node && node.kind === 'get' ? 'property' : 'method'}`,
       code(report.print(item, node).replaceAll('\n  ', '\n')),

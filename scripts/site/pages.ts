@@ -49,7 +49,7 @@ export function readPage(file: string): { content: string | Buffer; linked: stri
   return { content, linked }
 }
 
-/** Each section of the index becomes a group of the sidebar, and each table row becomes a group within it. */
+/** Builds the sidebar from the index page, with a group for each section and a subgroup for each table row. */
 export function readSidebar(): SidebarItem[] {
   const [, ...sections] = readPage(INDEX).content.toString().split(/^## /m)
   return sections.map((section) => {

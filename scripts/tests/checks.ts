@@ -55,7 +55,7 @@ export const QUICK_CHECKS: readonly Check[] = [
   { name: 'types', commands: ['tsconfig.source.json', ...OWN_PROJECTS].map(tsc) },
 ]
 
-/** The seeds are fixed, so that the check fails only because of a change. */
+/** Runs the simulator with fixed seeds, so that only a code change can make the check fail. */
 export const SIMULATION: Check = {
   name: 'simulation',
   commands: [['packages/verify/sim/src/cli.ts', '--first', '17', '--seeds', '3', '--jobs', '1']],

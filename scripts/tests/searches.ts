@@ -16,8 +16,8 @@ export interface Search {
   readonly args: (seconds: number) => readonly string[]
   readonly env?: Readonly<Record<string, string>>
   /**
-   * How long the search runs per round. If unset, it is killed when its time is up, so it must exit on its first
-   * failure.
+   * How long the search runs per round. If unset, the search is killed when its share of the time is up, so it must
+   * exit on its first failure.
    */
   readonly seconds?: number
   /** Set if the search uses planted bugs and fixed seeds, so that running it again finds nothing new. */
@@ -45,8 +45,8 @@ const PLANTED_FILES = TEST_FILES.filter((path) => path.endsWith('.planted.test.t
 const RANDOM_FILES = TEST_FILES.filter((path) => !PLANTED_FILES.includes(path) && isRandom(path))
 
 /**
- * The suites that also run on clusters with TLS, SASL and ACLs, by their part. The client's OpenTelemetry test is in
- * the package of the test cluster.
+ * The test files that also run against clusters with TLS, SASL and ACLs, each with the name that selects it. The
+ * client's OpenTelemetry test counts as `client`, although it lives in the `testing` package.
  */
 const SECURED_FILES = TEST_FILES.filter(
   (path) => !PLANTED_FILES.includes(path) && (HAS_SERVERS || !/[/\\]e2e[/\\]/.test(path)),

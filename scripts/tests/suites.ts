@@ -31,7 +31,7 @@ export interface SuitesResult {
   readonly passed: boolean
   readonly seconds: number
   readonly files: readonly FileResult[]
-  /** Empty unless coverage was measured. */
+  /** The line coverage, or an empty list if it was not measured. */
   readonly coverage: readonly LineCoverage[]
 }
 

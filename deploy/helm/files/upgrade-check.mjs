@@ -18,7 +18,8 @@ function readiness(client, url) {
 
 async function check(pod) {
   try {
-    // The upgrade may be the one that enables TLS, so the chart's values do not say what the running pods use.
+    // Try HTTPS, then HTTP. The chart's values cannot tell us which one the running pods use, because this upgrade may
+    // be enabling TLS.
     const { ready, reasons } = await readiness(https, `https://${pod}/readyz`).catch(() =>
       readiness(http, `http://${pod}/readyz`),
     )
@@ -31,7 +32,7 @@ async function check(pod) {
 }
 
 const states = await Promise.all(process.argv.slice(1).map(check))
-// Argo CD runs this hook before the first installation, too.
+// Succeed if no pod exists yet, because Argo CD also runs this hook before the first installation.
 if (states.every((state) => state === 'absent')) print('No pod is running, so the upgrade stops none.')
 else if (states.some((state) => state !== 'ready')) {
   print('The upgrade was refused, because it would stop another pod. Repair the pods above, and upgrade again.')

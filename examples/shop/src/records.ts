@@ -13,8 +13,8 @@ export const ORDER_V1 = {
 } as const
 
 /**
- * Checkout can switch to this version at any time. The new field has a default, so each version can read the records of
- * the other.
+ * Version 2 of the order schema. Its new field has a default, so the two versions can read each other's records and
+ * checkout can switch at any time.
  */
 export const ORDER_V2 = {
   ...ORDER_V1,

@@ -1,5 +1,5 @@
-// Starts a secured cluster, PostgreSQL and the shop. At the end it prints the verdict, and exits with 0 only if that is
-// clean.
+// Starts a secured cluster, PostgreSQL and the shop. Prints a verdict at the end, and exits with 0 only if no problems
+// were found.
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

@@ -59,8 +59,8 @@ export async function askYesOrNo(question: string, signal?: AbortSignal): Promis
 }
 
 /**
- * Returns the effects that `lookup` finds, or a sentence saying why it failed. A user may be allowed to delete a
- * resource but not to describe it.
+ * Returns the effects that `lookup` finds, or a sentence saying why the lookup failed. A failure is not fatal, because
+ * a user may be allowed to delete a resource but not to describe it.
  */
 export function orUnknown(what: string, lookup: Promise<readonly string[]>): Promise<readonly string[]> {
   return lookup.catch((error: Error) => [`${what} are unknown: ${error.message}`])

@@ -9,7 +9,9 @@ export interface ClusterOptions extends ConnectionOptions {
   readonly json?: boolean
 }
 
-/** Long enough to outlast a leader election, but short enough to fail quickly if the cluster is down. */
+/**
+ * The retry timeout: long enough to outlast a leader election, but short enough to fail quickly if the cluster is down.
+ */
 const RETRY_TIMEOUT_MS = 5_000
 const CLOSE_TIMEOUT_MS = 5_000
 

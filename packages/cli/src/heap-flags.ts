@@ -15,8 +15,8 @@ export function heapFlags(command: string | undefined): readonly string[] {
     // CPU time.
     `--heap-growing-percent=${command === 'connect' ? 50 : 200}`,
     '--semi-space-growth-factor=1',
-    // A scavenge of this small young generation finishes before a helper thread wakes up. Scheduling scavenges early,
-    // between events, would only make them more frequent.
+    // Disable parallel scavenges: the young generation is so small that a scavenge ends before a helper thread wakes
+    // up. Also disable early scavenges between events, which would only add GC runs.
     '--no-parallel-scavenge',
     '--no-minor-gc-task',
   ]

@@ -8,7 +8,7 @@ import { get as getSecure } from 'node:https'
  * listeners.
  */
 export interface HttpAccess {
-  /** Null for endpoints without TLS. */
+  /** The TLS options, or null if the endpoints use plain HTTP. */
   readonly tls: TlsOptions | null
   readonly authorization: string | null
 }

@@ -67,7 +67,7 @@ export class LineProducer {
   private silence: NodeJS.Timeout | undefined
   private linesRead = 0
   private failures = 0
-  /** The numbers of the first lines whose record was rejected or not acknowledged. */
+  /** The line numbers of the first few records that were rejected or not acknowledged. */
   private readonly failedLines: number[] = []
   private failure: Error | null = null
   private readonly skipped: { records: number; first: number | null } = { records: 0, first: null }
@@ -77,7 +77,7 @@ export class LineProducer {
     this.options = options
   }
 
-  /** Sends lines, and resolves when ready for more. After `stop`, it only counts them. */
+  /** Sends the lines, and resolves when ready for more. After `stop`, lines are counted but not sent. */
   async add({ first, lines }: LineChunk): Promise<void> {
     const entries = lines.flatMap((line, at): readonly Entry[] =>
       line?.length === 0 ? [] : [{ line: first + at, record: this.record(line, first + at) }],

@@ -7,8 +7,8 @@ import { UsageError } from './failure.ts'
 import { readText } from './text-encoding.ts'
 
 /**
- * Reads a new password from a file, a terminal (prompting twice) or standard input. It is never an argument, because
- * other users can see those.
+ * Reads a new password from a file, a terminal (prompting twice) or standard input. Passwords are never taken as
+ * arguments, which other users of the machine can see.
  */
 export function newPassword(user: string, file: string | undefined): Promise<string> {
   return readPassword(file, () => promptPassword(user))

@@ -7,7 +7,7 @@ import { separatorBytes } from './key-separator.ts'
 const NEWLINE = Buffer.from('\n')
 const TAB = Buffer.from('\t')
 
-/** A string for UTF-8 text, and an object for other bytes, so that the two cannot be confused. */
+/** Bytes in JSON output: a string for UTF-8 text, or a base64 object for binary data. */
 export type JsonData = string | { readonly base64: string } | null
 
 export function jsonData(bytes: Uint8Array | null): JsonData {
@@ -18,7 +18,7 @@ export function jsonData(bytes: Uint8Array | null): JsonData {
 
 type PrintedRecord = ConsumedRecord & Partial<Pick<DecodedRecord, 'decoded'>>
 
-/** One line of JSON for each record. */
+/** Formats each record as a line of JSON. */
 export function jsonLines(records: readonly PrintedRecord[]): string {
   return records
     .map((record) => {
@@ -28,7 +28,7 @@ export function jsonLines(records: readonly PrintedRecord[]): string {
     .join('')
 }
 
-/** A line of JSON with these fields, followed by the content of the record. */
+/** Formats a line of JSON that has `fields` followed by the record's content. */
 export function jsonLine(fields: object, { key, value, headers, decoded }: PrintedRecord): string {
   const shown = JSON.stringify(headers.map((header) => ({ key: header.key, value: jsonData(header.value) })))
   const parts = `"key":${partText(key, decoded?.key)},"value":${partText(value, decoded?.value)},"headers":${shown}`
@@ -71,7 +71,7 @@ export interface LineOptions {
   readonly null?: string
 }
 
-/** The unchanged bytes of each value, followed by a newline. */
+/** Returns the raw bytes of each value, followed by a newline. */
 export function rawLines(records: readonly ConsumedRecord[], options: LineOptions): Buffer {
   const parts: Buffer[] = []
   const between = options.keySeparator === undefined ? null : separatorBytes(options.keySeparator)

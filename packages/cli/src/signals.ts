@@ -18,8 +18,8 @@ export function signalExitCode(signal: ShutdownSignal): number {
 }
 
 /**
- * Whether this process is detached from any terminal, as under `nohup`. Node resets the ignored SIGHUP that `nohup`
- * sets up, so we detect it from the standard streams instead.
+ * Whether this process is detached from any terminal, as under `nohup`. We infer this from the standard streams,
+ * because Node resets the SIGHUP disposition that `nohup` sets.
  */
 const isDetached = (() => {
   if (process.stdout.isTTY || process.stderr.isTTY) return false

@@ -1,10 +1,12 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { constants, getPriority, setPriority } from 'node:os'
 
-/** The nice increment for V8's four helper threads. Together they then get less of a busy core than the event loop. */
+/**
+ * The nice increment for V8's four helper threads, chosen so that together they get less CPU time than the event loop.
+ */
 const HELPER_NICENESS = 8
 /**
- * The nice increment for the console and registry. They then get a quarter of a core that they share with a busy
+ * The nice increment for the console and registry, chosen so that they get a quarter of a core shared with a busy
  * broker.
  */
 const SERVICE_NICENESS = 5

@@ -8,7 +8,7 @@ const ISO_WITH_ZONE = /^\d{4}-\d\d-\d\dT[\d:.]+(?:Z|[+-]\d\d:\d\d)$/
 
 /**
  * Parses an absolute time (local by default) or a relative time such as `2 h ago`. Prints how it was interpreted,
- * unless the input was already in that form. Returns NaN for invalid input.
+ * unless the input is an ISO time with a zone. Returns NaN for invalid input.
  */
 export function parseTimeArgument(text: string): number {
   const time = /\sago\s*$/i.test(text) ? Math.max(0, parseTimeInput(text, Date.now())) : parseDateTime(text, 'local')
@@ -21,7 +21,7 @@ export function parsePastTime(text: string): number {
   return parseTimeArgument(Number.isNaN(parseDuration(text)) ? text : `${text} ago`)
 }
 
-/** A duration in a table; a dash if it is unknown. */
+/** Formats a duration for a table cell, or a dash if it is unknown. */
 export function secondsCell(seconds: number | null): string {
   return seconds === null ? '-' : durationText(seconds * 1_000)
 }

@@ -63,7 +63,7 @@ export async function requireSameTopic(admin: Admin, { name, topicId }: TopicMet
 
 /**
  * Rejects if the topic is protected from deletion, with a hint on lifting the protection. If the user cannot read the
- * setting, the cluster still enforces it.
+ * setting, the check is left to the cluster.
  */
 export async function rejectProtected(admin: Admin, name: string): Promise<void> {
   const topic = scheduleTarget(name) ?? name
@@ -95,8 +95,10 @@ async function countRecords(
 }
 
 /**
- * Describes the scheduled records that would be deleted with the topic. Only Millrace deletes them, and it marks the
- * schedule topic as internal. We list all topics, because requesting the schedule by name would auto-create it.
+ * Describes the scheduled records that would be deleted with the topic. This applies only on Millrace, which we
+ * recognize because it marks the schedule topic as internal.
+ *
+ * We list all topics, because requesting the schedule topic by name would auto-create it.
  */
 async function countScheduled(client: Client, topic: string): Promise<readonly string[]> {
   const topics = await client.admin.listTopics(LIMITS)

@@ -1,7 +1,7 @@
 import { nearestName } from '@millrace/base'
 import type { Command } from 'commander'
 
-/** Common names for commands that have another name in Millrace. */
+/** Maps command names that users often try to their Millrace equivalents. */
 const OTHER_NAMES: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   millrace: {
     start: 'dev',

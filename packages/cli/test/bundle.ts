@@ -7,8 +7,8 @@ import { pathToFileURL } from 'node:url'
 import type { Plugin } from 'rolldown'
 
 /**
- * The npm packages that are bundled, along with their dependencies. The rest have native code or are also loaded with
- * `require`.
+ * The npm packages to bundle, with their dependencies. Other packages stay external, because they have native code or
+ * are also loaded with `require`.
  */
 const BUNDLED = /^(?:@grpc\/|commander$|fastify$|jose\b|pino$)/
 const KEEP_MS = 86_400_000

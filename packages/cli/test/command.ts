@@ -21,7 +21,7 @@ export interface Ended {
 // Removes variables that change the output of commands. npm sets some of them when it runs the tests.
 for (const name of ['MILLRACE_BOOTSTRAP', 'npm_package_name', 'npm_lifecycle_event']) delete process.env[name]
 
-/** Stands in for a pipe's descriptor when a command checks whether its input is a regular file. */
+/** A file descriptor that stands in for a pipe when a command checks whether its input is a regular file. */
 const NO_FILE = openSync('/dev/null', 'r')
 
 /** A test cluster, or one of its users. */
@@ -49,7 +49,7 @@ export function propertiesFile({ clientProperties }: Login): string {
   return path
 }
 
-/** The arguments with which a command connects, whether the cluster is secured or not. */
+/** Returns the command-line arguments for connecting to a plain or secured test cluster. */
 export function connectTo(login: Login): string[] {
   const { bootstrap, sasl } = login.connection
   return ['-b', bootstrap.join(), ...(sasl === undefined ? [] : ['--command-config', propertiesFile(login)])]
@@ -111,8 +111,8 @@ class Output extends Writable {
 class Exit extends Error {}
 
 /**
- * A command that runs in the process of the test, with its own streams, signals and exit code. Servers need
- * `startProcess`.
+ * A command that runs inside the test process, with its own streams, signals and exit code. For server commands, use
+ * `startProcess` instead.
  */
 class Command implements CommandProcess {
   readonly stdin: CommandProcess['stdin']

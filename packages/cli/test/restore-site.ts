@@ -52,7 +52,7 @@ export class Site {
     return cluster
   }
 
-  /** A cluster whose topic `orders` has two uploaded records. */
+  /** Creates a cluster whose topic `orders` has two uploaded records. */
   async withOrders(options: TestClusterOptions = {}): Promise<TestCluster> {
     const cluster = await this.cluster(options)
     await cluster.client.admin.createTopic({ name: 'orders', partitions: 1, configs: TIERED })

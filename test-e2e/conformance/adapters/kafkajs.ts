@@ -134,7 +134,9 @@ function read(partition: number, message: KafkaMessage): ReadRecord {
   return { partition, ...times, key: textOf(key), value: textOf(value), headers: pairs }
 }
 
-/** kafkajs can read only as a member of a group, so use a separate group that seeks and never commits. */
+/**
+ * Reads records through a temporary group that seeks and never commits, because kafkajs cannot consume without a group.
+ */
 async function fetch({ topic, from, count, timeoutMs, committedOnly = false }: FetchArgs) {
   const groupId = `assigned-${topic}-${Date.now()}`
   const consumer = kafka.consumer({ groupId, maxWaitTimeInMs: WAIT_MS, readUncommitted: !committedOnly })
@@ -162,7 +164,7 @@ async function join({ member, group, topic }: JoinArgs) {
   const consumer = kafka.consumer({ groupId: group, ...TIMES })
   const own: Member = { consumer, group, topic, queue: [], assigned: [], next: new Map() }
   members.set(member, own)
-  // Records that were fetched but not returned before a rebalance belong to the next owner.
+  // Drop buffered records on a rebalance, because their partitions may move to another member.
   consumer.on(consumer.events.REBALANCING, () => {
     own.queue = []
     own.assigned = []

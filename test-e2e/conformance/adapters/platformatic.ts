@@ -67,7 +67,7 @@ function messageOf(topic: string, { partition, timestamp, key, value, headers }:
   }
 }
 
-/** Uses buffers as keys, which allows repeated names because a map compares them by identity. */
+/** Converts headers to a map. Buffer keys are compared by identity, so the map can hold repeated header names. */
 function headersIn(headers: PlainRecord['headers']): Map<Bytes, Bytes> {
   return new Map(headers.map(([name, value]) => [Buffer.from(name), bytesOf(value) as Bytes]))
 }
@@ -111,7 +111,7 @@ async function join({ member, group, topic, protocol }: JoinArgs) {
     protocol === 'consumer'
       ? new Consumer({ ...base, groupId: group, autocommit: false, groupProtocol: 'consumer', maxWaitTime: 250 })
       : new Consumer({ ...base, groupId: group, autocommit: false, ...TIMES })
-  // Do not wait, because joining may need polls of the other members.
+  // Do not wait for the join, which may complete only after the other members have polled.
   void consumer
     .consume({ topics: [topic], mode: 'committed', fallbackMode: 'earliest' })
     .then((stream) => attach(member, { consumer, stream, topic, queue: [], next: new Map(), last: new Map() }))

@@ -21,7 +21,7 @@ const RECORD_END = '|r|'
 const EARLIEST = -2
 const QUICK = ['-X', 'fetch.wait.max.ms=250']
 
-/** Runs kcat for each operation. Unsupported ones are `n/a` in the table. */
+/** Runs kcat for each operation. Operations that kcat lacks appear as `n/a` in the results table. */
 class KcatAdapter implements Adapter {
   private readonly members = new Map<string, ProgramMember>()
 

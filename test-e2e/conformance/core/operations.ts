@@ -4,7 +4,7 @@
 /** A record in requests and responses. Bytes are base64. */
 export interface PlainRecord {
   readonly partition: number
-  /** Only set in records that were read. */
+  /** The offset, which is set only in records that were read. */
   readonly offset?: number
   /** The timestamp in milliseconds. Defaults to the client's current time. */
   readonly timestamp?: number

@@ -33,7 +33,7 @@ export class ProgramMember {
     this.child.once('error', (error) => (this.errors += error.message))
   }
 
-  /** Returns the new records since the last call. Waits for the first one, but at most for the given time. */
+  /** Returns the records read since the last call. If there are none, waits up to `timeoutMs` for a record. */
   async poll(timeoutMs: number): Promise<PollAnswer> {
     const deadline = Date.now() + timeoutMs
     for (;;) {

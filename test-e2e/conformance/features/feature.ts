@@ -12,7 +12,7 @@ export interface Feature {
   readonly mixesProtocols?: true
   /** Whether the test needs a share consumer. */
   readonly sharesRecords?: true
-  /** Whether the test kills brokers. It then runs after the others, and alone. */
+  /** Whether the test kills brokers. Such tests run one at a time, after all other tests. */
   readonly killsBrokers?: true
   /** The SASL mechanism with which the client must authenticate over TLS. */
   readonly login?: Mechanism

@@ -211,7 +211,7 @@ async function resumes(context: TestContext, protocol: GroupProtocol): Promise<v
   await group.leave('second')
 }
 
-/** Has a member with the other group protocol join and leave, and checks how the group's type changes. */
+/** Lets a member that uses the other group protocol join and leave, and checks how the group's type changes. */
 async function migrates(context: TestContext, stays: GroupProtocol): Promise<void> {
   const goes = stays === 'classic' ? 'consumer' : 'classic'
   const group = await createGroup(context, stays)

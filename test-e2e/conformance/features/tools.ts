@@ -86,7 +86,7 @@ async function electsLeaders(context: TestContext): Promise<void> {
   const topic = await context.topic()
   const given = ['--election-type', 'preferred', '--topic', topic, '--partition', '0']
   const printed = await toolOf(context)('leader-election', given)
-  // The preferred replica of a new topic is already the leader.
+  // Accept "already elected" too, because the preferred replica of a new topic is already its leader.
   shows('leader-election', printed, /(Successfully completed leader election|Valid replica already elected)/)
 }
 

@@ -48,7 +48,9 @@ export async function exitWith(main: Promise<boolean>): Promise<never> {
   process.exit((await main) ? 0 : 1)
 }
 
-/** On SIGINT or SIGTERM, runs `clean` before exiting. Paused processes (SIGSTOP) would otherwise outlive this one. */
+/**
+ * Runs `clean` before exiting on SIGINT or SIGTERM. Otherwise child processes paused with SIGSTOP would be left behind.
+ */
 export function cleanAtSignal(clean: () => Promise<unknown>): void {
   let isExiting = false
   const end = (): void => {

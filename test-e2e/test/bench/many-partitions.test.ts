@@ -103,7 +103,7 @@ describe.skipIf(!hasProc)('three hundred idle partitions on three nodes', () => 
     process.stdout.write(
       `300 idle partitions on three nodes: ${shares.map((share) => `${share.toFixed(1)} %`).join(', ')} of a core\n`,
     )
-    // A node in an endless loop would use a whole core.
+    // The limit catches a busy loop, which would use a whole core.
     for (const share of shares) expect(share).toBeLessThan(50)
   })
 })

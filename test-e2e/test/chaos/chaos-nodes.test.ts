@@ -70,7 +70,8 @@ describe.skipIf(missing !== null)(`nodes in namespaces${why}`, () => {
     await environment.links({ delayMs: 80 })
     expect(await ask(1, `/round-trip?to=${hostOf(2)}`)).toBeGreaterThanOrEqual(160)
     await environment.links({})
-    // Poll for one fast round trip: a busy machine delays only some, whereas a slow link delays all.
+    // Poll until one round trip is fast. A busy machine delays only some round trips, but a slow link would delay them
+    // all.
     await expect.poll(() => ask(1, `/round-trip?to=${hostOf(2)}`), { timeout: 60_000 }).toBeLessThan(160)
   })
 

@@ -4,7 +4,10 @@ import type { Handling } from '../../src/faults/orders/handlings.ts'
 
 const GOOD = { lost: [], committedEarly: [], outOfOrder: [], handledTooLate: [] }
 
-/** Returns a 1 ms handling of customer a's order `number`, which is at offset `number` of partition 0. */
+/**
+ * Returns an entry saying that order `number` of customer `a` was handled in 1 ms. The order is at offset `number` of
+ * partition 0.
+ */
 function handling(number: number, startedMs: number, rest: Partial<Handling> = {}): Handling {
   const position = { partition: 0, offset: number, assignment: 'worker-1/1' }
   return { customer: 'a', number, startedMs, endedMs: startedMs + 1, ...position, ...rest }

@@ -1,5 +1,5 @@
-// An application has the same results while its workers and the brokers are killed. `npm run e2e -- streams-faults`
-// does the same with a million records.
+// Tests that killing workers and brokers does not change a streams application's results.
+// `npm run e2e -- streams-faults` does the same with a million records.
 import { type Client, createClient } from '@millrace/client'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { ProcessCluster } from '../../src/harness/cluster/process-cluster.ts'

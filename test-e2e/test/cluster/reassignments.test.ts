@@ -67,7 +67,7 @@ async function seed(topic: string, megabytes: number): Promise<void> {
   const value = 'x'.repeat(100_000)
   await view.askNode(leader, async (wire) => {
     for (let at = 0; at < megabytes * 10; at++)
-      // The node may not know yet that it is the leader.
+      // Retry, because the node may not know yet that it is the leader.
       await waitFor('a write', 10_000, async () => ((await wire.produce(topic, value)).error === 0 ? true : null))
   })
 }

@@ -1,4 +1,4 @@
-// One of three real nodes stays broken until kcat has written and read every partition. `npm run e2e -- sick-node`
+// Keeps one of three real nodes faulty until kcat has written and read every partition. `npm run e2e -- sick-node`
 // measures how long that takes.
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { whyNoNamespaces } from '@millrace/chaos'

@@ -5,7 +5,7 @@ import type { ChangeRecord, Recording } from '../../src/compat/debezium/reader.t
 interface Change {
   readonly id: number
   readonly op?: string
-  /** JSON text, so that the number can have more digits than a JavaScript number. */
+  /** The total as JSON text, so that it can have more digits than a JavaScript number. */
   readonly total?: string
   readonly time?: number
   readonly lsn?: number

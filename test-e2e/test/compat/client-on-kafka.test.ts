@@ -94,7 +94,7 @@ describe.skipIf(!hasKafka)('on Apache Kafka', { concurrent: true, timeout: 300_0
     await vi.waitUntil(() => members.paused.assignment.length > 0, WAIT)
     members.paused.pause({ topic, partition: 0 })
 
-    // These two offsets are never recommitted, so their expiry shows that Kafka has removed all older ones.
+    // Commit two sentinel offsets that are never refreshed. Once they expire, Kafka has also removed all older offsets.
     await client.admin.groups.alterOffsets('first-unused', offsets)
     await sleep(5_000)
     await client.admin.groups.alterOffsets('second-unused', offsets)

@@ -1,5 +1,5 @@
-// The answers of Apache Kafka 4.3.1 were recorded with `npm run e2e -- compare --record
-// test-e2e/test/compat/kafka-answers.txt --sequences 24 --length 12`.
+// Apache Kafka 4.3.1's responses were recorded with:
+// `npm run e2e -- compare --record test-e2e/test/compat/kafka-answers.txt --sequences 24 --length 12`
 import { readFileSync } from 'node:fs'
 import { createTestCluster, type TestCluster } from '@millrace/testing'
 import { afterAll, beforeAll, expect, test } from 'vitest'

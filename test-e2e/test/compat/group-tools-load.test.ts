@@ -104,7 +104,8 @@ describe.skipIf(!hasKafka)('kafka-consumer-groups and millrace group describe un
         expect(row.lag).toBe(row.end - row.committed)
         expect(isWithin(row.committed, first.committed, last.committed)).toBe(true)
         expect(isWithin(row.end, first.end, last.end)).toBe(true)
-        // Written records increase the lag, and committed offsets reduce it.
+        // Between the two samples, the lag can fall by at most the records committed, and rise by at most the records
+        // written.
         expect(isWithin(row.lag, first.lag - committed, first.lag + written)).toBe(true)
       }
     }

@@ -22,7 +22,8 @@ describe.skipIf(!hasKafka)('kafka-transactions', () => {
   beforeAll(async () => {
     const properties = {
       'transaction.state.log.num.partitions': '1',
-      // Postpone the timeout check. It rewrites open transactions to the log, including one that a test has removed.
+      // Postpone the transaction timeout check. It rewrites open transactions to the log, which would restore a
+      // transaction that a test has removed.
       'transaction.abort.timed.out.transaction.cleanup.interval.ms': '3600000',
     }
     cluster = await createTestCluster({ nodes: 1, properties })

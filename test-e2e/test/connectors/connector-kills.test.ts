@@ -1,4 +1,5 @@
-// A few rounds of `npm run e2e -- connector-kills`. The tests of the connectors kill databases and the S3 server.
+// Runs a few rounds of `npm run e2e -- connector-kills`. Kills of databases and the S3 server are covered by the
+// connectors' own tests.
 import { HAS_SERVERS } from '@millrace/test-servers'
 import { afterAll, beforeAll, describe, expect, inject, it } from 'vitest'
 import { seededRandom } from '../../src/harness/cluster/chance.ts'

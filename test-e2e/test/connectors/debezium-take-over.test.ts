@@ -26,7 +26,7 @@ describe.skipIf(!HAS_SERVERS || !HAS_MAVEN)('our worker in the place of Kafka Co
 
   // One worker reads all databases, because the start of Kafka Connect takes most of the time.
   beforeAll(async () => {
-    // In so short a run, the optimizing compiler only costs time.
+    // Disable the optimizing JIT compiler, which does not pay off in such a short run.
     vi.stubEnv('JAVA_TOOL_OPTIONS', '-XX:TieredStopAtLevel=1 -XX:+UseSerialGC')
     await using stack = new AsyncDisposableStack()
     const databases: Database[] = []

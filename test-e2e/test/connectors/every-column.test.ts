@@ -1,5 +1,5 @@
-// A table with every kind of column that a server has: its snapshot, its changes, and the tables that our sink makes of
-// them.
+// Tests a table that has every column type of its database: the snapshot, the streamed changes, and the tables that the
+// JDBC sink writes from them.
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

@@ -9,7 +9,10 @@ import { CAN_INSTALL, startInstalled } from '../../src/harness/every-column/inst
 import { KillableWorker } from '../../src/harness/cluster/killable-worker.ts'
 
 const SESSION_MS = 30_000
-/** The idle timeout, a little above the two to three seconds between the connector's uses of its slot. */
+/**
+ * The idle timeout of the replication slot. The connector uses its slot every two to three seconds, so this is just
+ * long enough.
+ */
 const IDLE_LIMIT = '5s'
 const WAITING = "SELECT pid FROM pg_locks WHERE locktype = 'advisory' AND NOT granted"
 
@@ -58,7 +61,7 @@ it.skipIf(!CAN_INSTALL)("a snapshot outlasts PostgreSQL 18's timeouts for client
   const usedLater = async (): Promise<unknown> =>
     (await sql.query('SELECT FROM pg_replication_slots WHERE inactive_since > $1', [limits[0]?.end])).rowCount
   await expect.poll(usedLater).toBe(1)
-  // PostgreSQL invalidates idle slots during a checkpoint.
+  // Force a checkpoint, which is when PostgreSQL invalidates idle slots.
   await sql.query('CHECKPOINT')
   expect(await waiting()).toEqual(snapshot)
   await sql.query('SELECT pg_advisory_unlock(1)')

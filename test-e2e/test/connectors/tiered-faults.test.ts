@@ -13,7 +13,7 @@ it.skipIf(!HAS_SERVERS)(
     const fault = { kind: 'kill', afterMs: 3_000, forMs: 500, workers: [0], brokers: [0] } as const
     expect((await runFaults(site, [fault], () => undefined)).problems).toEqual([])
 
-    // The audit notices an object that was renamed.
+    // Check that the audit detects a renamed object.
     const { bucket } = site
     const key = (await bucket.list()).find((object) => /kept~.*\.seg$/.test(object.key))?.key
     await bucket.client.send(

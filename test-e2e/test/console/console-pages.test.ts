@@ -47,7 +47,7 @@ const PAGES: readonly (readonly [address: string, hasMarkup: boolean])[] = [
 describe.skipIf(CHROMIUM === undefined)('a page of the console', () => {
   let cluster: TestCluster
   let browser: Browser
-  /** All tests use one tab, because each new one starts a process. */
+  /** The browser tab that all tests share, because each new tab starts a process. */
   let page: Page
   let errors: string[] = []
 
@@ -80,7 +80,7 @@ describe.skipIf(CHROMIUM === undefined)('a page of the console', () => {
       const isAnswer = message.text().startsWith('Failed to load resource')
       if (message.type() === 'error' && !isAnswer) errors.push(message.text())
     })
-    // The page's Content Security Policy blocks external scripts, but not those injected through the debugger.
+    // Inject axe through the debugger, because the page's Content Security Policy blocks external scripts.
     await page.addInitScript(AXE)
     await page.goto(`${cluster.console}/groups`)
     await page.getByRole('link', { name: MARKUP }).waitFor({ timeout: 60_000 })

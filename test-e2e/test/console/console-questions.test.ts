@@ -119,7 +119,7 @@ describe.skipIf(CHROMIUM === undefined)('the console in a browser', () => {
     await page.getByLabel('User').fill(user)
     await page.getByLabel('Password').fill(USERS[user])
     await page.getByRole('button', { name: 'Log in' }).click()
-    // The console may still be reading the cluster's state for the first time.
+    // Wait, because the console may still be loading the cluster's state.
     await page
       .getByRole('heading', { name: 'Brokers' })
       .or(page.getByRole('link', { name: 'Topics' }))

@@ -165,7 +165,7 @@ describe('a node in a cluster of three', () => {
     expect(lines.map(({ event }) => event)).toContain(
       'the metadata log lost data: this node joins the controller quorum again as a new voter',
     )
-    // The old voter is removed with one change, and the new one is added with the next.
+    // Wait for two voter changes: the first removes the old voter, and the second adds its replacement.
     const voters = await waitFor('another voter in its place', 20_000, async () => {
       const { voters: now, directories } = await view.ask((wire) => wire.quorum())
       return [undefined, directory].includes(directories.get(victim.id)) ? null : now

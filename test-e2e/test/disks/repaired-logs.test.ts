@@ -60,7 +60,7 @@ async function damaged(topic: string): Promise<string> {
 async function restart(): Promise<void> {
   node.start()
   await node.listening()
-  // Until the node has read the metadata, it closes the connections of clients.
+  // Wait for the node to load the metadata, because it closes client connections until then.
   await waitFor('the metadata', 30_000, () => view.controller())
 }
 
@@ -89,7 +89,7 @@ describe('the only log of a partition', () => {
 
   it('is used again after a repair and an unclean election, if it was quarantined', async () => {
     const directory = await damaged('payments')
-    // Without this file the node reads the whole log when it starts.
+    // Delete the leader epoch checkpoint, so that the node scans the whole log when it starts.
     rmSync(join(directory, 'leader-epoch-checkpoint'))
     await restart()
     await waitFor('the quarantine', 10_000, async () =>

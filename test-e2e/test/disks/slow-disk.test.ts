@@ -1,4 +1,4 @@
-// The disk of a leader becomes slow, and later hangs.
+// Tests a leader whose disk becomes slow, and later hangs.
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { LEADER, SlowLeader, whyNoSlowDisk } from '../../src/faults/slow-disk/slow-leader.ts'
 

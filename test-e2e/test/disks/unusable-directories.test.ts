@@ -90,7 +90,8 @@ describe('a node whose log directory was wiped', () => {
     const range = { from: 0, to: NUMBER_OF_RECORDS }
     const survivor = cluster.nodes.find(({ id }) => id !== victim.id) as NodeProcess
     const copied = (): string[] => batchesOnDisk(victim.data, REPLICATED, range)
-    // A replica is in sync when its journal has the records. Its segment file gets them a moment later.
+    // Poll, because a replica is in sync once its journal has the records, and they reach the segment file slightly
+    // later.
     await expect.poll(copied, { timeout: 30_000 }).toHaveLength(NUMBER_OF_RECORDS)
     expect(copied()).toEqual(batchesOnDisk(survivor.data, REPLICATED, range))
   })

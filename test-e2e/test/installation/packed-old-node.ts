@@ -67,7 +67,7 @@ export function testOldNode(installed: () => Promise<Installed>, timeoutMs: numb
     installNode(process.versions.node, process.execPath)
     const args = ['dev', '--json', '--port=0', '--no-console', '--no-registry']
     const dev = fork(command(), args, { execPath: paths.oldNode, execArgv: [], silent: true })
-    // The pipes close only when the child of the command has ended too.
+    // Wait for `close`, which fires only after the command's child process has exited too.
     const closed = once(dev, 'close')
     await Promise.race([once(dev.stdout as Readable, 'data'), closed])
     if (request === 'shutdown') dev.send(request)

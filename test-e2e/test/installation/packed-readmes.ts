@@ -22,7 +22,7 @@ type Replacements = Readonly<Record<string, string | undefined>>
 const POLL = { timeout: 240_000, interval: 200 }
 const ORDERS = "CREATE TABLE orders (id integer NOT NULL PRIMARY KEY, name text); INSERT INTO orders VALUES (1, 'ada')"
 
-/** `installed` resolves with a project that has all tarballs. */
+/** Defines the tests. `installed` resolves with a project in which all tarballs are installed. */
 export function testPackedReadmes(installed: () => Promise<string>, timeoutMs: number): void {
   const env: NodeJS.ProcessEnv = {
     ...outerEnvironment(),

@@ -33,7 +33,7 @@ const WORKFLOW = {
 }
 const IMAGE = 'images.example/team/millrace'
 
-/** Each package manager has a command that adds dependencies, one that runs their programs, and one that runs Node. */
+/** The package managers, each with its commands for adding dependencies, running their programs and running Node. */
 const MANAGERS = [
   { name: 'npm', add: ['npm', 'install'], exec: ['npx'], node: ['node'] },
   { name: 'pnpm', add: [...PNPM, 'add'], exec: [...PNPM, '--silent', 'exec'], node: ['node'] },
@@ -47,7 +47,7 @@ let registry: NpmRegistry
 
 async function run(cwd: string, [program = '', ...args]: readonly string[], env = registry.env): Promise<string> {
   const running = promisify(execFile)(program, args, { cwd, env })
-  // pnpm and Yarn report their errors on standard output.
+  // Include standard output in the error, because pnpm and Yarn print their errors there.
   const { stdout } = await running.catch((error: Error & { stdout: string }) => {
     throw new Error(`${error.message}${error.stdout}`)
   })
@@ -112,7 +112,7 @@ describe.skipIf(!HAS_NPM_REGISTRY)('A release', { timeout: TIMEOUT_MS }, () => {
 
   beforeAll(async () => {
     registry = await startNpmRegistry(join(directory, 'registry'), await freePort())
-    // This suite runs without a Docker engine.
+    // Skip the images, because this suite runs without a Docker engine.
     const options = ['--allow-dirty', '--image', IMAGE, '--without', HAS_HELM ? 'images' : 'images,chart']
     await run(ROOT, [process.execPath, 'scripts/release/main.ts', release, ...options], { ...process.env, ...WORKFLOW })
     published = (await publish(release)).map(({ name }) => name)

@@ -22,7 +22,7 @@ const TSCONFIG = {
 const ORDER = 'interface Order { customer: string, userId: string, total: number, createdAt: number }'
 const CLIENT = "client: import('@millrace/client').Client"
 const APP = "app: import('@millrace/streams').App"
-/** The variables that each page's snippets may assume the application defines. They must import everything else. */
+/** The variables that each page's snippets may use without defining them. Everything else must be imported. */
 const GIVEN: Readonly<Record<string, readonly string[]>> = {
   'develop/admin': [CLIENT],
   'develop/consumer': [CLIENT, 'url: string', 'charge: Handler', 'store: Handler', 'handle: Handler'],

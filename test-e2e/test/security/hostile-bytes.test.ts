@@ -488,7 +488,8 @@ describe('afterwards', () => {
     for (const { event } of lines) counts.set(event, (counts.get(event) ?? 0) + 1)
     process.stdout.write(`${[...counts].map(([event, count]) => `${count} × ${event}`).join('\n')}\n`)
     const intervals = Math.ceil((Date.now() - begun) / 10_000) + 1
-    // Connections are closed because of invalid frames, invalid requests, timeouts and the memory limit.
+    // Allow four lines per interval, one for each reason to close a connection: invalid frames, invalid requests,
+    // timeouts and the memory limit.
     for (const count of counts.values()) expect(count).toBeLessThanOrEqual(4 * intervals)
     expect(counts.get('closed a client connection')).toBeGreaterThan(0)
   })

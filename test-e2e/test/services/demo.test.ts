@@ -1,4 +1,4 @@
-// Runs `millrace demo --break`: a cluster of three processes, of which one is killed, and a program that is stopped.
+// Runs `millrace demo --break`, which kills one of its three nodes and stops one of its programs.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { createInterface } from 'node:readline'

@@ -1,4 +1,4 @@
-// A few kills of `npm run e2e -- registries`.
+// A short run of `npm run e2e -- registries`, with only a few kills.
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { FEW_INTERNAL_PARTITIONS, ProcessCluster } from '../../src/harness/cluster/process-cluster.ts'
 import { RegistryRun, SETTINGS } from '../../src/faults/registries/registry-run.ts'

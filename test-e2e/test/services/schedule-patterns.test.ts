@@ -16,7 +16,8 @@ const exec = promisify(execFile)
 const SCHEDULE = '__scheduled.orders'
 
 /**
- * Schedules the value `due` without a delay, and subscribes to `.*orders.*`. Resolves with what is assigned and read.
+ * Schedules the value `due` with no delay, and subscribes to `.*orders.*`. Resolves with the consumer's assignment and
+ * the records that it read.
  */
 type Program = (bootstrap: string) => Promise<string>
 

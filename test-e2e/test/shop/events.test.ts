@@ -1,4 +1,4 @@
-// A few events on one shop. `npm run e2e -- shop` has all of them.
+// Applies a few events to one shop deployment. `npm run e2e -- shop` runs all events.
 import { afterAll, describe, expect, it } from 'vitest'
 import { eventsNamed, randomPairs } from '../../src/features/shop/events.ts'
 import { EventRunner } from '../../src/features/shop/runner.ts'

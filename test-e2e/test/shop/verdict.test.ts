@@ -27,7 +27,8 @@ const NOTIFIED = {
 const BOTH_REMINDED = [reminded('a'), reminded('b')]
 
 /**
- * Two acknowledged orders, of which one was a dead letter, and an order with an unknown outcome that was not written.
+ * A valid run with three orders. Two were acknowledged, and one of those became a dead letter. The third has an unknown
+ * outcome, and was not written.
  */
 const CLEAN: Facts = {
   orders: [order('a', 'DE', 100), order('b', 'DE', 250), { ...order('unknown', 'DE', 7), acknowledgement: null }],

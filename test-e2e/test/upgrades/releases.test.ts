@@ -77,7 +77,8 @@ describe.each(releases)('release %s', (release) => {
       ['old', old],
     ] as const) {
       await view.createTopic(topic, [[1]], { 'retention.ms': '-1', 'segment.ms': '100' })
-      // kafkajs uses the timestamp of the first record for the batch if the last record has none.
+      // For the topic `young`, this creates a batch whose timestamp is too old: if the last record has no explicit
+      // timestamp, kafkajs uses the first record's.
       const messages = [
         { value: 'first', timestamp: old },
         { value: 'second', ...(second && { timestamp: second }) },
@@ -100,7 +101,8 @@ describe.each(releases)('release %s', (release) => {
     const often = { 'segment.ms': '100', 'min.cleanable.dirty.ratio': '0', 'max.compaction.lag.ms': '100' }
     await view.createTopic('prices', [[1]], { 'cleanup.policy': 'compact', ...often })
     const kafka = new Kafka({ brokers: cluster.bootstrap, logLevel: logLevel.NOTHING })
-    // Use a new producer for each value, because compaction keeps an emptied batch only if it is its producer's last.
+    // Use a new producer for each value, because compaction keeps an emptied batch only if it is a producer's last
+    // batch.
     for (const value of ['old', 'new', 'newest']) {
       const producer = kafka.producer({ idempotent: true })
       await producer.connect()

@@ -68,7 +68,7 @@ it.runIf(releases.includes(LAST_RELEASE))(
     await run(finalized, ['topic', 'alter', TOPIC, '--config', 'retention.ms=86400000'])
     await trimAndLose(finalized, 2)
 
-    // The older points are readable, but the release must not silently fall back to them.
+    // The release could read the older restore points, but must not silently fall back to them.
     const outdated = await start(released)
     await expect(restore(outdated)).rejects.toThrow('This release cannot read')
     await outdated.stop()
@@ -77,7 +77,7 @@ it.runIf(releases.includes(LAST_RELEASE))(
     expect(await restore(unfinalized)).toEqual(['c', 'd'])
     const node = unfinalized.node(1)
     await node.kill('SIGTERM')
-    // Remove the new setting, because the release refuses to start with an unknown one.
+    // Remove the new setting, because the release refuses to start with an unknown setting.
     writeFileSync(node.configFile, readFileSync(node.configFile, 'utf8').replace(UNFINALIZED, ''))
     node.start(released)
     await unfinalized.startAll()

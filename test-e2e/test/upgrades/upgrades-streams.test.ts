@@ -121,7 +121,7 @@ const PIECES = {
   steps: /^(hourly\.late|orders\n|const payments = )/,
 }
 
-/** The first release has no streams. */
+/** The releases to test. The first release is skipped, because it has no streams library. */
 const tested = releases.filter((release) => release !== FIRST_RELEASE)
 
 describe.each(tested)('streams of release %s', async (release) => {
@@ -271,7 +271,7 @@ describe.each(tested)('streams of release %s', async (release) => {
 
   it('leave snapshots from which a worker without the disk goes on', async () => {
     const stateDir = await runReleased('saved')
-    // A task makes its first snapshot when it starts.
+    // Start the released worker with snapshots enabled. Each task takes its first snapshot at startup.
     const made: string[] = []
     const options = { stateDir, snapshots: { to: join(directory, 'snapshots') }, log: logTo(made) }
     const released = await start(everyState(await libraryIn(pathOf), 'saved'), options)

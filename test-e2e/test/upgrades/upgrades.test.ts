@@ -152,7 +152,8 @@ describe.runIf(releases.includes(LAST_RELEASE))('the last release', () => {
     { timeout: 600_000 },
     async () => {
       const released = await releasedProgram(LAST_RELEASE)
-      // Each version must load the other's snapshots, with the state of the balancer and log starts in them.
+      // Take frequent snapshots, because each version must load the other's, including their balancer state and log
+      // start offsets.
       await startReleased(LAST_RELEASE, [
         'metadata.log.max.record.bytes.between.snapshots=1000',
         'auto.balance.enable=true',
@@ -212,7 +213,8 @@ describe.each(releases)('release %s', (release) => {
       await view.inSync(TOPIC, 3)
       await progress(writer, 50)
       if (id !== 2) continue
-      // A new controller must be able to place a topic on the last node with the released version.
+      // Make sure that an upgraded node is the controller. It must be able to place a topic on node 3, which still runs
+      // the release.
       if ((await view.controller()) === 3) {
         await cluster.node(3).kill('SIGKILL')
         cluster.node(3).start()
@@ -222,7 +224,7 @@ describe.each(releases)('release %s', (release) => {
       expect(await view.controller()).not.toBe(3)
       await view.createTopic('mixed', [[3, 1, 2]], { 'min.insync.replicas': '3' })
       expect(await view.inSync('mixed', 3)).toBe(3)
-      // The node may learn later than others that it is the leader.
+      // `writeTo` retries, because node 3 may not know yet that it is the leader.
       await writeTo(3, 'mixed', 'one')
       const refusal = await removeAndAdd(3).then(() => '', String)
       expect(refusal).toMatch(release === FIRST_RELEASE ? /upgrade 3/ : /^$/)
@@ -232,7 +234,7 @@ describe.each(releases)('release %s', (release) => {
     expect((await readBack(cluster.bootstrap, 'mixed', 0)).values).toEqual(['one'])
   })
 
-  // The first release has no TLS.
+  // Skip SSL for the first release, which has no TLS.
   it.each(release === FIRST_RELEASE ? ['PLAINTEXT'] : ['PLAINTEXT', 'SSL'])(
     'replicates to and from a node of the present version over %s',
     async (protocol) => {

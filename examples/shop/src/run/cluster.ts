@@ -42,8 +42,8 @@ export async function startCluster(directory: string): Promise<Cluster> {
     adminConfig: join(directory, 'admin.properties'),
     registryUrl: NODES.map((node) => `https://${address('registry', node)}`).join(),
     consoleUrl: `https://${address('console', 0)}`,
-    // Acknowledged records are on disk already, and no node remains to take over, so a controlled shutdown would gain
-    // nothing.
+    // Kill the nodes. A controlled shutdown would gain nothing: acknowledged records are already on disk, and no node
+    // remains to take over.
     close: async () => void (await Promise.all(nodes.map((node) => node.stop('SIGKILL')))),
   }
   try {

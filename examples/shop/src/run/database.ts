@@ -1,4 +1,4 @@
-// PostgreSQL: a temporary server on this machine, and a database of its own for each run of the shop.
+// Starts a temporary PostgreSQL server, and creates a separate database for each run of the shop.
 import { execFile, execFileSync } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { chownSync, existsSync, globSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -122,7 +122,7 @@ export async function createDatabase(serverUrl: string): Promise<string> {
   return url.href
 }
 
-/** Also drops the replication slot, which would otherwise make the server retain its WAL forever. */
+/** Drops the shop's database and its replication slot. A leftover slot would make the server retain its WAL forever. */
 export async function dropDatabase(serverUrl: string, url: string): Promise<void> {
   const name = new URL(url).pathname.slice(1)
   // The slot cannot be dropped until the server has noticed that its connector is gone.

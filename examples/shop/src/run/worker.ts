@@ -49,7 +49,7 @@ export async function ensureConnector(
       if (rejection !== reported) report(`The worker did not accept the connector ${name}: ${rejection}\n`)
       reported = rejection
     } catch {
-      // The worker does not listen yet. If it cannot start, its own output says why.
+      // The worker is not listening yet, so retry. It reports its own startup errors.
     }
     await sleep(250)
   }

@@ -22,7 +22,8 @@ async function signUp(): Promise<Customer> {
 }
 
 /**
- * The producer retries without duplicates. If it gives up, the order may have been written, so it is not sent again.
+ * Sends an order. If the producer exhausts its retries, we do not resend the order, because it may already have been
+ * written.
  */
 async function placeOrder(customer: Customer): Promise<void> {
   const order = { id: randomUUID(), customerId: customer.id, cents: randomInt(100, 20_000), placedAt: new Date() }

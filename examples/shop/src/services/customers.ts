@@ -15,7 +15,8 @@ export function customersConnector(database: URL): Record<string, string> {
     // After a restore or failover, the cluster may have lost changes that PostgreSQL no longer retains. In that case,
     // take a new snapshot instead of stopping.
     'snapshot.mode': 'when_needed',
-    // Write the row instead of the change event, and to `customers` instead of `shop.public.customers`.
+    // Unwrap each change event to a plain row, and route it to the topic `customers` instead of
+    // `shop.public.customers`.
     transforms: 'row,route',
     'transforms.row.type': 'ExtractNewRecordState',
     'transforms.route.type': 'RegexRouter',

@@ -9,7 +9,7 @@ const queue = client.queue({ group: 'emails', topics: ['emails'], value: json<Em
 const producer = client.producer()
 process.once('SIGTERM', () => void client.close())
 
-/** A payment cancels the reminder that billing has scheduled. It is safe to repeat. */
+/** Pays an invoice, which cancels the reminder that billing has scheduled. Safe to call repeatedly. */
 async function pay({ orderId, invoicedAt }: Email): Promise<void> {
   await producer.cancel({ topic: 'payment-reminders', scheduleId: orderId })
   ledger.recordPayment({ orderId, invoicedAt, paidAt: Date.now() })

@@ -1,4 +1,4 @@
-// The one function that judges any run of the shop.
+// Decides whether a run of the shop produced correct results.
 import { type Invoice, PAYMENT_TERM_MS, type PaymentReminder } from '../records.ts'
 import type { LedgerOrder, Payment } from './ledger.ts'
 
@@ -20,7 +20,7 @@ export interface Facts {
   readonly emailsSent: readonly string[]
   readonly deadLetters: readonly string[]
   readonly sentBack: readonly string[]
-  /** How many records of `orders` each of its consumer groups has not processed yet. */
+  /** The lag of each consumer group on the `orders` topic, in records. */
   readonly lag: Readonly<Record<string, number>>
 }
 
@@ -87,7 +87,10 @@ function checkReminders(placed: readonly LedgerOrder[], reminders: readonly stri
   ]
 }
 
-/** A payment at or after the due time may or may not stop the reminder. */
+/**
+ * Checks the payment reminders. If a payment was made at or after the due time, its reminder may or may not have been
+ * delivered.
+ */
 function checkPaymentReminders(placed: readonly LedgerOrder[], { payments, paymentReminders }: Facts): string[] {
   const ids = new Set(placed.map(({ id }) => id))
   const paid = Map.groupBy(payments, ({ orderId }) => orderId)

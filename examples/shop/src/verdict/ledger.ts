@@ -15,7 +15,9 @@ export interface LedgerOrder {
   readonly hour: string
   readonly country: string
   readonly cents: number
-  /** Null if checkout never learned the outcome. Such an order may or may not be in the topic. */
+  /**
+   * The order's acknowledgement, or null if checkout received none. An unacknowledged order may still be in the topic.
+   */
   readonly acknowledgement: Acknowledgement | null
 }
 

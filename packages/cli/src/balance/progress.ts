@@ -37,7 +37,7 @@ export class ProgressPrinter extends MoveProgress {
     this.stderr.write(this.isTerminal ? `\r\u001B[K${line}` : `${line}\n`)
   }
 
-  /** Ends the line on a terminal, so that other text can follow. */
+  /** Clears the progress line on a terminal, so that other text can follow. */
   endLine(): void {
     if (this.isTerminal && !this.json) this.stderr.write('\r\u001B[K')
   }

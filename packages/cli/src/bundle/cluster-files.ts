@@ -8,7 +8,9 @@ const TOPICS_PER_REQUEST = 200
 
 /**
  * The checks whose findings are safe to put in a bundle, because they contain only names and numbers. Other checks can
- * quote a setting's value or an object store error. The retries check quotes application errors only on request.
+ * quote a setting's value or an object store error.
+ *
+ * The `retries` check is safe because it omits application error messages by default.
  */
 const QUOTABLE_CHECKS: ReadonlySet<CheckResult['check']> = new Set([
   'addresses',
@@ -25,7 +27,7 @@ const QUOTABLE_CHECKS: ReadonlySet<CheckResult['check']> = new Set([
   'versions',
 ])
 
-/** Adds what any client can learn about the cluster and its topics. */
+/** Adds the cluster and topic information that is available through the admin API. */
 export async function addClusterFiles(bundle: BundleContents, admin: Admin): Promise<void> {
   const cluster = await bundle.attempt('the brokers', admin.describeCluster({ ...LIMITS, includeFenced: true }))
   const features = await bundle.attempt('the feature levels', admin.features.describe(LIMITS))

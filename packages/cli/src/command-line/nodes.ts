@@ -255,8 +255,8 @@ export function addChaos(program: Command): void {
     .option('--containers <names>', 'containers of the existing cluster to kill, pause and restart')
     .option('--json', 'print the result as one line of JSON')
     .action(async (options, command: Command) => {
-      // Only an explicit option selects the user's cluster. An environment variable alone must not redirect a local
-      // run.
+      // Use an existing cluster only if it is named on the command line. An environment variable alone must not
+      // redirect a local run to that cluster.
       const isNamed = options.bootstrap !== undefined || command.getOptionValueSource('commandConfig') === 'cli'
       await (
         await import('../commands/checks/chaos.ts')

@@ -1,4 +1,5 @@
-// The scripts pass the words of the command line to `millrace completion SHELL --complete`, so they never get stale.
+// Shell completion. The scripts call `millrace completion SHELL --complete` for their candidates, so they never go
+// stale.
 import { homedir } from 'node:os'
 import type { Argument, Command, Option } from 'commander'
 import type { ConnectionOptions } from '../client-settings.ts'

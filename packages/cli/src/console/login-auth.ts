@@ -41,8 +41,8 @@ export function loginAuth(
 }
 
 /**
- * Whether the registry shares its users with the cluster. If the console logs in to it under a different identity, the
- * registry has its own users and must not be sent cluster passwords.
+ * Whether the registry has the same users as the cluster. If the console uses different logins for the two, the
+ * registry has separate users and must not be sent cluster passwords.
  */
 function hasClusterUsers({ url, auth }: RegistryConnection, consoleUser: string): boolean {
   if (auth !== undefined) return 'username' in auth && auth.username === consoleUser
@@ -55,8 +55,8 @@ function withoutCredentials({ url, tls }: RegistryConnection): RegistryConnectio
 }
 
 /**
- * Returns a registry client that logs in as the user, or null if the registry allows anonymous access. A registry that
- * does not respond is not trusted to authorize the user.
+ * Returns a registry client that logs in as the user, or null if the registry allows anonymous access. We rely on the
+ * registry for authorization only if it rejected our anonymous probe with a 401.
  */
 async function registryAs(
   registry: RegistryConnection,

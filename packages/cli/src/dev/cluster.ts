@@ -48,11 +48,11 @@ export interface NodePorts {
   /** The port for inter-node connections. */
   readonly peer: number
   readonly http: number
-  /** The port of the schema registry, or null if the node runs none. Only the first node can run it. */
+  /** The schema registry's port, or null if this node has no registry. Only the first node can have one. */
   readonly registry: number | null
   /**
-   * The port of extra listeners that advertise their bind address. It is needed when the `client` listener advertises a
-   * different address.
+   * The port for extra listeners that advertise their own bind address. They are needed when the main client listener
+   * advertises some other address.
    */
   readonly spare?: number
   /** Overrides for the default settings, which make the node listen on 127.0.0.1. */

@@ -19,7 +19,7 @@ interface EmbeddedConsoleOptions {
 }
 
 /**
- * The console's startup is delayed by this time so that clients are served first. Opening the console starts it
+ * How long to delay the console's startup, so that Kafka clients are served first. A request to the console starts it
  * immediately.
  */
 const START_AFTER_MS = 3_000

@@ -17,9 +17,9 @@ const OTHER_PORTS_DISTANCE = 100
 const LOWEST_OTHER_PORT = 9_192
 
 /**
- * Allocates the ports of each node. The user chooses the client ports. Other ports default to fixed offsets from those,
- * or to free ports if they are taken. `--port 0` picks free ports throughout. `workerPort` is the Connect worker's
- * port, if any.
+ * Allocates the ports of each node. The user chooses the client ports. Every other port defaults to a fixed offset from
+ * the client port, or to a free port if that one is taken. `--port 0` picks free ports throughout. `workerPort` is the
+ * Connect worker's port, if any.
  *
  * Throws `MillraceError` PORT_TAKEN, with suggestions, if a port that the user chose is in use.
  */
@@ -91,7 +91,10 @@ class PortAllocator {
     this.used.push(...ports)
   }
 
-  /** Reserves `count` consecutive ports from the one that an option sets. Returns null if the option was not given. */
+  /**
+   * Reserves `count` consecutive ports, starting at the option's value `first`. Returns null if the option was not
+   * given.
+   */
   async choose(option: string, first: number | undefined, count: number): Promise<readonly number[] | null> {
     if (first === undefined) return null
     const ports = portRange(first, count)
@@ -138,16 +141,16 @@ async function otherPort(port: number, nodes: number, host: string): Promise<num
 }
 
 /**
- * Whether the port is also free on all other addresses. If not, the OS may let two processes listen on it, and the
- * other process's clients could reach ours.
+ * Whether the port is free on all addresses. If another process listens on it at a different address, that process's
+ * clients could reach us by mistake.
  */
 async function isAlone(port: number): Promise<boolean> {
   return (await listenProblem('::', port)) !== 'EADDRINUSE'
 }
 
 /**
- * Returns the error from binding the port, or null. A wildcard host is also probed on 127.0.0.1: macOS and Windows
- * allow the wildcard bind even if another process holds that address and would receive its connections.
+ * Returns the error from binding the port, or null if it is free. For a wildcard host we also try 127.0.0.1, because
+ * macOS and Windows allow a wildcard bind even when another process is listening there.
  */
 async function problemAt(host: string, port: number): Promise<string | null> {
   return (await listenProblem(host, port)) ?? (ownHost(host) === host ? null : listenProblem(ownHost(host), port))

@@ -23,7 +23,7 @@ export async function startInProcess(
   const log = new NodeLog({ output, clock: new SystemClock(), config }, options.verbose === true ? 'info' : 'warn')
   const world = dir === null ? inMemory(log.logger('root')) : productionWorld({ log: log.logger('root') })
   const { client: port, spare } = ports
-  // Addresses that the user has chosen are advertised to all clients.
+  // If the user chose the advertised address, use it for all clients, including neighbouring containers.
   const isChosen = options.advertise !== undefined || options.advertiseFile !== undefined
   const streams = spare === undefined || isChosen ? world.streams : withNeighbours(world.streams, { port, spare })
   const node = await startNode({ ...world, streams }, config, {

@@ -39,11 +39,11 @@ function ownGateways(): readonly string[] {
 }
 
 /**
- * Lets one port serve both a container's host and neighbouring containers.
+ * Lets one port serve both a container's host and its neighbours (other containers on the same network).
  *
- * A connection to `port` from a neighbour is handed to the listener that advertises our address in the neighbour's
- * network. A connection through a published port stays with the main listener. We recognise it by its source: the
- * gateway, our own address, or an address outside our networks.
+ * A neighbour's connection to `port` is handed to the listener that advertises our address on that network. A
+ * connection through a published port stays with the main listener. Such a connection comes from the gateway, from our
+ * own address, or from outside our networks.
  */
 export function withNeighbours(
   streams: ByteStreams,

@@ -65,6 +65,6 @@ export function removeNodeFiles(dir: string, id: number): void {
   try {
     rmdirSync(dir)
   } catch {
-    // The directory still has files of another node, or another node has just deleted it.
+    // Ignore the error: another node still has files in the directory, or has just deleted it.
   }
 }

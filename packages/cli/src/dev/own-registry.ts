@@ -1,13 +1,16 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { printError } from '../output.ts'
 
-/** The first request starts the node's service process, so this matches the startup time that its watchdog allows. */
+/**
+ * How long to wait for the registry. The first request starts the service process, so we allow as much time as the
+ * watchdog allows for that startup.
+ */
 const TIMEOUT_MS = 60_000
 const POLL_INTERVAL_MS = 50
 
 /**
- * The URL of the schema registry, once it responds. Null on timeout, or if another process took the port first; the
- * cluster runs regardless.
+ * Waits for the schema registry to respond, and returns its URL. Returns null on timeout or if another process took the
+ * port, neither of which stops the cluster.
  */
 export async function registryAt(url: string, clusterId: string, timeoutMs = TIMEOUT_MS): Promise<string | null> {
   // The timeout also covers the response, because another process on the port may never send one.

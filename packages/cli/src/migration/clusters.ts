@@ -41,7 +41,7 @@ export async function openSource(file: string): Promise<Client> {
     await source.admin.describeCluster({ timeoutMs: FIRST_RESPONSE_MS })
     return source
   } catch (error) {
-    // The source is reachable but too old, which each command reports in its own way.
+    // The source is reachable but runs an unsupported version. Leave it to the command to report that.
     if (isUnsupported(error)) return source
     await source.close({ timeoutMs: 0 })
     const addresses = [connection.bootstrap].flat().join()

@@ -62,7 +62,7 @@ export class NodeProcess {
   private readonly failedToStart: (code: number) => void
 
   /**
-   * `failedToStart` is called if the process exits before it has ever served requests, which indicates bad settings.
+   * `failedToStart` is called if the process exits without ever having served requests, which indicates bad settings.
    */
   constructor(node: MachineNode, launch: LaunchOptions, failedToStart: (code: number) => void) {
     this.node = node
@@ -74,7 +74,7 @@ export class NodeProcess {
     const { id, overrides } = this.node
     this.stopping = false
     const settings = overrides.flatMap((setting) => ['--override', setting])
-    // When the IPC channel closes the node stops cleanly.
+    // Open an IPC channel, so that the node stops cleanly if this process dies.
     const child = spawn(process.execPath, [...this.launch.ofNode, MAIN, 'server', ...this.launch.args, ...settings], {
       stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
       ...currentSystem().background,
@@ -109,8 +109,8 @@ export class NodeProcess {
   }
 
   /**
-   * Forwards a caller's request to the node's HTTP endpoint. Null on timeout. The request uses the IPC channel, so it
-   * needs no credentials of its own.
+   * Forwards a request to the node's HTTP endpoint over the IPC channel, so no extra credentials are needed. Returns
+   * null on timeout.
    */
   async request(path: string, caller: HttpCaller | null): Promise<NodeResponse | null> {
     const { child } = this

@@ -30,7 +30,7 @@ export async function undrainedNodes({ admin }: Client, drained: BrokerDirectory
   return others.filter(({ id, fenced }) => fenced || used.some(({ broker }) => broker === id)).map(({ id }) => id)
 }
 
-/** The entry of `log.dirs` in the machine's file from which a directory is derived. */
+/** Returns the `log.dirs` entry in the machine's shared properties file that this directory belongs to. */
 function configuredPath({ broker, path }: BrokerDirectory): string {
   return join(path, broker < ID_DISTANCE ? '.' : '../..')
 }

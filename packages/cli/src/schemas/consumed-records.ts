@@ -12,8 +12,8 @@ export interface DecodeOptions extends RegistryOptions {
 }
 
 /**
- * Decodes the keys and values that have a schema, and leaves the rest null in `decoded`. Rejects only if the registry
- * is unavailable.
+ * Decodes the keys and values that have a schema. For those without one, the entry in `decoded` is null. Rejects only
+ * if the registry is unavailable.
  */
 export type Decode = (records: readonly ConsumedRecord[]) => Promise<readonly DecodedRecord[]>
 

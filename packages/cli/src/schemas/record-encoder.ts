@@ -12,7 +12,7 @@ export interface EncodeOptions extends RegistryOptions {
   readonly schema?: string
   /** The other schemas that the value schema references. */
   readonly reference?: readonly string[]
-  /** Whether a registry was given on the command line. If so, some other option must make use of it. */
+  /** Whether `--registry` was given on the command line. It is an error if no other option needs the registry. */
   readonly hasRegistry?: boolean
   /** Selects the message type if the Protobuf schema defines several. */
   readonly message?: string

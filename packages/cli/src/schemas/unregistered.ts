@@ -9,12 +9,12 @@ import type { Incompatibility, ResolvedReference } from '@millrace/registry-serv
 import { toRegister } from './given-schemas.ts'
 import type { DirectorySchema } from './schema-directory.ts'
 
-/** The schemas of a directory by their subjects. */
+/** A directory's schemas, keyed by subject. */
 export type SchemaDirectory = ReadonlyMap<string, DirectorySchema>
 
 /**
- * Whether a schema references files in its directory whose current content is not registered. The registry cannot check
- * such a schema.
+ * Whether a schema references a file in its directory that is new or has changed since it was registered. The registry
+ * cannot check such a schema.
  */
 export function usesUnregistered(
   { references }: DirectorySchema,
@@ -33,7 +33,7 @@ export function withUnregistered(
   const { references = [], ...rest } = toRegister(schema, known)
   const filled = references.map((reference) => {
     const used = reference.version === undefined ? dir.get(reference.subject ?? '') : undefined
-    // With `--reference` a schema may use an earlier version of its own subject.
+    // Do not inline a reference to the schema's own subject. With `--reference`, that names an earlier version.
     if (used === undefined || used.subject === schema.subject) return reference
     const { schema: text, references: inner = [] } = withUnregistered(used, dir, known)
     return { ...reference, schema: text, references: inner }

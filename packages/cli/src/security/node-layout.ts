@@ -83,7 +83,7 @@ export function withExternal(layouts: readonly NodeLayout[], addresses: readonly
   })
 }
 
-/** The containers of `deploy/compose.secure.yaml`. */
+/** Lays out a cluster for the containers in `deploy/compose.secure.yaml`. */
 export function containerLayouts(nodes: number): readonly NodeLayout[] {
   return hostLayouts(ids(nodes).map((id) => `n${id}`)).map((layout) => ({
     ...layout,

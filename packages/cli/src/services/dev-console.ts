@@ -15,8 +15,8 @@ export interface DevConsoleSettings {
 }
 
 /**
- * Starts the console of a development cluster. It allows changes without a login, because the brokers on the same
- * address do too. Cross-origin requests are always rejected.
+ * Starts the console of a development cluster. Like that cluster's brokers, it allows changes without a login.
+ * Cross-origin requests are always rejected.
  */
 export function startDevConsole(
   { world, serve }: ServiceContext,

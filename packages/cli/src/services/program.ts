@@ -44,7 +44,7 @@ export function runServiceProcess(): void {
   readMessages(process.stdin, (message) => channel.receive(message as ChannelMessage))
 }
 
-/** When a container runs out of memory, the OOM killer should choose a query, then this process, then the node. */
+/** Raises this process's OOM score, so that the OOM killer picks it after any query process but before the node. */
 function raiseOomScore(): void {
   try {
     const path = '/proc/self/oom_score_adj'

@@ -1,4 +1,4 @@
-// The cases that need a cluster of their own.
+// Tests of `millrace apply` that each need their own cluster.
 import { join } from 'node:path'
 import { createClient } from '@millrace/client'
 import { schemaRegistry } from '@millrace/registry'

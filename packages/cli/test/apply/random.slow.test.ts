@@ -228,7 +228,7 @@ it.each(SEEDS)(
       const file = await loadClusterFile(write(document), { env: { P: 'secret' } })
       const plan = await planCluster(file, target)
       expect(await settledFacts()).toEqual(before)
-      // Some files are abandoned, so that the next one starts from a partial state.
+      // Sometimes give up after one attempt, so that the next file is applied to a partially updated cluster.
       const attempts = draw.chance(20) ? 1 : Infinity
       let outcome = ''
       for (let attempt = 0; attempt < attempts && outcome !== 'done'; attempt++) {

@@ -21,7 +21,7 @@ const contents = async (cluster: TestCluster, topic: string) =>
     .toSorted()
 const millrace = (cluster: TestCluster, ...args: string[]) => run([...args, ...connectTo(cluster)])
 
-/** A site whose clusters take restore points only on request. */
+/** A test bucket (`Site`) whose clusters take restore points only on request. */
 class Site extends QuickSite {
   override cluster(options: TestClusterOptions = {}): Promise<TestCluster> {
     const rarely = {
@@ -60,7 +60,7 @@ async function transact(cluster: TestCluster, topics: readonly string[]): Promis
   await write('decided', () => {})
 }
 
-/** Makes a node's downloads of the packs that match `isHeld` hang until the node restarts. */
+/** Stalls a node's downloads of the backup packs that match `isHeld`, until the node restarts. */
 function holdPacks(cluster: TestCluster, id: number, isHeld: (key: string) => boolean): void {
   const store = tieringOf(cluster, id).unguardedStore
   const get = store.get.bind(store)

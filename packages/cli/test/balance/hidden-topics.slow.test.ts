@@ -34,7 +34,8 @@ it('a user who cannot see all topics of a broker cannot drain it', async () => {
   await using bob = clientOf('bob')
   const view = await viewCluster(bob.admin)
   expect(view.topics.map(({ name }) => name)).not.toContain('secrets')
-  // Broker 9 does not respond. Each rejection takes a few seconds, so run them in parallel.
+  // Check a running broker (1) and one that does not respond (9). Run both in parallel, because each takes a few
+  // seconds.
   await Promise.all(
     [1, 9].map((id) =>
       expect(rejectHidden(bob, view, id)).rejects.toThrow(/topics that you are not authorized to describe/),

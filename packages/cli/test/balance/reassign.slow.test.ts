@@ -18,7 +18,7 @@ async function replicas(topic: string): Promise<readonly (readonly number[])[]> 
   return (await cluster.client.admin.describeTopic(topic)).partitions.map((partition) => partition.replicas)
 }
 
-/** A topic whose replication is throttled so much that new replicas receive nothing. */
+/** Creates a topic whose replication is throttled so heavily that new replicas receive nothing. */
 async function held(name: string): Promise<void> {
   const { admin } = cluster.client
   await admin.createTopic({ name, partitions: 1, replicationFactor: 1 })

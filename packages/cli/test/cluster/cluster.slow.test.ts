@@ -40,8 +40,8 @@ function traffic({ client }: TestCluster, topic: string) {
   const end = async (): Promise<void> => {
     state.over = true
     await writing
-    // Wait only if records are outstanding. A consumer that has already read the last record would never notice the
-    // end.
+    // Wait for the consumer only if records are outstanding. Otherwise it would block forever, waiting for another
+    // record.
     if (read.size < sent.length) await reading
   }
   return { sent, read, end }

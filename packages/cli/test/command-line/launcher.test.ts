@@ -5,7 +5,7 @@ import { expect, it } from 'vitest'
 function poolSizeBeforeImport(command: string, env: NodeJS.ProcessEnv = {}): string | undefined {
   const launcher = readFileSync(new URL('../../../../scripts/launcher.cjs', import.meta.url), 'utf8')
   const code = `${launcher.split('void import')[0]}}`
-  // Stub `require`. The launcher calls only the version check, for which null means that the version is supported.
+  // Stub `require`. The launcher uses it only for the version check, where null means "supported".
   runInNewContext(code, {
     require: () => () => null,
     process: { versions: process.versions, argv: ['node', 'millrace', command], env },

@@ -89,7 +89,7 @@ describe('millrace produce', () => {
     expect(stderr).toMatch(
       /2 records were not written: input lines 2, 3\.\nThe input was not read from line 4 on\.\nLine 2: no broker acknowledged it/,
     )
-    // The system may deliver pending signals in any order.
+    // Accept either exit code, because the OS may deliver pending signals in any order.
     expect([130, 143]).toContain(code)
   })
 

@@ -174,7 +174,7 @@ describe('millrace dev', () => {
 
   it.each([
     ['its terminal is closed', ['SIGHUP'], [0]],
-    // The system may deliver pending signals in any order.
+    // Accept either exit code, because the OS may deliver pending signals in any order.
     ['Ctrl-C is followed by another signal', ['SIGINT', 'SIGTERM'], [130, 143]],
     ['it is killed', ['SIGKILL'], [null]],
   ] as const)('leaves no process and no folder behind when %s', async (_, signals, exitCodes) => {

@@ -94,7 +94,7 @@ test.each([
 
 test('millrace scheduler refuses to run on Millrace', async () => {
   await using fresh = await createTestCluster({ topics: { emails: {} } })
-  // Run twice, because no schedule topic exists yet during the first run.
+  // Run twice, to cover both cases: before and after a schedule topic exists.
   for (let attempt = 0; attempt < 2; attempt++)
     expect(await run(['scheduler', '*', ...connectTo(fresh)])).toMatchObject({
       code: 1,

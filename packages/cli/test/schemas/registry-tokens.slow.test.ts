@@ -61,8 +61,8 @@ it.each(['azp', 'service'])(
     expect(await register('salaries-value', ada)).toBe(403)
     expect(await register('orders-value', token({ [claim]: 'bob', sub: 'ada' }))).toBe(403)
     expect(await register('orders-value', token({ sub: 'ada' }))).toBe(401)
-    // Brokers cannot confirm a user name that contains a comma, so the registry uses the claim that they confirmed for
-    // earlier tokens.
+    // The registry cannot verify a user name with a comma against the brokers. It reads the name from the token claim
+    // that worked for earlier tokens.
     expect(await register('bills-value', token({ [claim]: 'CN=bob,O=shop' }))).toBe(200)
   },
 )

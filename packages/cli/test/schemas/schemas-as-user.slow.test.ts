@@ -17,8 +17,8 @@ let nodeRegistry: string
 let salaryId: number
 
 /**
- * `ada` may use topics that start with `orders`. Two indirect paths lead to the `salaries-value` schema: its alias
- * `orders-key`, and a record in `orders.odd` that uses it.
+ * User `ada` may use only topics that start with `orders`. She could reach the forbidden `salaries-value` schema in two
+ * ways: through its alias `orders-key`, or through a record in `orders.odd` that uses it.
  */
 beforeAll(async () => {
   const [consolePort, registryPort] = await freePorts(2)

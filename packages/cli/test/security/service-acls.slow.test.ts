@@ -21,7 +21,7 @@ beforeAll(async () => {
 })
 afterAll(() => cluster.close())
 
-/** Starts a service of this kind, and returns a function that returns its output so far. */
+/** Starts a service of this kind. The returned function gives the service's output so far. */
 function started(kind: (typeof KINDS)[number], login: readonly string[]): () => Promise<string> {
   if (kind === 'monitor')
     return async () => {
@@ -53,7 +53,7 @@ it.each(CASES)('a $kind without $operation on its $resourceType names that ACL',
   await admin.acls.delete([acl])
   if (acl.operation === 'create') await admin.deleteTopic(acl.resourceName).catch(() => undefined)
   const output = started(kind, connectTo(login))
-  // Describing one group needs an ACL only for that group.
+  // Expect the hint to name only group `billing`, because that is the group that the monitor describes.
   const resourceName = kind === 'monitor' && acl.resourceType === 'group' ? 'billing' : acl.resourceName
   const command = grantCommand(acl.principal, { ...acl, resourceName } as MissingPermission)
   await expect.poll(async () => commandsIn(await output()), { timeout: 60_000 }).toContain(command)

@@ -67,7 +67,7 @@ it('lets users log in with their cluster credentials, and shows only what they m
     fetch(`${url}/login`, { method: 'POST', body: new URLSearchParams({ user, password }), redirect: 'manual' })
   expect(await topicsAt(url)).toBe(401)
   expect((await enter('ada', 'wrong')).status).toBe(401)
-  // With HTTP Basic, these would encode the same as the valid credentials.
+  // This wrong user and password must be rejected, although their HTTP Basic encoding equals that of the valid login.
   expect((await enter('ada:pass', 'word')).status).toBe(401)
   const cookie = (await enter('ada', users.ada)).headers.get('set-cookie')?.split(';')[0]
   await expect.poll(() => topicsAt(url, cookie)).toEqual(['orders'])

@@ -102,10 +102,7 @@ export function createBroker(world: World, config: BrokerConfig): Broker {
   return new BrokerNode(world, config)
 }
 
-/**
- * Builds the components of the broker in dependency order. Where two of them depend on each other, `connect` injects
- * the second into the first.
- */
+/** Builds the broker's components in dependency order. Circular dependencies are injected afterwards with `connect`. */
 class BrokerNode implements Broker, BrokerInspection {
   readonly context: BrokerContext
   readonly lags: LagService
@@ -135,7 +132,8 @@ class BrokerNode implements Broker, BrokerInspection {
     const { schedule, pending, responses } = turn
     const partitionLogger = new PartitionLogger(host.log, schedule)
 
-    // All components use the trusted clock. If a directory stalls, log I/O waits, while all other disk calls fail fast.
+    // Wrap the host's clock and disk. All components use the trusted clock. Log I/O (`logWorld`) waits for a stalled
+    // directory, while other disk calls (`world`) fail fast.
     const clock = (this.clock = new TrustedClock(host, config.nodeId))
     const logWorld = Object.create(host, { clock: { value: clock } }) as World
     const logEnv: BrokerEnv = { world: logWorld, config, counters, partitionLogger, schedule }

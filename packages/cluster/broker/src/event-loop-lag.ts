@@ -1,7 +1,7 @@
 import { RateLimitedLog, type World } from '@millrace/base'
 import type { BrokerCounters } from './metrics.ts'
 
-/** Timers are this late even on an idle event loop. */
+/** The normal lateness of a timer on an idle event loop. */
 const TIMER_RESOLUTION_US = 2_000
 /** A tick that is later than this is treated as a stall of the event loop. */
 const STALL_US = 20_000
@@ -34,8 +34,8 @@ export class EventLoopLag {
     counters.stalledUs += lateUs
     counters.worstStallUs = Math.max(counters.worstStallUs, lateUs)
     if (lateUs >= LOGGED_STALL_US) this.log.warn('stall', { ms: Math.round(lateUs / 1000) }, 'the event loop stalled')
-    // Keep a recent long stall on record instead of the short stalls caused by its backlog, because the requests that
-    // it delayed are still waiting.
+    // Do not let a short stall overwrite the record of a recent, longer one. Requests delayed by the longer stall are
+    // still waiting.
     const lastUs = this.stallEndedUs - this.stallBeganUs
     if (lateUs < lastUs && nowUs - this.stallEndedUs < lastUs) return
     this.stallBeganUs = nowUs - lateUs
@@ -43,11 +43,10 @@ export class EventLoopLag {
   }
 
   /**
-   * Estimates how much of a wait for disks or followers was actually event loop delay, since results are noticed only
-   * in the next turn.
+   * Estimates how much of a wait for disks or followers was really event loop delay.
    *
-   * A write needs about two turns, and a timer is late by half a turn on average. A stall during the wait counts in
-   * full, even if no tick has detected it yet.
+   * Results are noticed only in the next turn. A write needs about two turns, and a timer is late by half a turn on
+   * average. A stall during the wait counts in full, even if no tick has detected it yet.
    */
   shareOf(fromUs: number, nowUs: number): number {
     const stalledUs = this.stallEndedUs - Math.max(fromUs, this.stallBeganUs)

@@ -48,8 +48,8 @@ export class IgnoredSettings {
   }
 
   /**
-   * Logs if the file's `min.insync.replicas` is ignored. It only initializes a new cluster, because all nodes must use
-   * the same value.
+   * Logs a message if the file's `min.insync.replicas` is ignored. All nodes must use the same value, so the file's
+   * value applies only when a cluster is created.
    */
   private checkFile(): void {
     const value = this.file.get(MIN_ISR)

@@ -13,9 +13,7 @@ export interface ReplicaInspection {
   readonly image: PartitionImage
   readonly log: PartitionLog
   readonly machine: Omit<PartitionMachine, 'step' | 'offsetsSent'>
-  /**
-   * Increases with every input of the state machine: while it stays the same, nothing about the replica has changed.
-   */
+  /** A counter that increases with every state machine input. If it is unchanged, so is the replica. */
   readonly steps: number
   /** Throws `BrokenInvariant` if the replica's state is inconsistent. Call it only between events. */
   checkInvariants(): void
@@ -26,7 +24,7 @@ export interface BrokerInspection {
   readonly phase: BrokerStatus['phase']
   /** The broker epoch, or -1 before the first registration. */
   readonly brokerEpoch: number
-  /** The image contains the current registration of this broker. */
+  /** Whether the metadata image contains this broker's current registration. */
   readonly applied: boolean
   readonly image: ClusterImage
   /** The broker's counters. `replicaSteps` increases whenever any replica changes. */

@@ -59,7 +59,7 @@ export class Lifecycle {
   private drainTimer: Timer | null = null
   private controllerTimer: Timer | null = null
   private appliedAtUs = 0
-  /** No log directory could be opened. */
+  /** Whether all log directories failed to open. */
   private openFailed = false
 
   constructor(env: BrokerEnv, deps: LifecycleDeps) {
@@ -94,7 +94,7 @@ export class Lifecycle {
     membership.start(previousBrokerEpoch)
   }
 
-  /** The image changed, and it contains the current registration of this broker. */
+  /** Called after a metadata change, provided that the image contains this broker's current registration. */
   imageChanged(): void {
     this.deps.disks.usedProducerIds.raise(this.deps.membership.image.nextProducerId)
     this.checkStarted()
@@ -110,8 +110,8 @@ export class Lifecycle {
     membership.pauseDetector.mayServe()
     this.checkStarted()
     disks.clockCheckpoints.tick()
-    // Do not advance the generations while fenced. If a directory was found to be a restored copy, elections may still
-    // depend on that.
+    // Do not advance the directory generations while fenced. That would clear the mark on a directory restored from a
+    // backup, which leader elections may still need.
     if (this.phase === 'running' && !membership.fenced) disks.generations.tick()
   }
 
@@ -158,8 +158,8 @@ export class Lifecycle {
   }
 
   /**
-   * Ends the controlled shutdown if there is no controller for a while: the last nodes of a cluster must be able to
-   * stop.
+   * Abandons the controlled shutdown after some time without a controller, so that the last nodes of a cluster can
+   * still stop.
    */
   private watchForController(withoutUs: number): void {
     if (this.phase !== 'draining') return
@@ -168,7 +168,7 @@ export class Lifecycle {
     this.controllerTimer = this.env.world.timers.after(CONTROLLER_CHECK_US, () => this.watchForController(next))
   }
 
-  /** The controller has moved all leaderships. */
+  /** Called when the controller has moved all leaderships off this broker. */
   mayShutDown(): void {
     if (this.phase !== 'draining') return
     this.env.world.log.info({}, 'leaderships handed over')

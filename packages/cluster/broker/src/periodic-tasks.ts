@@ -39,7 +39,7 @@ export interface TickEvents {
   tenthTick(): void
 }
 
-/** What a broker does at intervals: ticks of the replicas, retention, compaction, checkpoints, expiry of producers. */
+/** Runs the broker's periodic work: replica ticks, retention, compaction, checkpoints and producer expiry. */
 export class PeriodicTasks {
   private readonly env: BrokerEnv
   private readonly deps: PeriodicTasksDeps
@@ -67,7 +67,7 @@ export class PeriodicTasks {
     )
   }
 
-  /** To be called once the log directories are open. */
+  /** Starts the periodic disk tasks. Call it once the log directories are open. */
   startDiskTasks(): void {
     const checkpoint = (): void => this.deps.directories.checkpoint()
     this.every('checkpoint', () => LIMITS.checkpointIntervalUs, checkpoint)
@@ -186,7 +186,7 @@ export class PeriodicTasks {
       this.deps.directories.compact({ ...settings, nowMs: () => clock.earliestMs(), tombstoneClock })
   }
 
-  /** The current settings of this broker: some can be changed while it runs. */
+  /** This broker's current settings, including dynamic changes. */
   private get properties(): Properties {
     const { config } = this.env
     const { membership } = this.deps
@@ -210,7 +210,7 @@ function compactionSettings(properties: Properties): CompactionSettings | null {
   const readSetting = (name: string): string => brokerConfigValue(properties, name)
   if (!parseBoolean(readSetting('log.cleaner.enable'))) return null
   return {
-    // With a rate of 0 a compaction would never end.
+    // Enforce a positive rate, or compaction would never finish.
     bytesPerSecond: Math.max(1, Number(readSetting('log.cleaner.io.max.bytes.per.second'))),
     keyMapBytes:
       properties.get(KEY_MAP) === undefined ? BUDGETS.compactionKeyBytes : parseInteger(readSetting(KEY_MAP)),

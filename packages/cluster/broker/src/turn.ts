@@ -66,13 +66,13 @@ export class PendingReplicas {
     this.schedule = schedule
   }
 
-  /** Clients have produced batches to this leader. */
+  /** Schedules a write of the batches that clients have produced to a leader. */
   addProduced(appends: StagedAppends): void {
     this.produced.push(appends)
     this.schedule()
   }
 
-  /** The disk does not keep up, so the batches of this replica wait until `resume`. */
+  /** Delays a replica's batches until `resume`, because its disk is overloaded. */
   delay(appends: DelayedAppends, hasWritten: boolean): void {
     if (hasWritten) this.served.add(appends)
     else this.delayed.add(appends)
@@ -89,13 +89,13 @@ export class PendingReplicas {
     for (const appends of waiting) appends.resume()
   }
 
-  /** This follower has received batches from its leader. */
+  /** Schedules a write of the batches that a follower has received. */
   addReplicated(appends: StagedAppends): void {
     this.replicated.push(appends)
     this.schedule()
   }
 
-  /** The high watermark, the log start or the leadership of the replica changed. */
+  /** Schedules a notification for a replica whose high watermark, log start or leadership has changed. */
   addChanged(replica: ChangedReplica): void {
     this.changed.add(replica)
     this.schedule()

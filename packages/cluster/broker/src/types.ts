@@ -95,8 +95,8 @@ export interface ReplicaSlice extends LogSlice {
   /** For `read_committed`: the aborted transactions that overlap the batches, in the order of their markers. */
   readonly aborted?: readonly AbortedRange[]
   /**
-   * The slice is empty because the records are not downloaded yet. The replica notifies its watchers when to read
-   * again.
+   * Whether the slice is empty because its records are still being downloaded. The replica notifies its watchers when
+   * they arrive.
    */
   readonly isPending?: boolean
 }
@@ -153,7 +153,7 @@ export interface FetchState {
   readonly diverging: EpochEnd | null
   /** The in-sync replica to fetch from instead, or -1. If there is one, `availableBytes` is 0. */
   readonly preferredReplica: number
-  /** The topic is being deleted, so none of its records is delivered. */
+  /** Whether the topic is being deleted, in which case no records are delivered. */
   readonly isClosed?: boolean
 }
 
@@ -213,7 +213,7 @@ export interface Replica {
   readonly lag: number
 }
 
-/** The batches that clients and coordinators write to a leader. */
+/** The interface through which clients and coordinators append batches to a leader. */
 export interface ProducedBatches {
   /**
    * Whether any batches are waiting to be written. If not, the replica holds no reference to the memory passed to
@@ -240,7 +240,7 @@ export interface ProducedBatches {
 export interface CopiedLog {
   /** The source topic, or null for a regular topic. Clients cannot write to a mirror topic. */
   readonly source: MirrorSource | null
-  /** Where the log ends, which may be above what is committed. */
+  /** The log end offset, which may be above the high watermark. */
   readonly endOffset: number
   /**
    * Whether the topic's cleanup policy includes compaction. A mirror topic is not compacted before its promotion, but
@@ -371,7 +371,7 @@ export interface ForwardRequest {
  */
 export interface GroupCall<R> {
   readonly groupId: string
-  /** Waits some seconds while the coordinator loads its groups, instead of failing at once. */
+  /** Whether to wait a few seconds for a loading coordinator, instead of failing immediately. */
   readonly waitsForLoading?: boolean
   /**
    * How many bytes of the request the coordinator retains. Clients get a retriable error while members use too much

@@ -4,9 +4,7 @@ import { describe, expect, it } from 'vitest'
 import type { BrokerReplica } from '../src/replicas/replica.ts'
 import { Cluster, eventually, sleep, type TestBroker } from './cluster.ts'
 
-/**
- * Three brokers that crashed before they knew of a new topic: all are in the ISR of its partition, and none has a log.
- */
+/** Creates three brokers that crashed before learning of a new topic. All are in its ISR, but none has a log. */
 async function clusterWithoutLogs(seed: string): Promise<Cluster> {
   const cluster = await Cluster.started(seed, 3)
   for (const id of [1, 2, 3]) cluster.broker(id).kill()
@@ -174,7 +172,7 @@ it('a directory with the topic id of another topic is not used', async () => {
     expect((await cluster.leader(topic).produce(topic, [`of ${topic}`], -1)).error).toBe(ErrorCode.NONE)
   }
   const broker = cluster.broker(2)
-  // After a clean stop there is no journal that could restore the log.
+  // Stop cleanly, so that no journal remains from which the log could be restored.
   await broker.stop()
   await giveIdAway(broker)
   await broker.start()

@@ -9,7 +9,7 @@ const CONFIGS = {
   'file.delete.delay.ms': '0',
 }
 const PROPERTIES = { 'log.retention.check.interval.ms': '5000', 'log.cleaner.backoff.ms': '1000' }
-/** Long enough for a checkpoint, a compaction, and the journal to be erased. */
+/** An idle period that is long enough to checkpoint, compact and erase the journal. */
 const REST_MS = 100_000
 
 /** Writes and deletes records in a compacted partition while brokers fail and lagging replicas are elected. */

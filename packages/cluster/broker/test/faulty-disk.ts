@@ -20,7 +20,7 @@ export function noFaults(): Faults {
   return { append: null, under: '/', mkdir: null, forbidden: null, held: null, repairs: null }
 }
 
-/** `inner` with some methods replaced. */
+/** Returns a proxy for `inner` with some methods replaced. */
 function changed<T extends object>(inner: T, methods: Partial<T>): T {
   return new Proxy(inner, {
     get(_, name) {

@@ -8,7 +8,7 @@ const MIB = 2 ** 20
 const { NONE, KAFKA_STORAGE_ERROR, NOT_ENOUGH_REPLICAS } = ErrorCode
 const OTHER = '/other'
 
-/** Brokers on disks of 20 MiB that refuse records while less than 8 MiB is free. */
+/** Starts brokers on 20 MiB disks, which refuse records while less than 8 MiB is free. */
 // oxlint-disable-next-line max-params -- two of them are optional.
 async function small(
   seed: string,
@@ -27,7 +27,7 @@ async function small(
   return cluster
 }
 
-/** Another program fills the disk, except for this many bytes. */
+/** Fills the disk as another program would, until only `leaving` bytes are free. */
 async function fill({ disk }: TestBroker, leaving: number): Promise<void> {
   const free = (await promised<Volume>((done) => disk.volume('/', done))).freeBytes
   const file = await promised<File>((done) => disk.open(OTHER, 'append', done))

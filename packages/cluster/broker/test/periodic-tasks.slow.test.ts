@@ -6,7 +6,7 @@ const BACKOFF = 'log.cleaner.backoff.ms'
 const RATE = 'log.cleaner.io.max.bytes.per.second'
 const CONFIGS = { 'cleanup.policy': 'compact', 'min.cleanable.dirty.ratio': '0', 'segment.ms': '1000' }
 
-/** One broker with a log that needs compaction. */
+/** Starts one broker with a log that needs compaction. */
 async function dirty(settings: Readonly<Record<string, string>>): Promise<VirtualCluster> {
   const cluster = new VirtualCluster('dirty', 1, new Map(Object.entries(settings)))
   await cluster.until(() => !cluster.broker(1).status().fenced)

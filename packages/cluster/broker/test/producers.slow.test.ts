@@ -48,7 +48,10 @@ async function sendUpTo(broker: TestBroker, end: number, from = 0): Promise<void
     expect(await send(broker, { seq })).toMatchObject({ error: NONE, baseOffset: seq })
 }
 
-/** Record 0 is in the journal. Record 1 was sent with acks=all, and is in memory only. */
+/**
+ * Writes record 0 to the journal, then sends record 1 with acks=all while disk writes are held, so that it stays in
+ * memory.
+ */
 async function appendedInMemory(broker: TestBroker): Promise<void> {
   await sendUpTo(broker, 1)
   broker.faults.held = []
@@ -311,7 +314,7 @@ describe('the producers of a partition', () => {
     await using cluster = await Cluster.started('cut', 3)
     await cluster.topic('t', [1, 2, 3])
     await sendUpTo(cluster.broker(1), 4)
-    // From now on only the first leader has the records.
+    // Cut off the followers, so that only the first leader has the following records.
     for (const id of [2, 3]) cluster.network.cut('b1', `b${id}`, 'silent')
     for (const seq of [4, 5])
       cluster

@@ -33,7 +33,7 @@ class Model {
   written = 0
 
   constructor(seed: number) {
-    // Small segments, which are compacted and deleted at once.
+    // Use small segments and short delays, so that compaction and deletion happen quickly.
     const properties = {
       'log.segment.bytes': '1024',
       'log.cleaner.backoff.ms': '100',

@@ -168,7 +168,8 @@ describe('a partition that is reassigned', () => {
     await using cluster = await Cluster.started('again', 3)
     await cluster.topic('t', [1, 2, 3])
     for (let at = 0; at < 20; at++) await cluster.leader('t').produce('t', [`v${at}`])
-    // The leader gets both decisions at once, broker 3 gets them one after the other.
+    // Move the replica off broker 3 and back. The leader is disconnected and sees both changes at once, while broker 3
+    // sees them separately.
     for (let round = 0; round < 3; round++) {
       cluster.network.cut('c0', 'b1', 'broken')
       cluster.network.cut('b1', 'b3', 'silent')

@@ -10,7 +10,7 @@ const LOG = `${DIRECTORY}/00000000000000000000.log`
 /** Long timeouts keep a briefly slow broker in the ISR on a busy machine. Otherwise only the damaged log could lead. */
 const LONG_TIMEOUTS = { replicaLagTimeMaxMs: 60_000, controlledShutdownTimeoutMs: 30_000 }
 
-/** A topic with the records a, b and c, each in a batch of its own. All brokers are stopped. */
+/** Writes the records a, b and c in separate batches, and then stops all brokers. */
 async function written(seed: string, replicas: readonly number[]): Promise<Cluster> {
   const cluster = await Cluster.started(seed, replicas.length, LONG_TIMEOUTS)
   await cluster.topic('t', replicas)

@@ -41,8 +41,8 @@ describe('followers', () => {
     await cluster.broker(3).start()
     await cluster.isr('t', [1, 2, 3])
     expect((await same(cluster, 't', [1, 2, 3])).length).toBe(40)
-    // The late follower's bytes all count as catch-up, because they were already committed, even those read from the
-    // cache.
+    // Everything sent to the late follower was already committed, so it counts as catch-up traffic even if it came from
+    // the cache.
     const { counters } = cluster.broker(1).running.status()
     expect(counters.catchUpBytes).toBeGreaterThan(40_000_000)
     expect(counters.tailBytes).toBeGreaterThan(40_000_000)
@@ -155,7 +155,8 @@ describe('a new leader', () => {
     await cluster.topic('t', [1, 2, 3])
     await cluster.broker(1).produce('t', ['a'])
     await same(cluster, 't', [1, 2, 3])
-    // Broker 2 gets a record that broker 3 does not; 3 leads for a moment without writing, then 2 leads.
+    // Write a record that reaches broker 2 but not broker 3. Broker 3 then leads briefly without writing, before broker
+    // 2 takes over.
     cluster.network.cut('b1', 'b3', 'silent')
     expect((await cluster.broker(1).produce('t', ['b'], 1)).error).toBe(ErrorCode.NONE)
     await eventually(() => expect(logOf(cluster.broker(2), 't').endOffset).toBe(2))
@@ -181,7 +182,7 @@ describe('a new leader', () => {
     expect((await first.produce('t', ['kept'])).error).toBe(ErrorCode.NONE)
     cluster.network.cut('b1', 'b2', 'silent')
     expect((await first.produce('t', ['alone'], 1)).error).toBe(ErrorCode.NONE)
-    // A restart moves the recovery point to the end of the log.
+    // Optionally restart the broker, which moves its recovery point to the end of the log.
     if (restarts) first.kill()
     if (restarts) await first.start()
     await eventually(() => expect(logOf(first, 't').durableEnd).toBe(2))

@@ -12,7 +12,10 @@ interface Backup {
   readonly keys: readonly string[]
 }
 
-/** All brokers of a partition go down, and some come back from backups that were taken while they ran. */
+/**
+ * Simulates outages of all of a partition's brokers, after which some are restored from disk backups taken while they
+ * ran.
+ */
 class Outages {
   readonly partition: VirtualPartition
   readonly trace: string[] = []
@@ -33,8 +36,8 @@ class Outages {
       backups.set(id, { disk: partition.cluster.backup(id), keys: this.keys })
     }
     await this.write()
-    // Some brokers must stop cleanly. A restored disk is detected by its generation if its own broker did, or else by
-    // the high watermark of a replica that did.
+    // Never kill all brokers, because detecting a restored disk needs a clean stop. It relies either on that broker's
+    // final directory generation, or on an intact replica's high watermark.
     const killed =
       restored.length === BROKERS.length ? 'none' : (['none', 'intact', 'restored'] as const)[this.below(3)]
     for (const id of this.shuffled()) await this.stop(id, killed === (backups.has(id) ? 'restored' : 'intact'))

@@ -151,7 +151,10 @@ describe('a batch that is only in remote storage', () => {
   const files = ({ disk }: TestBroker): Promise<string[]> =>
     new Promise((resolve) => disk.list('/data/t-0', (_, all) => resolve(all.map(({ name }) => name))))
 
-  /** Broker 1 has deleted the batch locally, and broker 2 has copied only the records after it. */
+  /**
+   * Sets up a cluster in which broker 1 has deleted a producer's batch from its local log, and broker 2 has copied only
+   * later records.
+   */
   async function deletedLocally(): Promise<Cluster> {
     const cluster = await tiered('producers', [1, 2])
     const leader = cluster.broker(1)

@@ -10,7 +10,7 @@ const { NONE, INVALID_PRODUCER_EPOCH, INVALID_TXN_STATE } = ErrorCode
 const COORDINATOR = 2
 const TRANSACTION = { transactionalId: 'x', raisesEpoch: true }
 
-/** Broker 2 coordinates transactions. Broker 1 leads `t`, and broker 2 follows it. */
+/** Starts two brokers. Broker 1 leads `t`, and broker 2 is its follower and the transaction coordinator. */
 async function started(name: string): Promise<Cluster> {
   const cluster = await Cluster.started(name, 2)
   await cluster.topic(TRANSACTION_STATE_TOPIC, [COORDINATOR])

@@ -112,7 +112,7 @@ export class VirtualCluster {
     this.controller.fence(id)
   }
 
-  /** A controlled shutdown. */
+  /** Performs a controlled shutdown of a broker. */
   async stop(id: number): Promise<void> {
     const { broker } = this.machine(id)
     if (broker !== null) await this.answer((answered) => broker.stop(answered))

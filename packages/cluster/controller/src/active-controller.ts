@@ -35,7 +35,7 @@ export interface ActiveControllerDeps {
   readonly clusterId: string
   readonly term: number
   readonly previousLeader: number | null
-  /** The quorum rejected an entry, so this node must stop making decisions in this term. */
+  /** Called when the quorum rejects an entry. This node must then stop making decisions in this term. */
   readonly rejected: Rejected
 }
 
@@ -69,8 +69,8 @@ export class ActiveController {
       machine,
       index: committed.index,
       rejected: deps.rejected,
-      // Treat a disconnected controller as an older release. Split decisions (which span several entries) are enabled
-      // automatically, and cannot be turned off again.
+      // Assume that a disconnected controller runs an older release. Otherwise we might enable split decisions (those
+      // that span several entries) too early, which cannot be undone.
       hasOlderNodes: () =>
         !supports(metadataLevel(image), 'splitDecisions') &&
         ([...quorum.controllerLevels.values()].includes(null) ||
@@ -128,7 +128,7 @@ export class ActiveController {
     return this.sessions.open(hello, stream)
   }
 
-  /** An entry of this term is committed, and the committed image includes it. */
+  /** Called when an entry of this term has been committed and applied to the committed image. */
   committed(index: number, changes: ImageChanges): void {
     shareMemory(this.machine.image, this.deps.committed.image, changes)
     this.proposals.committed(index)
@@ -154,9 +154,10 @@ export class ActiveController {
   }
 
   /**
-   * Completes a multi-entry change that the previous controller left unfinished. An unfinished fencing must be
-   * completed first. Otherwise dead brokers would be re-elected, and a fencing that outlasts each controller would
-   * never finish.
+   * Completes a multi-entry change that the previous controller left unfinished.
+   *
+   * Call it only after any unfinished fencing is complete. Otherwise dead brokers would be re-elected, and with
+   * repeated failovers a long fencing would never finish.
    */
   private settlePartitions(): void {
     this.proposals.submit({ kind: 'settlePartitions' }, (partitions) => {

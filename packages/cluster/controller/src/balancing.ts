@@ -76,8 +76,8 @@ export class Balancing {
   }
 
   /**
-   * Elects the preferred leaders now. A move keeps the current leader, so a new broker would otherwise get its
-   * leaderships only at the next periodic check.
+   * Elects the preferred leaders now. Replica moves do not change leaders, so a new broker would otherwise lead nothing
+   * until the next periodic check.
    */
   private electPreferred(): void {
     const { world, proposals, properties } = this.deps

@@ -21,7 +21,7 @@ export interface SessionHandler {
   quarantined(session: BrokerSession, frame: Frame<'quarantined'>): void
   allocateProducerIds(session: BrokerSession, frame: Frame<'allocateProducerIds'>): void
   commitTiers(session: BrokerSession, frame: Frame<'commitTiers'>): void
-  /** A message arrived, so the broker is alive. */
+  /** Called on every message, to record that the broker is alive. */
   recordContact(session: BrokerSession): void
   ended(session: BrokerSession): void
 }
@@ -31,7 +31,7 @@ export class BrokerSession implements PeerHandler {
   readonly brokerId: number
   readonly incarnationId: string
   readonly feed: MetadataFeed
-  /** Set when the registration is committed. */
+  /** The broker epoch, or null until the registration is committed. */
   brokerEpoch: number | null = null
   /**
    * The index of the metadata entry that records this broker's shutdown. The broker may stop once all other brokers
@@ -44,7 +44,7 @@ export class BrokerSession implements PeerHandler {
   private readonly handler: SessionHandler
   private readonly log: World['log']
   private readonly timers: World['timers']
-  /** The keep-alive timer for a pending registration. Null until the broker has sent one. */
+  /** The keep-alive timer for a pending registration, or null before the broker has asked to register. */
   private registering: Timer | null = null
   private open = true
 
@@ -95,13 +95,13 @@ export class BrokerSession implements PeerHandler {
     if (this.open) this.stream.send(ControllerFrame.encode(frame))
   }
 
-  /** The registration is committed. */
+  /** Called when the broker's registration is committed. */
   registered(brokerEpoch: number): void {
     this.brokerEpoch = brokerEpoch
     this.registering?.cancel()
   }
 
-  /** Closes the connection from this side, without a call of `ended`. */
+  /** Closes the connection from our side, without calling `ended`. */
   close(reason: string): void {
     if (!this.open) return
     this.shut()

@@ -91,8 +91,8 @@ export class BrokerSessions implements SessionHandler {
     const known = machine.image.brokers.get(frame.brokerId)
     if (known?.incarnationId !== frame.incarnationId || (frame.nextProducerId ?? 0) > machine.image.nextProducerId)
       return proposals.enqueue(() => this.decideRegistration(session, frame))
-    // Bypass the queue for a broker that is only reconnecting, as all do after a failover. It could be fenced while
-    // waiting behind a long operation.
+    // If the broker is only reconnecting, as after a controller failover, respond without queueing. Otherwise it could
+    // be fenced while waiting behind a long operation.
     proposals.respondUnqueued({ error: ErrorCode.NONE, message: null, brokerEpoch: known.epoch }, (response, index) =>
       this.registered(session, frame, response, index),
     )
@@ -155,8 +155,8 @@ export class BrokerSessions implements SessionHandler {
     locateTier(this.deps, session)
     this.keepAlive(session)
     proposals.enqueue(() => {
-      // Skip the heartbeat if the broker was found dead while it was queued. It would unfence the broker, and nothing
-      // would fence it again.
+      // Skip a queued heartbeat if the broker has since been found dead. Otherwise we would unfence a dead broker and
+      // never fence it again.
       if (session.isOpen) this.decideHeartbeat(session, frame)
       if (generations.length > 0)
         proposals.submit({ kind: 'reportGenerations', brokerId: session.brokerId, brokerEpoch, generations }, () => {})
@@ -289,10 +289,11 @@ export class BrokerSessions implements SessionHandler {
   }
 
   /**
-   * Tells brokers which of their peers may be dead, since not all of them have a connection that would break.
+   * Tells brokers which of their peers may be dead. A broker with no connection to such a peer would not notice by
+   * itself.
    *
-   * A broker stays listed until it registers again. The notice can arrive before the fencing does, and clients must not
-   * be sent to the broker in between.
+   * A peer stays listed until it registers again, because this notice can overtake the metadata that fences it, and
+   * clients must not be sent there in between.
    */
   private sendLostBrokers(sessions: Iterable<BrokerSession>): void {
     for (const id of this.deps.liveness.lost) this.reportedLost.add(id)
@@ -305,7 +306,7 @@ export class BrokerSessions implements SessionHandler {
     }
   }
 
-  /** Replaces the broker's previous session. If that still appears to be open, its connection has broken silently. */
+  /** Replaces the broker's previous session, which may still look open if its connection broke silently. */
   private replace(session: BrokerSession): void {
     const old = this.byBroker.get(session.brokerId)
     this.byBroker.set(session.brokerId, session)

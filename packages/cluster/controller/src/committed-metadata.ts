@@ -9,8 +9,8 @@ import { SharedSnapshot } from './shared-snapshot.ts'
 /** How many encoded frames are cached for other brokers that need the same entries. */
 const KEPT_FRAMES = 8
 /**
- * A snapshot with at least `partitions` partitions is cached for `us`, because brokers that start together register one
- * after another.
+ * A large snapshot (at least `partitions` partitions) stays cached for `us` microseconds, so that brokers that start
+ * together can share it.
  */
 const KEPT_SNAPSHOT = { partitions: 2000, us: 10_000_000 }
 
@@ -74,11 +74,11 @@ export class CommittedMetadata {
   }
 
   /**
-   * Returns the snapshot that is already being sent to other brokers, if the history still continues from it, or else a
-   * new one.
+   * Returns a snapshot to send to a broker. It reuses the one being sent to other brokers if the history still has all
+   * later entries.
    *
    * An idle cached snapshot is reused only for a starting broker. A running broker may have a newer image, and would
-   * reject it repeatedly.
+   * reject the snapshot repeatedly.
    */
   joinSnapshot({ isStarting }: { readonly isStarting: boolean }): SharedSnapshot {
     if (!isStarting) this.sharedUntilUs = -Infinity

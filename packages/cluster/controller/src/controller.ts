@@ -31,8 +31,8 @@ export interface ControllerConfig {
   /** How long a new active controller waits for the brokers to connect; 1000 by default. */
   readonly takeoverMs?: number
   /**
-   * The cluster id is known now and must be written into the node's directories. Called again with the same id after a
-   * restart.
+   * Called when the cluster ID becomes known, and again after each restart. The callback must write it to the node's
+   * directories.
    */
   readonly clusterFormed: (clusterId: Uuid) => void
   /** Called when this node has applied the cluster's upgrade finalization, and again after each restart. */
@@ -168,7 +168,7 @@ class ControllerNode implements Controller, QuorumListener {
   }
 
   committed(index: number, term: number, payload: Uint8Array): number {
-    // An entry of a later term was committed, so another node has taken over and this one had not heard of it yet.
+    // Resign if an entry of a later term was committed, because that means another node has taken over.
     if (this.activeController !== null && term > this.activeController.term) this.resign(null)
     const wasSplit = hasSplitDecisions(this.state.image)
     let changes: ImageChanges | null = null

@@ -9,7 +9,7 @@ export interface Task {
   run(): boolean
   /** Called instead of `run` if the controller resigns. */
   dropped(): void
-  /** The memory that the request uses while it is queued. */
+  /** The memory that the task uses while it is queued, in bytes. */
   readonly bytes: number
 }
 

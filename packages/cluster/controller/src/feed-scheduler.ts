@@ -5,10 +5,7 @@ import { LIMITS, type Timer, TurnBudget, type World } from '@millrace/base'
  * too slow.
  */
 const CHECK_INTERVAL_US = 2000
-/**
- * How long a snapshot transfer keeps its slot while others are waiting. That is enough for 150 MB at an eighth of 1
- * Gbit/s.
- */
+/** How long a snapshot transfer keeps its slot while others are waiting. It is enough to send 150 MB at 125 Mbit/s. */
 const TRANSFER_DEADLINE_US = 10_000_000
 
 interface Sender {

@@ -83,12 +83,12 @@ export class Liveness {
     return this.disconnectedBrokers
   }
 
-  /** False from the moment that a broker is found dead until it connects again. */
+  /** Whether the broker is being watched. It is not watched from the moment it is found dead until it reconnects. */
   isWatched(brokerId: number): boolean {
     return this.brokers.has(brokerId)
   }
 
-  /** The broker is registered again. */
+  /** Called when a disconnected broker has registered again. */
   reconnected(brokerId: number): void {
     this.disconnectedBrokers.delete(brokerId)
   }
@@ -120,7 +120,7 @@ export class Liveness {
     this.brokers.clear()
   }
 
-  /** An incarnation has registered on a connection. */
+  /** Called when a broker incarnation registers on a connection. */
   connected(brokerId: number, incarnationId: string): void {
     const old = this.brokers.get(brokerId)
     old?.grace?.cancel()
@@ -137,7 +137,7 @@ export class Liveness {
     if (broker !== undefined) broker.silentUs = 0
   }
 
-  /** The connection of an incarnation closed, and no other one replaced it. */
+  /** Called when a broker incarnation's connection closes without being replaced. */
   disconnected(brokerId: number, incarnationId: string): void {
     const broker = this.brokers.get(brokerId)
     if (broker?.incarnationId !== incarnationId) return
@@ -198,9 +198,7 @@ export class Liveness {
     })
   }
 
-  /**
-   * Probes the address of an incarnation without a connection. If the connection is refused, the incarnation is dead.
-   */
+  /** Probes a disconnected broker's address. A refused connection means that the broker is dead. */
   private probe(id: number): void {
     const broker = this.brokers.get(id)
     const address = findPeerEndpoint(this.actions.image.brokers.get(id)?.endpoints ?? [])

@@ -47,8 +47,8 @@ export class MetadataFeed {
   /** Starts sending metadata after the broker's `appliedIndex`, which is negative if it has none. */
   start({ appliedIndex, version }: Register): void {
     this.readsCompressed = supports(version, 'compressedMetadata')
-    // The broker can be ahead of our image, because another controller's snapshot may end at a later entry that has no
-    // records. It then gets a snapshot.
+    // Send a snapshot if the broker has no metadata or is ahead of our image. It can be ahead if it loaded another
+    // controller's snapshot that ended at a later, empty entry.
     const known = appliedIndex >= 0 && appliedIndex <= this.committed.index
     this.sent = known ? appliedIndex : -1
     this.pump()
@@ -127,8 +127,8 @@ export class MetadataFeed {
 /**
  * Whether a broker has applied an entry that this leader has not committed.
  *
- * That may only mean that this leader is stale. But if a majority then confirms its leadership, the controllers have
- * lost the entry, and may have reused its index, even in the same term.
+ * This leader may simply be stale. But if a majority confirms its leadership, the controllers have lost that entry and
+ * may have reused its index, even in the same term.
  */
 export function hasUnknownEntry(frame: Register, quorum: Quorum, history: History): boolean {
   const { appliedIndex, appliedTerm, appliedChecksum } = frame

@@ -72,8 +72,8 @@ interface Submitted<K extends RequestKind> extends SubmitOptions {
 interface Waiting {
   readonly index: number
   /**
-   * False while the response waits for a heartbeat round to confirm leadership, which is needed if its turn proposed no
-   * entry.
+   * Whether the response needs no further leadership confirmation. If no entry was proposed in the request's turn, this
+   * is false until a heartbeat round completes.
    */
   isConfirmed: boolean
   readonly run: (committed: boolean) => void
@@ -127,7 +127,7 @@ export class Proposals {
     return this.ended
   }
 
-  /** Whether a request that comes now has to wait for others. */
+  /** Whether a new request would have to wait behind other requests. */
   get isBusy(): boolean {
     return this.queue.isBusy
   }
@@ -201,7 +201,7 @@ export class Proposals {
     })
   }
 
-  /** Another controller takes over. All waiting requests get a null response. */
+  /** Gives all waiting requests a null response. Called when another controller takes over. */
   end(): void {
     if (this.ended) return
     this.ended = true
@@ -216,8 +216,9 @@ export class Proposals {
   }
 
   /**
-   * Processes a part in a later turn, where the submitter cannot catch errors. If an error cannot be reported as
-   * "nothing changed", the controller resigns and restarts from the committed metadata.
+   * Processes the next part of a request in a later turn, where the submitter cannot catch errors. An error goes to the
+   * `failed` callback if there is one and nothing was written. Otherwise the controller resigns and restarts from the
+   * committed metadata.
    */
   private decideOrResign<K extends RequestKind>(submitted: Submitted<K>): boolean {
     try {
@@ -267,7 +268,7 @@ export class Proposals {
     const alone = request.kind === 'registerBroker' && records.length > 0
     if (!this.stage(submitted, records, alone)) return this.respondLost(submitted)
     const changes = submitted.written > 0
-    // The earlier parts may be committed even if the last one is never proposed.
+    // Do not report NOT_APPLIED if earlier parts were proposed. They may be committed even if the last part is not.
     const earlier = submitted.written > (records.length > 0 ? 1 : 0) ? this.lastIndex : NOT_APPLIED
     this.undecided.push((committed, at) => {
       const index = Math.max(at, earlier)
@@ -371,7 +372,7 @@ export class Proposals {
     return queued
   }
 
-  /** Responses are sent in the order of their requests. */
+  /** Sends the responses that are ready, in request order. */
   private respond(): void {
     const next = this.waiting.findIndex(({ index, isConfirmed }) => index > this.committedIndex || !isConfirmed)
     for (const { run } of this.waiting.splice(0, next === -1 ? this.waiting.length : next)) run(true)

@@ -17,7 +17,7 @@ afterEach(() => limits[Symbol.dispose]())
 
 type Three = [FakeBroker, FakeBroker, FakeBroker]
 
-/** Three brokers, and a topic whose partitions all have these replicas. */
+/** Creates three brokers, and a topic whose partitions all have these replicas. */
 function large(replicas: readonly number[], properties = {}): { cluster: Cluster; brokers: Three } {
   const { cluster } = Cluster.led([], properties)
   const brokers = [1, 2, 3].map((id) => cluster.broker(id).join(CURRENT)) as Three
@@ -268,7 +268,7 @@ describe('a broker that has caught up after a restart', () => {
 })
 
 describe('nodes of an older release', () => {
-  /** A large cluster with one broker. The release of one controller is unknown. */
+  /** Creates a large single-broker cluster in which one controller's release is unknown. */
   function upgradedButOne(): { cluster: Cluster; broker: FakeBroker } {
     const { cluster } = Cluster.led()
     cluster.quorum.absentControllers = [101]

@@ -85,7 +85,7 @@ export class FakeQuorum implements Quorum {
     this.notify({ kind: 'leader', term: this.term })
   }
 
-  /** Another node becomes the leader, and uncommitted entries are lost. */
+  /** Simulates another node becoming the leader, which drops the uncommitted entries. */
   follow(leader: number | null): void {
     this.term++
     this.leads = false

@@ -25,7 +25,7 @@ const FILTER = {
 }
 const SALT = Buffer.from('salt')
 
-/** A cluster with a broker of the present release. */
+/** Creates a cluster with one broker that runs the current release. */
 function upgraded(): { readonly cluster: Cluster; readonly broker: FakeBroker } {
   const { cluster } = Cluster.led()
   const broker = cluster.broker(1).join({ version: 3 })

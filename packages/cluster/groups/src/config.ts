@@ -45,8 +45,8 @@ export interface ShareStateStore {
   /** Whether `__share_group_state` exists. False means that it is still being created. */
   isAvailable(): boolean
   /**
-   * Applies the changes and reports the result to `GroupShard.shareRoundEnded`. It is called only after the record of
-   * the intended changes is committed.
+   * Applies the changes and reports the result to `GroupShard.shareRoundEnded`. The coordinator calls it only after
+   * committing a record of the intended changes.
    */
   change(round: ShareStateRound): void
 }
@@ -82,7 +82,7 @@ export type MigrationPolicy = 'bidirectional' | 'upgrade' | 'downgrade' | 'disab
 
 /** The topics of the cluster, as of the broker's current metadata. */
 export interface TopicsView {
-  /** Increases with every topic that is created or deleted, or gets more partitions. */
+  /** A counter that increases whenever a topic is created, is deleted or gains partitions. */
   readonly version: number
   byName(name: string): TopicInfo | null
   byId(id: Uuid): TopicInfo | null

@@ -1,7 +1,7 @@
 import { truncateText } from '@millrace/base'
 import type { Rebalance, RebalanceCause } from './shard-interface.ts'
 
-/** A rebalance that never completes must not accumulate causes without limit. */
+/** The maximum number of causes kept per rebalance, in case it never completes. */
 const MAX_CAUSES = 100
 const MAX_COMPLETED = 20
 /** Reasons are truncated to this length, because a client may send a reason of any length. */
@@ -45,7 +45,7 @@ export class RebalanceHistory {
     this.current = current
   }
 
-  /** The first cause starts a rebalance; later ones are added to it. */
+  /** Records a cause, and starts a rebalance if none is in progress. */
   addCause(cause: RebalanceCause, nowMs: number): void {
     const { startedMs, causes } = this.current ?? { startedMs: nowMs, causes: [] }
     if (causes.length >= MAX_CAUSES) return

@@ -122,7 +122,7 @@ export class GroupRegistry {
     const { groupId } = record.key
     const group = this.groups.get(groupId)
     if (group?.type === 'consumer') return group.replay(record)
-    // A tombstone for a group that does not exist.
+    // Ignore a tombstone for a group that does not exist.
     if (record.value === null) return
     const created = this.newConsumer(groupId)
     this.put(created)

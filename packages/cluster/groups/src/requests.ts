@@ -44,7 +44,7 @@ export interface JoinGroup extends ClientInfo, TopicAccess {
   readonly protocolType: string
   readonly protocols: readonly { readonly name: string; readonly metadata: Uint8Array }[]
   readonly reason: string | null
-  /** From version 4: a member without an id first receives one and rejoins with it. */
+  /** Whether a new member must first receive a member ID and then rejoin with it (version 4 and later). */
   readonly requireKnownMemberId: boolean
   /** Whether the leader can be told to skip the assignment, which is possible from version 9. */
   readonly supportsSkippingAssignment: boolean
@@ -129,7 +129,10 @@ export interface OffsetCommit {
   readonly groupInstanceId: string | null
   /** The generation or member epoch; -1 for a commit without a member. */
   readonly generation: number
-  /** True from version 9: the generation may be a member epoch, and an unknown group has its own error code. */
+  /**
+   * Whether the request is version 9 or later, where `generation` may be a member epoch and an unknown group has its
+   * own error code.
+   */
   readonly knowsMemberEpochs: boolean
   /** The retention time, or -1 for the broker's setting. Only versions 2 to 4 send it. */
   readonly retentionMs: number

@@ -67,7 +67,8 @@ export interface GroupShard extends CoordinatorMachine<GroupRequest> {
   /** Removes the committed offsets of these partitions. */
   partitionsDeleted(gone: readonly MissingPartitions[]): GroupDecision
   /**
-   * The result of `ShareStateStore.change`: all changes are committed, except perhaps those of the topics in `failed`.
+   * Receives the result of `ShareStateStore.change`. All changes are committed, except possibly those for the topics in
+   * `failed`.
    */
   shareRoundEnded(round: ShareStateRound, failed: ReadonlySet<Uuid>, nowMs: number): GroupDecision
   /** Recreates delivery state that is missing although the share group has recorded it as ready. */

@@ -183,8 +183,9 @@ class Shard implements GroupShard {
   }
 
   /**
-   * After a pause all sessions seem to have expired, although their heartbeats may be waiting in the sockets. So the
-   * first tick after a pause only starts a grace period. The next tick expires sessions, however late it is.
+   * Whether session expiry is suspended after a pause. All sessions then look expired, although their heartbeats may be
+   * waiting in the sockets. The first tick after a pause therefore only starts a grace period, and the next tick
+   * expires sessions, however late it is.
    */
   private isInGracePeriod(nowMs: number): boolean {
     if (this.graceUntilMs !== null) {

@@ -176,7 +176,7 @@ export class RandomWorld {
       client.joined = response
       assert(members.length === 0 || leader === memberId, 'only the leader receives the members')
       assert(members.length === 0 || members.some((member) => member.memberId === leader), 'the leader is a member')
-      // A static member that restarts while it is leader stays leader with a new member id.
+      // Check that each generation has one leader. A static leader is exempt, because a restart changes its member ID.
       const key = `${client.groupId} ${this.coordinators} ${this.groupIncarnation(client.groupId)} ${generation}`
       const before = this.leaders.get(key)
       assert(before === undefined || before === leader || client.groupInstanceId !== null || isStatic(leader), key)
@@ -371,7 +371,7 @@ export class RandomWorld {
     return groups
   }
 
-  /** All clients stop sending requests. */
+  /** Ends the scenario: all clients stop sending requests. */
   end(): void {
     this.losing = false
     this.harness.advance(40 * 60_000)

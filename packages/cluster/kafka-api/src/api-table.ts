@@ -167,7 +167,8 @@ export interface ServedApi {
  * function builds the error response for when no controller could handle the request.
  */
 export const API_TABLE: readonly ServedApi[] = [
-  // Versions 0 to 2 are rejected, but librdkafka up to 2.11.0 does not compress unless they are listed (KAFKA-18659).
+  // Advertise Produce versions 0 to 2 although we reject them, because librdkafka up to 2.11.0 does not compress
+  // otherwise (KAFKA-18659).
   served(ProduceApi, [0, 13], produceAccess, awaitingNewPartitions(producedPartitions, produce)),
   served(FetchApi, [4, 18], fetchAccess, fetch),
   served(ListOffsetsApi, [1, 11], listOffsetsAccess, awaitingNewPartitions(indexedPartitions, listOffsets)),

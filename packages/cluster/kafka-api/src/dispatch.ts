@@ -37,7 +37,8 @@ export function dispatch(connection: Connection, frame: Uint8Array, deps: Handle
   const isCounted = exchange.usage?.begin() === true
   if (decoded.refusal !== null) exchange.respond(errorResponse(api, apiVersion, decoded.refusal.message))
   else if (supported) serve(served, exchange, decoded.value, deps)
-  // Only ApiVersions gets here: clients send it in their newest version and then learn which ones they can use.
+  // Only ApiVersions can get here. Clients send it in their newest version, and this response tells them which versions
+  // we support.
   else exchange.respondParts(encodeUnsupportedApiVersions(correlationId))
   if (isCounted) exchange.usage?.end()
 }

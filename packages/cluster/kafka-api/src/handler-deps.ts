@@ -58,7 +58,7 @@ export interface Restores {
   readonly backups: {
     /** The value of `backup.status`. */
     readonly status: object
-    /** Asks for a restore point unless the request's ID is known, and returns its state. */
+    /** Requests a restore point, unless this request ID has been seen before, and returns its progress. */
     follow(request: BackUpClusterRequest): BackUpClusterResponse
   }
   knows(restoreId: string): boolean

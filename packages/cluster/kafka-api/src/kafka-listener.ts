@@ -175,7 +175,7 @@ export class ServingListener implements KafkaListener, ConnectionHost {
       this.handlerDeps.connectionQuotas?.closed(this.config.name, connection.caller.host)
   }
 
-  /** The principal comes from the client's certificate, unless the client authenticates with SASL. */
+  /** Sets the principal of a new connection from its client certificate, unless the listener uses SASL. */
   opened(connection: Connection, subject: string | undefined): void {
     const { authenticator, certificates, authenticationFailures } = this.security
     if (authenticator !== null || subject === undefined) return

@@ -1,5 +1,5 @@
-// `packages/node/testing/test/access.slow.test.ts` compares all decisions with those of Apache Kafka. These tests are
-// about what clients notice of a denial.
+// Tests how an authorization failure appears to clients. The authorization decisions themselves are compared with
+// Apache Kafka's in `packages/node/testing/test/access.slow.test.ts`.
 import { ErrorCode } from '@millrace/base'
 import {
   type Api,

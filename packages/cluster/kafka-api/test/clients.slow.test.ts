@@ -40,7 +40,7 @@ afterAll(async () => {
   await new Promise<void>((resolve) => listener.stop(() => resolve()))
 })
 
-/** A controller that creates every topic. */
+/** Builds a CreateTopics response in which every topic succeeds. */
 function created(version: number, body: Uint8Array): Uint8Array {
   const { topics } = decode(CreateTopicsApi.request, version, body)
   for (const { name, numPartitions } of topics)

@@ -90,7 +90,7 @@ export const OK = { error: ErrorCode.NONE }
 
 export const bytes = (text: string): Uint8Array => new Uint8Array(Buffer.from(text))
 
-/** The request of a member with a subscription of this size. */
+/** Builds a JoinGroup request with a subscription of the given size. */
 export function joinRequest(groupId: string, memberId: string, subscriptionBytes: number) {
   const protocols = [{ name: 'range', metadata: new Uint8Array(subscriptionBytes) }]
   const times = { sessionTimeoutMs: 45_000, rebalanceTimeoutMs: 300_000 }

@@ -6,7 +6,7 @@ import type { PartitionCondition, PartitionSet, TableName, TableRows, TierHead }
 
 const NO_SETTINGS: ReadonlyMap<string, string> = new Map()
 
-/** The topic id that belongs to a name in these tests. */
+/** Derives a topic id from a topic name. */
 export function idOf(name: string): Uuid {
   return `${name
     .replaceAll(/[^a-zA-Z0-9]/g, '')
@@ -104,7 +104,7 @@ export class FakeImage implements ClusterImage {
     this.index++
   }
 
-  /** Sets all limits of an entity. */
+  /** Sets all quota limits of an entity. */
   limit(entity: QuotaEntity, limits: Readonly<Partial<Record<QuotaName, number>>>): void {
     const values = new Map(Object.entries(limits) as [QuotaName, number][])
     this.quotas = new Map(this.quotas).set(quotaKey(entity), { entity, limits: values })

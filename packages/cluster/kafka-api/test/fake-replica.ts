@@ -74,12 +74,12 @@ export class FakeReplica implements Replica {
   readErrors = 0
   producers: ProducerView[] = []
   aborted: AbortedTransaction[] = []
-  /** The transactions of the batches, in their order. */
+  /** The transaction of each produced batch, in append order. */
   readonly producedTransactions: ProducedTransaction[] = []
   /** Where the oldest open transaction begins. */
   firstOpenOffset = Infinity
   lag = 0
-  /** The topic has message.timestamp.type=LogAppendTime. */
+  /** Whether to behave like a topic with message.timestamp.type=LogAppendTime. */
   logAppendTime = false
   registrations = 0
   readonly watchers = new Set<() => void>()
@@ -196,7 +196,7 @@ export class FakeReplica implements Replica {
       bytes += batch.length
     }
     const last = parts.at(-1)
-    // Like a log: the memory is taken at once and filled when the disk has responded.
+    // Like a real log, allocate the buffer immediately and fill it only when the disk read completes.
     const into = bytes === 0 ? [] : [memory?.take(bytes) ?? new Uint8Array(bytes)]
     const next = last === undefined ? offset : nextOffset(last, 0)
     const aborted = this.aborted.filter(({ firstOffset, lastOffset }) => lastOffset >= offset && firstOffset < next)

@@ -73,7 +73,7 @@ export class TestClient {
     this.end = end
   }
 
-  /** The bytes of a request, its length included. */
+  /** Encodes a request, including its length prefix. */
   frame<Q, R>(api: Api<Q, R>, version: number, request: Q): Uint8Array {
     const correlationId = this.nextId++
     this.asked.push({ api, version, correlationId })
@@ -123,7 +123,7 @@ export class TestClient {
 
 export const NOW = 1_700_000_000_000
 
-/** A batch as producers send it. */
+/** Builds a record batch as a producer would send it. */
 export function batch(
   values: readonly (string | null)[],
   options: BatchOptions & { key?: string | null; timestamps?: readonly number[] } = {},

@@ -1,5 +1,5 @@
-// A request of some megabytes can name a group a million times, or ask for an answer that is a thousand times larger
-// than itself.
+// Tests requests that are cheap to send but expensive to serve. A few megabytes can name a group a million times, or
+// produce a response a thousand times as large.
 import { ErrorCode, ZERO_UUID } from '@millrace/base'
 import {
   ConsumerGroupDescribeApi,

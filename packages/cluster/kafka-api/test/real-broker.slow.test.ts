@@ -63,7 +63,7 @@ describe('over a real broker', () => {
       expect(read.length).toBeGreaterThanOrEqual(100)
       return read
     })
-    // Acknowledged records are there. A record whose request was interrupted may be there twice.
+    // Every acknowledged record must be present. A record whose request was interrupted may be duplicated.
     const wanted = ['before', 'after'].flatMap((when) => Array.from({ length: 50 }, (_, i) => `${when} ${i}`))
     expect([...new Set(values)]).toEqual(wanted)
     await Promise.all(listeners.filter((_, at) => at !== first.id - 1).map(stopListener))

@@ -3,7 +3,7 @@ import type { Properties } from '@millrace/settings'
 import type { DecisionSplitter } from './split-decision.ts'
 import type { ImageState } from './image/state.ts'
 
-/** The settings of the controller's machine. */
+/** The settings of the controller's state machine. */
 export interface MachineConfig {
   /** The source of randomness for topic ids and for breaking ties between brokers. */
   readonly random: Random
@@ -13,7 +13,7 @@ export interface MachineConfig {
   readonly maxPartitionsPerRequest?: number
 }
 
-/** What every request handler gets. */
+/** The context that is passed to every request handler. */
 export interface MachineContext {
   readonly state: ImageState
   readonly splitter: DecisionSplitter

@@ -137,8 +137,8 @@ export function createControllerMachine(config: MachineConfig, from?: ClusterIma
       const decision = yield* dispatch({ ...context, hasOlderNodes }, request)
       // Never enable splitting during a registration, because the registering broker may run an older release.
       if (splits || !shouldSplit(state) || hasOlderNodes || request.kind === 'registerBroker') return decision
-      // Append the mark to this decision. A separate part would delay the decision, and invalidate checks that callers
-      // have just made.
+      // Append the record that enables splitting to this decision. Writing it as a separate part would delay the
+      // decision, and invalidate checks that callers have just made.
       return { ...decision, records: [...decision.records, SPLIT_DECISIONS] }
     },
     get visited() {
@@ -156,7 +156,8 @@ export function createControllerMachine(config: MachineConfig, from?: ClusterIma
  */
 function shouldSplit(state: ImageState): boolean {
   if (state.partitionCount <= LIMITS.undividedPartitions) return false
-  // Every release with restore points has split decisions.
+  // A cluster created by a release with restore points can still roll back, because those releases all support split
+  // decisions.
   const keepsRollback = supports(metadataLevel(state), 'splitDecisions') || wasCreatedWithBackups(state)
   return keepsRollback || state.partitionCount > MAX_UNSPLIT_PARTITIONS
 }

@@ -30,7 +30,7 @@ export interface NewTopicResult extends Outcome {
   readonly topicId: Uuid
   readonly partitions: number
   readonly replicationFactor: number
-  /** The topic's own settings. */
+  /** The topic's configuration overrides. */
   readonly configs: ReadonlyMap<string, string>
 }
 
@@ -54,7 +54,7 @@ export interface ConfigOperation {
 }
 
 export interface ConfigTarget {
-  /** Kafka's number of the resource type: 2 topic, 4 broker, 32 group. Others are rejected. */
+  /** Kafka's resource type code: 2 topic, 4 broker, 32 group. Other types are rejected. */
   readonly kind: number
   readonly name: string
 }
@@ -91,8 +91,8 @@ export interface ReplicaName {
 
 export interface QuarantineReport extends ReplicaName {
   /**
-   * The partition epoch that the broker knew. A report with another epoch is ignored; the broker resends it if it is
-   * still true.
+   * The partition epoch at the time of the report. The controller ignores the report if the epoch has changed, and the
+   * broker resends it if it still applies.
    */
   readonly partitionEpoch: number
   /**
@@ -140,7 +140,10 @@ export interface IsrProposal extends ReplicaName {
   readonly leaderEpoch: number
   readonly partitionEpoch: number
   readonly isr: readonly { readonly brokerId: number; readonly brokerEpoch: number }[]
-  /** Followers that the leader cannot reach and offers to resign to. If this is set, `isr` is the current ISR. */
+  /**
+   * Followers that the leader cannot reach, and to which it offers leadership. If this is set, `isr` is the current
+   * ISR.
+   */
   readonly resignsTo?: readonly number[]
 }
 
@@ -152,7 +155,7 @@ export interface IsrResponse extends ReplicaName {
   readonly partitionEpoch: number
 }
 
-/** The replicas that a partition is to have; null cancels the reassignment in progress. */
+/** A partition's target replicas. A null target cancels the reassignment in progress. */
 export interface Reassignment {
   readonly topic: string
   readonly partition: number
@@ -183,7 +186,7 @@ export interface QuotaChange {
   readonly ops: readonly { readonly key: string; readonly value: number; readonly remove: boolean }[]
 }
 
-/** All requests to the machine, with their responses. */
+/** Every request that the controller's state machine handles, with its response. */
 export interface Requests {
   /** The first request in a new cluster. */
   formCluster: { request: { readonly clusterId: string; readonly isFinalized?: boolean }; response: Outcome }
@@ -322,9 +325,9 @@ export interface Requests {
   balanceLeaders: { request: { readonly brokers?: readonly number[] }; response: number }
   /** One step of automatic balancing. */
   balanceReplicas: BalancerStep
-  /** Each ACL is decided separately. An ACL that already exists is not an error. */
+  /** Creates each ACL independently. An ACL that already exists is not an error. */
   createAcls: { request: { readonly acls: readonly Acl[] }; response: readonly Outcome[] }
-  /** The response has the deleted ACLs of each filter. */
+  /** Deletes the matching ACLs. The response lists the deleted ACLs for each filter. */
   deleteAcls: { request: { readonly filters: readonly AclFilter[] }; response: readonly (readonly Acl[])[] }
   /** Applies each user's changes atomically. The response lists each user once. */
   alterScramCredentials: {

@@ -38,11 +38,14 @@ export class DecisionSplitter {
     this.partStart = this.visited
   }
 
-  /** Adds the record of each item, if it has one, to the `open` part. */
+  /**
+   * Calls `decide` for each item and adds any resulting record to the `open` part, yielding the part whenever it is
+   * full.
+   */
   *each<T>(items: Iterable<T>, decide: (item: T) => MetadataRecord | null, open: MetadataRecord[] = []): PartSteps {
     let records = open
     for (const item of items) {
-      // This item stays valid across the end of a part, because no other item's record changes it.
+      // It is safe to end the part after reading this item, because the records of other items never change it.
       if (this.isFull) records = yield* this.endPart(records)
       this.visited++
       const record = decide(item)

@@ -72,9 +72,9 @@ export class Fork {
 }
 
 /**
- * Makes a decision on copies of the state, as one entry and in parts of `size` partitions. Both must give the same
- * state and response, and every prefix must be legal. A controller that takes over after any part must come to the same
- * leaders and replicas.
+ * Runs a decision twice on copies of the state: atomically, and split into parts of `size` partitions. Checks that both
+ * give the same state and response, and that the state is legal after every part. A controller that takes over after
+ * any part must reach the same leaders and replicas.
  */
 // oxlint-disable-next-line max-params -- a request and its circumstances.
 export function compareDivided(from: FollowedImage, properties: Properties, request: Request, size: number): void {
@@ -114,8 +114,8 @@ export function compareDivided(from: FollowedImage, properties: Properties, requ
 }
 
 /**
- * Returns the partitions that any new controller would change, because they allow unclean elections and an election
- * skipped a quarantined replica.
+ * Returns the partitions in which any new controller would elect another leader. These allow unclean elections, and an
+ * earlier election skipped a quarantined replica.
  */
 function unsettled(image: FollowedImage, properties: Properties): readonly string[] {
   const fork = new Fork(image, properties)
@@ -148,12 +148,13 @@ function checkTakeover(
     decide()
     checkLegal(next.follower)
   }
-  // Compare loosely, because a departing broker may have been elected once more. In that case epochs are higher, blank
-  // replicas have a directory, and brokers that left with it may have dropped out of the ELR.
+  // Compare only the essential fields, because the new controller may briefly re-elect a departing broker. That raises
+  // the epochs, gives blank replicas a directory, and may drop other departing brokers from the ELR.
   const expected = partitionsOf(due)
   const essence = (partition: PartitionImage, at: number): unknown => {
     if (exempt.has(partitionIdKey(partition))) return null
-    // Skip this case: an unclean election does not complete a reassignment, but any later decision does.
+    // Skip a partition that had an unclean election during a reassignment. Any later decision completes that
+    // reassignment, so the two states can differ.
     const { removingReplicas = [], leaderRecovery: dueRecovery } = expected[at] ?? {}
     if (removingReplicas.length > 0 && dueRecovery === 'recovering') return null
     const { leader, isr, elr, replicas, lastKnownElr, leaderRecovery, lostToEpoch, staleLeaderEpoch } = partition

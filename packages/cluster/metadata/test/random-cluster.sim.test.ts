@@ -227,7 +227,7 @@ class World {
     must(topic.name !== OFFSETS_TOPIC || result?.error !== 0, 'an internal topic keeps its number of partitions')
   }
 
-  /** The leader acknowledges a record when all in-sync replicas have it and the ISR is large enough. */
+  /** Simulates an acknowledged write to all in-sync replicas of each partition whose ISR is large enough. */
   write(): void {
     for (const partition of this.partitions()) {
       if (partition.leader === -1 || this.chance(0.5)) continue
@@ -479,8 +479,8 @@ function checkHistory(world: World, partition: PartitionImage): void {
   }
   const assigned = old.directories.filter((id) => id !== UNASSIGNED)
   const blank = log.acked === 0 && assigned.length < 2
-  // A partition with one replica is never marked as recovering. It was empty if it has no directory or was just
-  // reported blank.
+  // Determine whether the partition was empty before this election. A single replica is never marked as recovering, so
+  // check instead that it has no directory or was just reported blank.
   const isNew =
     old.replicas.length === 1
       ? assigned.length === 0 || world.reportedBlank === leader
@@ -496,7 +496,7 @@ function checkHistory(world: World, partition: PartitionImage): void {
   for (const [topicPartition, records] of log.held) log.held.set(topicPartition, Math.min(records, held))
 }
 
-/** Removes the data of removed replicas, and checks that a complete replica remains unless they never had records. */
+/** Drops removed replicas from the model. If they held records, checks that a complete replica remains. */
 // oxlint-disable-next-line max-params -- a step of a partition.
 function checkRemoval(world: World, partition: PartitionImage, old: PartitionImage, removed: readonly number[]): void {
   if (removed.length === 0) return

@@ -33,8 +33,8 @@ export function tickUnwritten(node: RaftNode): void {
 }
 
 /**
- * Begins with a pre-vote: the node asks the others whether they would vote for it, without changing its term. So a node
- * that cannot win does not disturb the others with a higher term. A single voter skips the pre-vote.
+ * Starts an election with a pre-vote, which asks the other voters for support without raising the term. This keeps a
+ * node that cannot win from disrupting the others. A sole voter skips the pre-vote.
  */
 export function startElection(node: RaftNode): void {
   if (!node.electable || node.role === 'leader') return
@@ -97,8 +97,8 @@ export function handlePreVote(node: RaftNode, from: VoterId, message: Message<'p
   // votes.
   if (granted && node.role === 'precandidate') node.becomeFollower(node.term, null)
   node.outbox.send(from, { kind: 'preVoteReply', term: granted ? message.term : node.term, granted })
-  // The other voter rejected this node's pre-vote while it could still hear the leader. Request it again, or both nodes
-  // would wait for an election timeout.
+  // The sender rejected our pre-vote earlier, when it could still hear the leader. Ask it again, or both nodes would
+  // wait for an election timeout.
   if (hasPriority && node.votes.delete(voterKey(from)))
     requestVote(node, from, { kind: 'preVote', term: checkSafeInteger(node.term + 1), transfer: false })
 }
@@ -125,7 +125,8 @@ export function handleVote(node: RaftNode, from: VoterId, message: Message<'vote
 }
 
 /**
- * A voter that hears from a leader ignores requests for votes of any term, unless the leader asked for the election.
+ * Whether to ignore a vote request. A voter that still hears from a leader ignores them, except in a leadership
+ * transfer.
  */
 export function ignoresVote(node: RaftNode, message: Message<'vote'>): boolean {
   return message.term > node.term && !message.transfer && node.hasLiveLeader
@@ -147,8 +148,8 @@ export function handleTimeoutNow(node: RaftNode): void {
 }
 
 /**
- * After the connection to the leader broke, a voter does not wait for the election timeout. A short random delay makes
- * split votes less likely.
+ * Schedules an early election when the connection to the leader breaks. A short random delay makes split votes less
+ * likely.
  */
 export function handleConnectionBroken(node: RaftNode, peer: VoterId): void {
   if (!sameVoter(node.leader, peer) || node.role !== 'follower') return

@@ -51,7 +51,10 @@ export class EntryTail {
     return this.#entries[this.#head + index - this.firstIndex] ?? null
   }
 
-  /** The entries from `from` to `to`, up to `maxBytes` but at least one; null if `from` is not in memory. */
+  /**
+   * Returns the entries from `from` to `to`, limited to `maxBytes` but always at least one. Returns null if `from` is
+   * not in memory.
+   */
   slice(from: number, to: number, maxBytes: number): readonly Entry[] | null {
     if (this.length === 0 || from < this.firstIndex) return null
     const found: Entry[] = []

@@ -48,8 +48,9 @@ export function bestSuccessor(node: RaftNode, leadership: Leadership): Progress 
 }
 
 /**
- * Whether the other voters with healthy disks form a majority. If not, any leader would have to wait for this disk. A
- * voter that lags only because it waits for this disk still counts, since the next leader can supply its data.
+ * Whether the other voters with healthy disks form a majority. If they do not, a leadership transfer would not help. A
+ * voter that lags only because it waits for data from this leader's disk counts as healthy, since the next leader can
+ * supply that data.
  */
 function hasHealthyMajority(node: RaftNode, leadership: Leadership): boolean {
   const awaited = Math.min(node.log.durableIndex + 1, node.log.lastIndex)

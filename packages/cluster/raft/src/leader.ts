@@ -12,8 +12,8 @@ type Reply = Extract<RaftMessage, { kind: 'appendReply' }>
 const NO_PAYLOAD = new Uint8Array(0)
 
 /**
- * The term begins with a no-op entry, because a leader may count replicas only for entries of its own term (Raft paper,
- * sections 5.4.2 and 8).
+ * Makes the node the leader and appends a no-op entry. That entry is needed because a leader may commit by counting
+ * replicas only for entries of its own term (Raft paper, sections 5.4.2 and 8).
  */
 export function becomeLeader(node: RaftNode): void {
   assert(node.role === 'candidate', `a ${node.role} cannot win an election`)
@@ -41,7 +41,7 @@ export function stepDown(node: RaftNode): void {
   node.becomeFollower(node.term, null)
 }
 
-/** Keeps one `Progress` per other voter and learner. Remaining peers keep theirs when the voter set changes. */
+/** Updates the leader's `Progress` entries to match the voters and learners. Existing peers keep their progress. */
 export function syncPeers(node: RaftNode): void {
   const leadership = node.leadership as Leadership
   const wanted = [...node.membership.voters, ...node.learners.values()].filter((peer) => !node.isSelf(peer))
@@ -153,7 +153,7 @@ function nextVoters(node: RaftNode, leadership: Leadership, change: VoterChange)
   }
   if (!includesVoter(voters, change.remove) || voters.length === 1) return 'no-change'
   const left = voters.filter((voter) => !sameVoter(voter, change.remove))
-  // A voter whose connection broke counts only when it has responded again: it may have lost its disk.
+  // After a broken connection, count a voter only once it has responded again, because it may have lost its disk.
   const hasResponded = (voter: VoterId): boolean => (leadership.progress.get(voterKey(voter))?.match ?? 0) > 0
   const responded = left.filter((voter) => node.isSelf(voter) || hasResponded(voter))
   if (responded.length < majority(left.length) || !hasQuorum(node, leadership, left)) return 'quorum-would-be-lost'

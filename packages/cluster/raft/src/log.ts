@@ -58,8 +58,8 @@ export class RaftLog {
   }
 
   /**
-   * The largest index that is at most `index` and whose term is at most `term`, with its term: the last position where
-   * the two logs may match.
+   * Returns the last position at which another log may match this one: the highest index at or below `index` whose term
+   * is at most `term`.
    */
   findConflictByTerm(index: number, term: number): { readonly index: number; readonly term: number } {
     let at = Math.min(index, this.lastIndex)
@@ -172,7 +172,10 @@ export class RaftLog {
     this.#tail.shrinkTo(this.#maxTailBytes, this.durableIndex)
   }
 
-  /** The token of the write that makes `index` durable: 0 if it already is, null if no write in progress does. */
+  /**
+   * Returns the token of the pending write that makes `index` durable. Returns 0 if the entry is already durable, and
+   * null if no pending write covers it.
+   */
   writeToken(index: number): number | null {
     if (index <= this.durableIndex) return 0
     return this.#inProgress.find((write) => write.index >= index)?.token ?? null

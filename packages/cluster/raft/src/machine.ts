@@ -29,7 +29,7 @@ import { LiveView, raftStatus } from './status.ts'
 import type { RaftConfig, RaftInput, RaftMachine, RaftMessage, RaftOutput, RaftStart } from './types.ts'
 import { voterKey } from './voters.ts'
 
-/** Creates the machine of one member. It starts as a follower; time passes only with `tick` inputs. */
+/** Creates the Raft state machine of one member. It starts as a follower, and time passes only with `tick` inputs. */
 export function createRaft(config: RaftConfig, start: RaftStart): RaftMachine {
   const node = new RaftNode(config, start)
   const tokens: Tokens = { last: 0, hardState: 0, persisted: 0 }

@@ -51,7 +51,7 @@ export class Membership {
     return this.#sets.some(({ voters }) => includesVoter(voters, voter))
   }
 
-  /** The payload of a `voters` entry. */
+  /** Encodes a voter set as the payload of a `voters` entry. */
   encode(set: VoterSet): Uint8Array {
     return this.#codec.encode(set)
   }

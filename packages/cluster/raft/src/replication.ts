@@ -61,8 +61,8 @@ function replicateTo(node: RaftNode, leadership: Leadership, progress: Progress)
 
 function wantsEntries(node: RaftNode, progress: Progress): boolean {
   if (progress.state === 'snapshot' || progress.reading !== 0 || progress.next > node.log.lastIndex) return false
-  // A sole voter must persist a voter change before sending it. Then, if it ever lacks a change that a peer has, that
-  // proves that it has lost data.
+  // A sole voter must persist a voter change before sending it. This way, a peer can have a change that the voter lacks
+  // only if the voter has lost data.
   if (node.membership.followsSoleVoter && node.membership.index > node.log.durableIndex) return false
   return progress.state === 'probe' ? !progress.probed : progress.inflight.length < node.config.maxInflightAppends
 }
@@ -108,8 +108,7 @@ function sendEntries(node: RaftNode, leadership: Leadership, progress: Progress,
 }
 
 /**
- * An append without entries at the position that the peer should have reached. If messages were lost, the peer rejects
- * it.
+ * Sends an empty append at the position that the peer should have reached. The peer rejects it if messages were lost.
  */
 function heartbeat(node: RaftNode, leadership: Leadership, progress: Progress): void {
   if (progress.state !== 'snapshot' && node.log.term(progress.next - 1) === null) progress.becomeSnapshot()

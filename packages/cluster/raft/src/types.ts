@@ -4,9 +4,11 @@ export type { Entry, HardState, RaftWrite, VoterId }
 
 /** The messages between members. `term` is the sender's term, except in pre-votes. */
 export type RaftMessage =
-  /** `term` is the one in which the sender would campaign. A pre-vote changes nobody's term. */
+  /** A pre-vote request. `term` is the term in which the sender would campaign, but no node's term changes. */
   | { readonly kind: 'preVote'; readonly term: number; readonly lastIndex: number; readonly lastTerm: number }
-  /** If granted, the term of the pre-vote; otherwise the term of the node that rejects it. */
+  /**
+   * The reply to a pre-vote. `term` is the requested term if the vote is granted, and otherwise the voter's own term.
+   */
   | { readonly kind: 'preVoteReply'; readonly term: number; readonly granted: boolean }
   | {
       readonly kind: 'vote'
@@ -50,7 +52,7 @@ export type RaftMessage =
       /** True if the sender's disk has stalled, which makes it a poor target for a leadership transfer. */
       readonly stalled: boolean
     }
-  /** The entries that the follower needs were removed from the log: it must fetch this snapshot from the leader. */
+  /** Tells a follower to fetch this snapshot, because the entries that it needs are no longer in the leader's log. */
   | {
       readonly kind: 'snapshotOffer'
       readonly term: number
@@ -71,8 +73,8 @@ export interface VoterAddress {
 export interface VoterSet {
   readonly voters: readonly VoterId[]
   /**
-   * The addresses of all intended voters, which the machine only stores. A node listed here but not in `voters` has
-   * lost its disk and is rejoining. Empty until a leader has recorded the addresses.
+   * The addresses of all intended voters. The state machine stores them without using them. A node listed here but not
+   * in `voters` has lost its disk and is rejoining. Empty until a leader has recorded the addresses.
    */
   readonly addresses: readonly VoterAddress[]
   /**
@@ -82,7 +84,7 @@ export interface VoterSet {
   readonly isStatic?: boolean
 }
 
-/** A change of one voter. `move`: the voter stays, but `addresses` change. */
+/** A change to one voter. `move` keeps the voter and changes only its address. */
 export type VoterChange = { readonly add: VoterId } | { readonly remove: VoterId } | { readonly move: VoterId }
 
 /** The encoding of a `voters` entry's payload, the only payload that Raft itself reads. */
@@ -163,8 +165,9 @@ export type RaftInput =
   /** All writes up to this token are on disk. */
   | { readonly kind: 'persisted'; readonly token: number }
   /**
-   * The disk hangs, is very slow or is full, or it has recovered. With a stalled disk a leader transfers leadership if
-   * the others can do without it, and a voter starts an election only after the others have failed to elect a leader.
+   * Reports that the disk has stalled (hung, very slow or full) or has recovered. A stalled leader transfers leadership
+   * if the other voters can form a majority without it. A stalled voter campaigns only after the others have failed to
+   * elect a leader.
    */
   | { readonly kind: 'disk'; readonly stalled: boolean }
   /** The result of a `read`: consecutive entries beginning at its `from`; empty if they were removed from the log. */
@@ -202,7 +205,7 @@ export type RaftRejection =
   | 'transferring'
   /** `maxUncommittedBytes` is reached. */
   | 'too-much-uncommitted'
-  /** The last change of voters is not committed yet, or no entry of this term is. */
+  /** The previous voter change is still uncommitted, or the leader has not committed an entry in its term yet. */
   | 'change-in-flight'
   /** The node to add does not have the whole log yet, or is not connected. */
   | 'not-caught-up'
@@ -230,8 +233,8 @@ export interface RaftOutput {
   /** The snapshot that this follower must fetch from the leader; null if none is needed. */
   readonly fetchSnapshot: { readonly from: VoterId; readonly index: number; readonly term: number } | null
   /**
-   * Set if this node has ignored a leader for lacking the committed entry at `index`. `term` is the last such leader's
-   * term.
+   * Set if this node has ignored a leader whose log lacks the committed entry at `index`. `term` is the term of the
+   * last leader that it ignored.
    */
   readonly conflict: LogPosition | null
   readonly voters: readonly VoterId[]

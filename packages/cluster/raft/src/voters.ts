@@ -1,6 +1,6 @@
 import type { VoterId } from '@millrace/base'
 
-/** A key for maps. A node that lost its disk has a new directory id, so it is another voter. */
+/** Returns a voter's map key. It includes the directory id, because a node that lost its disk is a different voter. */
 export function voterKey(voter: VoterId): string {
   return `${voter.id}/${voter.directoryId}`
 }

@@ -289,7 +289,7 @@ function offer(index: number, snapshotTerm: number, term = 2): RaftMessage {
   return { kind: 'snapshotOffer', term, index, snapshotTerm, round: 1 }
 }
 
-/** Voter 3, which knows that leader 1 has committed both of its entries. */
+/** Creates voter 3 as a follower of leader 1, with two committed entries. */
 function follower(): RaftMachine {
   const machine = createRaft(config(), start())
   receive(machine, one, append({ commitIndex: 2 }))

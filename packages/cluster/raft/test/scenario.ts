@@ -70,7 +70,7 @@ export class Scenario {
     return []
   }
 
-  /** An election as in scenario 01, without printing its messages. */
+  /** Elects a member as in scenario 01, without printing the messages. */
   #elect(member: Member): readonly string[] {
     member.step({ kind: 'campaign' })
     this.#syncFastDisks()
@@ -263,7 +263,7 @@ export class Scenario {
     return [`round ${status?.round} started, confirmed is ${status?.confirmedRound}`]
   }
 
-  /** Changes of roles since the last line. */
+  /** Returns the role changes that have not been printed yet. */
   #roleChanges(): readonly string[] {
     const changes: string[] = []
     for (const member of this.#group.all) {

@@ -104,8 +104,8 @@ export class Follower {
   }
 
   /**
-   * Schedules a new Follow for after the backoff, or for when a stream opens. Waiting for a reopen is not enough: two
-   * brokers share two streams, and the closed stream may not be this follower's.
+   * Handles a closed stream by sending a new Follow after the backoff, or sooner if a stream opens. The backoff is
+   * needed because two brokers share two streams: if the other one closed, this follower's stream may never reopen.
    */
   peerClosed(): void {
     if (this.phase !== 'stopped') this.retryLater()
@@ -157,9 +157,10 @@ export class Follower {
   }
 
   /**
-   * Whether this log may lack keys, because compaction removed records in favor of newer ones that an election then
-   * discarded. The leader may still have the older records, so the log must be copied again. A log with records of a
-   * later epoch is exempt, because it was itself elected and defines which keys exist.
+   * Whether this compacted log may lack keys and must be copied again. That happens if compaction removed a key's older
+   * records, and an election then discarded the newer ones. The leader may still have the older records.
+   *
+   * A log with records of a later epoch is exempt, because it was itself elected and defines which keys exist.
    */
   private mayMissKeys(): boolean {
     const epoch = this.replica.log.incompleteEpoch()
@@ -168,9 +169,11 @@ export class Follower {
   }
 
   /**
-   * Whether this empty log starts above the log start of a leader that may have lost records. That leader may have
-   * written new records at offsets that have expired here, and an empty log has no epoch to reveal the divergence. A
-   * replica that is electable or may be proposed for the ISR is exempt, because it was compared with the leader before.
+   * Whether this log is empty and starts after the leader's, while the leader may have lost records. Such a leader may
+   * have reused offsets that have expired here, and an empty log has no epoch to reveal that.
+   *
+   * A replica that is electable or may be proposed for the ISR is exempt, because it has already been compared with the
+   * leader.
    */
   private beginsTooLate(leaderLogStart: number): boolean {
     const { uncleanlyElected, staleLeaderEpoch = 0 } = this.state
@@ -182,8 +185,8 @@ export class Follower {
    * Whether this log must be discarded because it ends exactly at the leader's log start, and so cannot be compared.
    * Its last batches may have diverged and left bad producer state, such as a transaction that never gets a marker.
    *
-   * An electable replica keeps its log. Because its metadata may be stale, a tiered replica does so only if it knows
-   * that the batches are committed.
+   * An electable replica keeps its log. In a tiered partition, the replica must also know that its batches are
+   * committed, because its metadata may be stale.
    */
   private endsTooEarly(leaderLogStart: number): boolean {
     const { logStart, endOffset, highWatermark } = this.replica.log
@@ -212,8 +215,8 @@ export class Follower {
 
   /**
    * Returns the offset below which records may have been acknowledged to producers. This is normally the high
-   * watermark, although a crash can leave that too low. So if the leader may be an outdated copy, the whole log counts,
-   * unless a later complete leader has superseded its end.
+   * watermark. If the leader may be an outdated copy, it is the log end instead, because a crash can leave the high
+   * watermark too low. That does not apply if a later leader with a complete log has superseded this log's tail.
    */
   private possiblyCommittedEnd(nextEpoch: number | null): number {
     const { log } = this.replica
@@ -280,8 +283,9 @@ export class Follower {
   }
 
   /**
-   * Empties the log after it has missed a purge of tombstones. An electable replica must never become empty, so it is
-   * quarantined instead and leaves the ISR and ELR first. That happens only to an older copy that went undetected.
+   * Empties the log because it has missed tombstones that the leader has since purged. An electable replica must never
+   * become empty, so it is quarantined instead and leaves the ISR and ELR first. That happens only if it was restored
+   * from an older copy without being detected.
    */
   private restartLog(from: number): void {
     const { log, out } = this.replica

@@ -59,9 +59,9 @@ export class Followers {
   }
 
   /**
-   * The offset from which compaction must keep tombstones for followers that are catching up. They would have to start
-   * over after each purge ahead of them, and might never finish. Followers that are disconnected or have made no
-   * progress for `replica.lag.time.max.ms` are ignored.
+   * The offset from which compaction must keep tombstones for followers that are catching up. Purging a tombstone that
+   * a follower has not copied yet forces it to start over, so it might never finish. Followers that are disconnected or
+   * have made no progress for `replica.lag.time.max.ms` are ignored.
    */
   get purgeLimit(): number {
     const { clock, lagTimeMaxUs } = this.replica

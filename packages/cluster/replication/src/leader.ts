@@ -19,14 +19,14 @@ type Follow = PartitionInput & { readonly kind: 'follow' }
 type Ack = PartitionInput & { readonly kind: 'ack' }
 
 /**
- * A follower that is about to join the ISR may hold back the high watermark for this fraction of
- * `replica.lag.time.max.ms`.
+ * A follower that is about to join the ISR may hold back the high watermark for `replica.lag.time.max.ms` divided by
+ * this number.
  */
 const JOINING_FRACTION = 16
 
 /**
- * This replica as the leader of one leader epoch. Each epoch has its own object, so no session of an earlier epoch can
- * count.
+ * The leader role of this replica for one leader epoch. Each epoch gets a new instance, so that follower sessions from
+ * earlier epochs never count.
  */
 export class Leader {
   readonly epoch: number
@@ -48,7 +48,7 @@ export class Leader {
     this.resignation = new Resignation(replica)
     this.logEnds = new LogEndHistory(replica.lagTimeMaxUs)
     this.logEnds.record(replica.clock.nowUs, this.epochStart)
-    // Only after an unclean election can the high watermark be above what this leader holds.
+    // After an unclean election, the high watermark can be above this leader's records and must be lowered.
     replica.log.lowerHighWatermark(replica.log.ackableEnd)
     replica.out.beginEpoch = this.epoch
     this.followers.update(this.state.replicas, this.isr)
@@ -114,8 +114,8 @@ export class Leader {
   }
 
   /**
-   * Whether the follower may have keys that this leader has lost, because the leader was elected with an incomplete
-   * compacted log and the follower's log predates that.
+   * Whether the follower may have keys that this leader has lost. That is possible if the leader was elected with an
+   * incomplete compacted log, and the follower has no records from after that election.
    */
   private mayHaveLostKeys({ brokerId, inMaximalIsr }: FollowerState, lastEpoch: number): boolean {
     const epoch = this.replica.log.incompleteEpoch()
@@ -170,7 +170,7 @@ export class Leader {
       return
     }
     follower.logStart = input.logStart
-    // An ack above the log's end is invalid: those records do not exist. A repeated ack is no progress.
+    // Ignore an ack beyond the log end, which is invalid, and a repeated ack, which brings no progress.
     if (input.durableEnd > log.endOffset || input.durableEnd <= follower.durableEnd) return
     if (input.durableEnd > follower.reachedEnd) follower.progressedUs = this.replica.clock.nowUs
     follower.durableEnd = input.durableEnd
@@ -308,7 +308,7 @@ export class Leader {
     const ready = this.followers.all.filter(isReady)
     const fresh = ready.filter((follower) => follower.joinBackoff.attempts === 0)
     const joining = fresh.length > 0 ? fresh : ready.slice(0, 1)
-    // A new member has the whole lag time before it can be removed again.
+    // Give a new ISR member the full `replica.lag.time.max.ms` before it can be removed again.
     for (const follower of joining) follower.caughtUpUs = Math.max(follower.caughtUpUs, this.replica.clock.nowUs)
     this.propose([...this.isr.latest, ...joining.map((follower) => follower.brokerId)])
   }

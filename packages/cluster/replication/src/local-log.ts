@@ -42,8 +42,8 @@ export class LocalLog {
   }
 
   /**
-   * Detects a compacted log that may lack keys, because the records that superseded compacted ones were truncated or
-   * never copied. Returns the leader epoch whose log has those records, or null if none are missing.
+   * Detects a compacted log that may lack keys: compaction removed their old records, and the newer records were
+   * truncated or never copied. Returns the leader epoch whose log has the newer records, or null if none are missing.
    */
   incompleteEpoch(): number | null {
     const { epoch = 0, endOffset = 0 } = this.history.compactionMark ?? {}

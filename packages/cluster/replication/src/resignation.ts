@@ -4,8 +4,8 @@ import type { FollowerState } from './session.ts'
 /** The time within which a follower reconnects if it can reach its leader. */
 const RECONNECT_US = 2_000_000
 /**
- * The most time that one tick can count for. After a process pause, the messages that arrived meanwhile are still
- * unread.
+ * The maximum time that one tick can add. A process pause must not count as silence from followers, whose messages are
+ * still unread.
  */
 const MAX_TICK_US = RECONNECT_US / 4
 
@@ -41,8 +41,8 @@ export class Resignation {
   }
 
   /**
-   * To be called at each tick while the ISR is too small. Returns the followers to offer the partition to, if that is
-   * due.
+   * Returns the followers to offer leadership to, or null if no offer is due. Call it on each tick while the ISR is too
+   * small.
    */
   tick(followers: readonly FollowerState[], minInsyncReplicas: number): readonly number[] | null {
     if (this.shrunkAt === null) return null

@@ -11,8 +11,8 @@ export function newSession(random: Random): number {
 }
 
 /**
- * What the leader knows of one follower in the current leader epoch. It is kept when the stream breaks: the follower
- * still has what it acknowledged until its process restarts, and a broken stream alone does not remove it from the ISR.
+ * The leader's view of one follower in the current leader epoch. It survives a broken stream, which alone does not
+ * remove the follower from the ISR. The follower's acks stay valid until its process restarts.
  */
 export class FollowerState implements FollowerProgress {
   readonly brokerId: number
@@ -37,8 +37,8 @@ export class FollowerState implements FollowerProgress {
    */
   joining = false
   /**
-   * True if the follower copied its whole log from this leader, with no purge ahead of it meanwhile. It then cannot
-   * have missed a tombstone or transaction marker, even if its log ends in the purged range.
+   * True if the follower copied its whole log from this leader, and compaction purged nothing before it was copied.
+   * Such a follower has missed no tombstone or transaction marker, even if its log ends in the purged range.
    */
   isFreshCopy = false
   /** When the follower's log last grew. */

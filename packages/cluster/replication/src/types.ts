@@ -25,8 +25,8 @@ export interface PartitionState {
   /** The epochs within `lostEpochs` whose records were kept. */
   readonly keptEpochs?: readonly EpochRange[]
   /**
-   * The leader epoch from which the leaders' logs derive from an older copy, so that other replicas may have more
-   * records. It is 0 if there is no such copy.
+   * The leader epoch in which an older copy of the log became the leader, or 0 if none did. From then on, other
+   * replicas may have more records than the leader.
    */
   readonly staleLeaderEpoch?: number
   /** The end of the remote tier, and the leader epoch of its last record. Every leader's log agrees with it. */
@@ -104,7 +104,10 @@ export interface AlterPartition {
   readonly leaderEpoch: number
   readonly partitionEpoch: number
   readonly isr: readonly { readonly brokerId: number; readonly brokerEpoch: number }[]
-  /** Followers that the leader cannot reach and offers to resign to. If this is set, `isr` is the current ISR. */
+  /**
+   * Followers that the leader cannot reach, and to which it offers leadership. If this is set, `isr` is the current
+   * ISR.
+   */
   readonly resignsTo?: readonly number[]
 }
 
@@ -135,7 +138,7 @@ type FromFollower =
       readonly isProbe?: boolean
     }
   | { readonly kind: 'unfollow'; readonly session: number }
-  /** In `pagecache` mode `durableEnd` is the log end, which need not be on disk. */
+  /** Acknowledges the records below `durableEnd`. In `pagecache` mode, they need not be on disk. */
   | { readonly kind: 'ack'; readonly session: number; readonly durableEnd: number; readonly logStart: number }
 
 /**
@@ -283,7 +286,10 @@ export interface PartitionOutput {
   readonly alter: AlterPartition | null
   /** Fail the waiting produce requests of this leader epoch with NOT_LEADER_OR_FOLLOWER. */
   readonly failWaitersOfEpoch: number | null
-  /** Why this replica's log cannot be trusted: it must leave ISR and ELR and fetch everything from the leader. */
+  /**
+   * The reason to quarantine this replica, or null. A quarantined replica leaves the ISR and ELR, and copies the
+   * leader's log again.
+   */
   readonly quarantine: string | null
   /**
    * The leader's log is an outdated copy: report it to the controller, which elects another leader.
@@ -296,8 +302,8 @@ export interface EpochHistory {
   /** Below this offset the log may lack tombstones and transaction markers, because compaction has removed them. */
   readonly purgedEnd?: number
   /**
-   * Compaction has removed records that were superseded by later records below `endOffset`, in the log of the leader of
-   * `epoch`.
+   * Identifies the records that compaction relied on when it removed older values: those below `endOffset` in the log
+   * of the leader of `epoch`.
    */
   readonly compactionMark?: { readonly epoch: number; readonly endOffset: number }
   /**

@@ -125,7 +125,9 @@ class Pair {
   }
 }
 
-/** A leader that writes keys, deletes them and purges as much as it may, and a follower that is slower. */
+/**
+ * Sets up a leader that writes keys, deletes them and purges tombstones as early as allowed, with a lagging follower.
+ */
 function purging(draw: Draw, hasFaults: boolean): Pair {
   const log = new CompactedLog()
   const pair = new Pair([log, new ModelLog()])

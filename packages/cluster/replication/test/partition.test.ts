@@ -370,7 +370,9 @@ describe('a follower', () => {
   })
 
   describe('whose leader diverges below the high watermark', () => {
-    /** Two acknowledged records of epoch 2. The leader of epoch 4 does not have the second one. */
+    /**
+     * Returns how a follower with two committed records of epoch 2 reacts to a new leader that lacks the second record.
+     */
     const diverge = (state: Partial<PartitionState>): PartitionOutput => {
       const log = new ModelLog()
       log.append(['a', 'b'].map((value) => ({ epoch: 2, value })))

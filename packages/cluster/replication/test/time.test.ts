@@ -22,7 +22,7 @@ describe('LogEndHistory', () => {
     const ends = new LogEndHistory(6400)
     for (let now = 0; now <= 100_000; now += 10) ends.record(now, now)
     expect(ends.caughtUpUs(80_000)).toBe(-Infinity)
-    // Entries are a sixty-fourth of the window apart: the time found is too early by no more than that.
+    // The history has 64 entries per window, so the result can be early by at most 1/64 of the window.
     for (const end of [90_000, 95_555, 99_999]) expect(end - ends.caughtUpUs(end)).toBeLessThanOrEqual(110)
   })
 })

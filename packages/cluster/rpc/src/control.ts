@@ -41,8 +41,8 @@ export const QuarantinedPartition = proto('QuarantinedPartition', {
   partition: field(2, uint32),
   reason: field(3, string),
   /**
-   * The partition epoch that the broker knows. The controller ignores a report with another epoch, and the broker
-   * resends it if it is still true.
+   * The partition epoch at the time of the report. The controller ignores the report if the epoch has changed, and the
+   * broker resends it if it still applies.
    */
   partitionEpoch: field(4, sint32),
   /**
@@ -150,7 +150,7 @@ export type MissingRecords = TypeOf<typeof MissingRecords>
 export const ClockReading = proto('ClockReading', {
   nodeId: field(1, sint32),
   wallMs: field(2, sint64),
-  /** The time that a broker has accepted as true. */
+  /** The wall-clock time that the broker trusts, which can differ from its system clock. */
   establishedMs: optional(3, sint64),
 })
 export type ClockReading = TypeOf<typeof ClockReading>
@@ -193,8 +193,8 @@ export const AlterPartitionItem = proto('AlterPartitionItem', {
   partitionEpoch: field(5, sint32),
   isr: repeated(6, IsrMember),
   /**
-   * Followers that the leader cannot reach and offers to resign to. `isr` is then the current ISR, so older controllers
-   * treat the proposal as a no-op.
+   * Followers that the leader cannot reach, and to which it offers leadership. `isr` is then the current ISR, so older
+   * controllers treat the proposal as a no-op.
    */
   resignsTo: repeated(7, sint32),
 })
@@ -218,7 +218,7 @@ const TierCommit = proto('TierCommit', {
   leaderEpoch: field(3, sint32),
   /** Raises the log start offset; a lower value has no effect. */
   startOffset: field(4, sint64),
-  /** Replaces the manifest if its version is the head's plus one. */
+  /** The new manifest. It is accepted only if its version is one above the tier head's. */
   next: optional(
     5,
     /** A manifest in remote storage, and what it covers. */
@@ -242,7 +242,7 @@ export const BrokerFrame = frame('BrokerFrame', {
     3,
     proto('AlterPartitions', { brokerEpoch: field(1, sint64), items: repeated(2, AlterPartitionItem) }),
   ],
-  /** An admin request of a client for the controller, in Kafka's encoding without the header. */
+  /** A client's admin request, forwarded to the controller in Kafka's encoding without the header. */
   forward: [
     4,
     proto('Forward', {
@@ -314,7 +314,7 @@ export const ControllerFrame = frame('ControllerFrame', {
       controllers: repeated(6, ControllerAddress),
       /** The clock readings of the cluster. Older releases do not send them. */
       clocks: optional(15, ClusterClocks),
-      /** True if `DirectoryAssignment` is supported, whichever controller is active. */
+      /** True if every controller that may become active supports `DirectoryAssignment`. */
       assignsDirectories: optional(12, bool),
     }),
   ],

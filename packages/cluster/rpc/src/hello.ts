@@ -69,7 +69,7 @@ export const Hello = proto('Hello', {
   /** The cluster id, or an empty string if the node does not belong to a cluster yet. */
   clusterId: field(2, string),
   nodeId: field(3, sint32),
-  /** The id of the metadata directory for `raft`; for other purposes an id of the process. */
+  /** On `raft` connections, the id of the metadata directory. On other connections, an id of the process. */
   incarnationId: field(4, string),
   /** The broker epoch, or -1 if the node is not a registered broker. */
   brokerEpoch: field(5, sint64),

@@ -1,5 +1,5 @@
-// A group coordinator queries the leaders of partitions of which it has no replica. Each connection has one request and
-// its response, and is then closed by the coordinator.
+// The messages with which a group coordinator gets offsets from the leaders of partitions that it does not host. Each
+// connection carries one request and its response, and is then closed by the coordinator.
 import { field, proto, repeated, string, type TypeOf, uint32, uint64 } from './proto-message.ts'
 
 export const AskedPartition = proto('AskedPartition', {
@@ -27,6 +27,8 @@ export const LogBounds = proto('LogBounds', {
   skips: repeated(5, Skip),
 })
 
-/** Leader → broker: the partitions that it leads and whose high watermark it knows. */
+/**
+ * Leader → broker: the offsets of the requested partitions that the sender leads and has a known high watermark for.
+ */
 export const OffsetsResponse = proto('OffsetsResponse', { partitions: repeated(1, LogBounds) })
 export type OffsetsResponse = TypeOf<typeof OffsetsResponse>

@@ -36,7 +36,7 @@ export interface ProtoMessage<T> extends WireType<T> {
 
 export type TypeOf<M> = M extends WireType<infer T> ? T : never
 
-/** A message of another node cannot be decoded. */
+/** Thrown if a message from another node cannot be decoded. */
 export class RpcDecodeError extends Error {
   override readonly name = 'RpcDecodeError'
 }

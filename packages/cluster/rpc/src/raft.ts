@@ -57,7 +57,9 @@ export type RaftSnapshotHeader = ReturnType<typeof RaftSnapshotHeader.decode>
 export const RaftFrame = frame('RaftFrame', {
   /** Asks whether the receiver would vote for the sender in this term. It changes nobody's term. */
   preVote: [1, proto('PreVote', { term: field(1, uint64), lastIndex: field(2, uint64), lastTerm: field(3, uint64) })],
-  /** If granted, the term of the pre-vote; otherwise the term of the rejecting node. */
+  /**
+   * The reply to a pre-vote. `term` is the requested term if the vote is granted, and otherwise the voter's own term.
+   */
   preVoteReply: [2, proto('PreVoteReply', { term: field(1, uint64), granted: field(2, bool) })],
   vote: [
     3,
@@ -107,7 +109,7 @@ export const RaftFrame = frame('RaftFrame', {
       stalled: field(8, bool),
     }),
   ],
-  /** The entries that the follower needs were removed: it must fetch this snapshot over the bulk lane. */
+  /** Tells a follower to fetch this snapshot over the bulk lane, because the entries that it needs were removed. */
   snapshotOffer: [
     7,
     proto('SnapshotOffer', {
@@ -119,7 +121,7 @@ export const RaftFrame = frame('RaftFrame', {
   ],
   /** Asks the receiver to start an election at once (leadership transfer). */
   timeoutNow: [8, proto('TimeoutNow', { term: field(1, uint64) })],
-  /** Not part of Raft: a member of a cluster sends the cluster id and the first voters to the others. */
+  /** Announces the cluster id and the initial voters to the other controllers. This message is not part of Raft. */
   formation: [9, RaftVoters],
 })
 export type RaftFrame = ReturnType<typeof RaftFrame.decode>

@@ -8,7 +8,7 @@ import { type Ack, type AppendMessage, FollowerFrame, LeaderFrame, type Progress
 type Append = TypeOf<typeof AppendMessage>
 type Progress = TypeOf<typeof ProgressMessage>
 
-// The keys of fields: their tags and wire types.
+// Protobuf field keys, each combining a tag and a wire type.
 const ACK = (3 << 3) | 2
 const APPEND = (4 << 3) | 2
 const PROGRESS = (5 << 3) | 2
@@ -157,7 +157,7 @@ class FieldReader {
     return !this.isStopped && this.at === this.end && this.at === this.bytes.length
   }
 
-  /** Begins the next message, if it has this key and the last one was read to its end. */
+  /** Starts reading the next message. Returns false unless it has this key and the previous message was fully read. */
   enter(key: number): boolean {
     if (this.at !== this.end || !this.take(key, this.bytes.length)) return false
     const length = this.varint()
@@ -169,7 +169,7 @@ class FieldReader {
     return this.take(numberKey(tag), this.end) ? this.varint() : 0
   }
 
-  /** A repeated byte field with at most one value, as a view of the frame. */
+  /** Reads a repeated bytes field that has at most one value, without copying it. */
   slices(key: number): Uint8Array[] {
     if (!this.take(key, this.end)) return []
     const length = this.varint()

@@ -48,7 +48,7 @@ export const Unfollow = proto('Unfollow', { session: field(1, uint64) })
 /** Acknowledges the records below `durableEnd`: they are on the follower's disk, or in page-cache mode in its log. */
 export const Ack = proto('Ack', { session: field(1, uint64), durableEnd: field(2, uint64), logStart: field(3, uint64) })
 
-/** Follower → leader: one frame with all messages of a turn, in the order of the lists. */
+/** Follower → leader: all messages of one event loop turn. They are ordered as the fields are listed. */
 export const FollowerFrame = proto('FollowerFrame', {
   unfollow: repeated(1, Unfollow),
   follow: repeated(2, Follow),
@@ -66,7 +66,10 @@ export const AcceptedMessage = proto('AcceptedMessage', {
    * log ends below it.
    */
   purgedEnd: optional(5, uint64),
-  /** For an empty follower of a tiered partition: a snapshot of the producers below its log start. */
+  /**
+   * A snapshot of the producer state below the follower's log start. Sent only to an empty follower of a tiered
+   * partition.
+   */
   producers: optional(6, bytes),
 })
 /**
@@ -96,8 +99,8 @@ export const ProgressMessage = proto('ProgressMessage', {
   logStart: field(3, uint64),
 })
 /**
- * `batches` are complete record batches one after the other, in one or several byte fields. A batch that is too large
- * for a frame is sent alone, in pieces: `more` means that the next Append of the session continues it.
+ * Sends record batches to a follower, concatenated in one or more `batches` fields. A batch that is too large for one
+ * frame is sent alone, in pieces. `more` then means that the session's next Append continues it.
  */
 export const AppendMessage = proto('AppendMessage', {
   session: field(1, uint64),
@@ -110,8 +113,8 @@ export const AppendMessage = proto('AppendMessage', {
 })
 
 /**
- * Leader → follower: one frame with the messages of a turn for all partitions, in the order of the lists, with at most
- * about 1 MiB of batches.
+ * Leader → follower: the messages of one event loop turn for all partitions, with up to about 1 MiB of batches. They
+ * are ordered as the fields are listed.
  */
 export const LeaderFrame = proto('LeaderFrame', {
   refused: repeated(1, RefusedMessage),

@@ -1,6 +1,6 @@
 import type { Hello } from '../src/index.ts'
 
-/** The first message of a connection between nodes, from a node of the oldest release. */
+/** Builds a Hello as a node of the oldest release would send it. */
 export function helloOf(fields: Partial<Hello>): Hello {
   return {
     purpose: 'broker',

@@ -126,7 +126,7 @@ describe('the frames for replication', () => {
     const whole = LeaderFrame.encode(leader)
     const outcomes = Array.from(whole, (_, length) => outcomeOf(whole.subarray(0, length)))
     expect(outcomes.filter((outcome) => outcome === 'crashed')).toEqual([])
-    // A frame that is cut between two messages is a valid shorter frame.
+    // A few truncations decode successfully, because a frame that is cut between two messages is still valid.
     expect(outcomes.filter((outcome) => outcome === 'refused').length).toBeGreaterThan(whole.length - 20)
     expect(() => LeaderFrame.decode(Uint8Array.of(0x22, 0xff, 0xff, 0xff, 0xff, 0x0f))).toThrow(RpcDecodeError)
     expect(() =>

@@ -1,8 +1,8 @@
 import type { Address } from '@millrace/base'
 
 /**
- * Why no connection can be made to this address, or null. Addresses come from other nodes and from metadata, so they
- * may be invalid: Node throws for some of them, and connects to this machine if the host is empty.
+ * Returns why an address is invalid, or null. Addresses from other nodes and from metadata must be checked, because
+ * Node throws on some invalid ones and treats an empty host as localhost.
  */
 export function addressProblem({ host, port }: Address): string | null {
   if (host === '' || host.includes('\0')) return `${JSON.stringify(host)} is not a host name`

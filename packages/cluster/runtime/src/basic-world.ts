@@ -5,7 +5,7 @@ import { CryptoRandom } from './random.ts'
 import { TcpStreams } from './streams/tcp-streams.ts'
 import { SystemTimers } from './timers.ts'
 
-/** The part of the production world that a process without a node needs. It loads neither gRPC nor LevelDB. */
+/** Creates the subset of the production `World` for a process that runs no node. It loads neither gRPC nor LevelDB. */
 export function basicWorld(): Pick<World, 'clock' | 'timers' | 'random' | 'streams' | 'compute'> {
   const clock = new SystemClock()
   const timers = new SystemTimers(clock)

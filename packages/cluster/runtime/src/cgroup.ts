@@ -58,7 +58,10 @@ function lowest(values: readonly number[]): number | null {
   return limits.length === 0 ? null : Math.min(...limits)
 }
 
-/** The directories of the process's cgroup and its ancestors, for a v1 controller. The empty name stands for v2. */
+/**
+ * Returns the directories of the process's cgroup and its ancestors. `controller` names a cgroup v1 controller, or is
+ * empty for cgroup v2.
+ */
 function cgroupDirectories(controller: string, read: Read): readonly string[] {
   const group = read('/proc/self/cgroup')
     .split('\n')
@@ -86,7 +89,7 @@ function findMounts(controller: string, read: Read): readonly { readonly root: s
     })
 }
 
-/** The mount table escapes spaces and backslashes in octal. */
+/** Decodes the octal escapes that the mount table uses for spaces and backslashes. */
 function unescapeOctal(field: string): string {
   return field.replaceAll(/\\([0-7]{3})/g, (_, code: string) => String.fromCodePoint(Number.parseInt(code, 8)))
 }

@@ -44,7 +44,7 @@ async function open(path: string, at: string): Promise<DirectoryLock | null> {
   return { release: () => level.close() }
 }
 
-/** A damaged database is deleted and created again, since it has no content. */
+/** Deletes and recreates a damaged lock database, which is safe because it holds no data. */
 async function recreate(path: string, at: string): Promise<DirectoryLock> {
   try {
     await rm(at, { recursive: true, force: true })

@@ -41,7 +41,7 @@ function plainLines(out: DestinationStream): DestinationStream {
 function destination(write: ((line: string) => void) | undefined): DestinationStream {
   if (write !== undefined) return { write }
   const stdout = pino.destination({ fd: 1, sync: true })
-  // The node must keep running when the reader of its output has gone.
+  // Ignore write errors, so that the node keeps running if the reader of its output exits.
   stdout.on('error', () => {})
   return stdout
 }

@@ -92,7 +92,8 @@ class SystemTimer implements Timer {
   }
 
   private readonly fire = (): void => {
-    // The clock of the event loop counts integer milliseconds and may be up to 1 ms ahead of the monotonic clock.
+    // Rearm the timer if it fired early. The event loop's clock counts whole milliseconds, and can be up to 1 ms ahead
+    // of the monotonic clock.
     if (this.clock.monotonicUs() < this.dueUs) this.timeout = this.arm()
     else this.run()
   }

@@ -34,7 +34,7 @@ describe('NodeDisk', () => {
     const directory = temporaryDirectory()
     const path = join(directory.path, 'limited')
     const program = join(import.meta.dirname, 'programs', 'fill-limited-file.ts')
-    // The shell counts the limit in blocks of 512 bytes: after 4 appends of 1000 bytes there is space for 96 more.
+    // `ulimit -f 8` allows 4,096 bytes, so only 96 bytes are left after four appends of 1,000 bytes.
     const shell = spawnSync('sh', ['-c', 'ulimit -f 8; exec "$0" "$1" "$2"', process.execPath, program, path])
     // Reaching the file size limit is reported as a full disk.
     const size = { code: 'ENOSPC', size: 4000, onDisk: 4000 }

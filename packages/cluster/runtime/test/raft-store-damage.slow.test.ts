@@ -244,7 +244,7 @@ describe('the quorum-state file', () => {
   test('can be read when one slot was written incompletely', async () => {
     await filled()
     const bytes = readFileSync(join(path, 'quorum-state'))
-    // The last write has sequence 11, so it is in the second slot.
+    // Corrupt the second slot, which holds the last write (sequence 11).
     writeFileSync(join(path, 'quorum-state'), Buffer.concat([bytes.subarray(0, 4096), Buffer.alloc(4096, 0xff)]))
     expect(await reopened()).toMatchObject({ lastIndex: 10, hardState: { term: 3 }, damage: null })
   })

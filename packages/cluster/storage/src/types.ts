@@ -3,7 +3,9 @@ import type { TimestampHit } from '@millrace/records'
 
 export type { BatchVerdict, TimestampHit } from '@millrace/records'
 
-/** Increases with every truncation. Results of operations that began in an older generation are ignored. */
+/**
+ * A counter that increases with every truncation. Results of operations that began in an older generation are ignored.
+ */
 export type Generation = number
 
 /** The topic settings that a log uses. Sizes are in bytes and times in milliseconds. `LONG_MAX` means no limit. */
@@ -28,7 +30,7 @@ export interface LogConfig {
   readonly maxCompactionLagMs: number
   /** A log is compacted once its dirty fraction exceeds this ratio. */
   readonly minCleanableDirtyRatio: number
-  /** Segments with a pending compaction do not count toward `retentionBytes`. Default false, as in Kafka. */
+  /** If true, segments that await compaction do not count toward `retentionBytes`. Defaults to false, as in Kafka. */
   readonly compactsFirst?: boolean
   /** The local retention of a tiered log, which replaces `retentionMs` and `retentionBytes`. Other logs have none. */
   readonly local?: LocalRetention
@@ -118,8 +120,8 @@ export interface BatchObserver {
   /** Applies a batch that has just been appended. */
   appended(bytes: Uint8Array, at: number): void
   /**
-   * The log was truncated to `endOffset`. Returns false if the state cannot be reverted; then `load` and `replay` are
-   * called.
+   * Called when the log is truncated to `endOffset`. Return false if the state cannot be reverted, and the log will
+   * rebuild it with `load` and `replay`.
    */
   truncated(endOffset: number): boolean
   snapshot(): Uint8Array
@@ -196,8 +198,8 @@ export interface PartitionLog extends CompactedLog {
   /** The reason if the log is damaged; else null. A quarantined log must not be served or treated as a replica. */
   readonly quarantined: string | null
   /**
-   * Whether a repair has replaced damaged parts of the log with gaps. Do not use such a log while another replica may
-   * have the records, and call `acceptRepair` first.
+   * Whether a repair has replaced damaged parts of the log with gaps. Call `acceptRepair` before using such a log, and
+   * only if no other replica may have the lost records.
    */
   readonly repaired: boolean
   /** The observer that `LogDirectoryOptions.observe` created for this log; null if there is none. */
@@ -359,7 +361,8 @@ export interface LogDirectory {
   readonly path: string
   readonly directoryId: Uuid
   /**
-   * Opens all logs, and recovers them after a crash. A partition whose topic id `known` rejects is moved to `stray/`.
+   * Opens all logs, and recovers them after a crash. A partition is moved to `stray/` if the `known` option rejects its
+   * topic id.
    */
   open(done: Done<OpenedLogs>): void
   /**
@@ -497,15 +500,15 @@ export interface StoredMarks {
 }
 
 /**
- * What replication must know about the records that compaction has removed, here or in the log that this one was copied
- * from.
+ * What replication must know about records removed by compaction, whether on this replica or on the leader that it
+ * copied from.
  */
 export interface CompactedLog {
   /** Below this offset the log may lack tombstones and transaction markers; 0 if it lacks none. */
   readonly purgedEnd: number
   /**
-   * Every record that compaction removed was superseded by one below this mark. If the log loses records below the
-   * mark, it may lack the latest value of a key.
+   * The position below which compaction found the newer values of the records that it removed. If the log loses records
+   * below this mark, it may lack the latest value of a key.
    */
   readonly compactionMark: Mark
   /**
@@ -557,13 +560,13 @@ export interface LocalRetention extends RetentionLimits {
 export interface RetentionOptions {
   /** Corrects a timestamp that was taken while the wall clock was wrong. */
   readonly correctTimestamp?: ((timestampMs: number) => number) | undefined
-  /** Whether this replica is the leader. Followers keep whatever their leader keeps. Defaults to true. */
+  /** Whether this replica is the leader. A follower retains every record that its leader retains. Defaults to true. */
   readonly isLeader?: boolean
-  /** A tiered log keeps all records from this offset on. Default 0. */
+  /** The offset from which a tiered log must keep all local records. Defaults to 0. */
   readonly deletableEnd?: number
   /**
-   * Makes the retention check return quickly. If work remains, `again` is called in a later turn and should repeat the
-   * check. Without it, the check reads the ages of all expired segments synchronously.
+   * If set, the retention check returns quickly. When work remains, `again` is called in a later turn and should repeat
+   * the check. If unset, the check reads the ages of all expired segments synchronously.
    */
   readonly again?: () => void
 }

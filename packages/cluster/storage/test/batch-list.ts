@@ -91,7 +91,7 @@ export class LargeBatchList extends BatchList implements LargeState {
   }
 }
 
-/** With these limits a small log has many snapshots, of which most are increments. */
+/** Limits that give even a small log many snapshots, most of them incremental. */
 export const MANY_SNAPSHOTS = {
   producerSnapshotIntervalBytes: 1500,
   wholeProducerStateBytes: 100,

@@ -121,7 +121,7 @@ export class CrashDisk implements Disk {
     this.handles.clear()
   }
 
-  /** Another disk with the same files, as programs see them now. */
+  /** Returns a copy of the disk with the current content of all files, including unsynced data. */
   copy(): CrashDisk {
     const copy = new CrashDisk()
     for (const [path, node] of this.tree) {
@@ -136,7 +136,7 @@ export class CrashDisk implements Disk {
     this.durableTree.set(path, 'folder')
   }
 
-  /** A power cut, which loses a random part of the unsynced data. Kill the running process first. */
+  /** Simulates a power loss that drops a random part of the unsynced data. Kill the running process first. */
   crash(random: TestRandom): void {
     const lost: NameChange[] = []
     for (const change of this.pending)
@@ -152,7 +152,7 @@ export class CrashDisk implements Disk {
     for (const node of this.tree.values()) if (node !== 'folder') tear(node, random)
   }
 
-  /** A power cut that loses all unsynced data. */
+  /** Simulates a power loss that drops all unsynced data. */
   loseUnsynced(): void {
     this.pending = []
     this.underWay.clear()

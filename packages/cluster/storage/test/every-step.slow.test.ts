@@ -34,7 +34,7 @@ interface Workload {
 
 interface Writer {
   readonly log: PartitionLog
-  /** Each batch has one record, so its index is its offset. */
+  /** The appended batches, indexed by offset because each has one record. */
   readonly written: Uint8Array[]
 }
 
@@ -93,8 +93,8 @@ function appends({ world, directory }: Opened, change: (log: PartitionLog) => vo
 }
 
 /**
- * A compaction with little free space. The first group's segments fit only one at a time, and the second group is
- * merged after a dry run.
+ * A workload that compacts with little free space. The first group of segments must be rewritten one at a time, and the
+ * second group is merged after a dry run.
  */
 function compaction(opened: Opened): Workload {
   const { world, directory } = opened

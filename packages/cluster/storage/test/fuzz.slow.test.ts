@@ -115,7 +115,7 @@ describe('files that were changed at random', () => {
         const [after] = found.logs
         expect(after?.quarantined).toBeNull()
         outcomes.add(after?.endOffset === 20 ? 'whole' : 'torn')
-        // Only the last group of the last file can be an incomplete write.
+        // At most one record may be lost, because only the journal's last write can be treated as incomplete.
         expect(after?.endOffset).toBeGreaterThanOrEqual(19)
       } catch (error) {
         if (!(error instanceof IoError)) throw error

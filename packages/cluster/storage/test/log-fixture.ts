@@ -68,7 +68,7 @@ export function batchAt({
 }: BatchShape): Uint8Array {
   const value = new Uint8Array(Math.max(1, Math.floor(bytes / records)))
   for (let i = 0; i < Math.min(256, value.length); i++) value[i] = (at * 31 + i * 7 + epoch) & 0xff
-  // The pattern repeats after 256 bytes.
+  // Fill the rest of the value by repeating its first 256 bytes.
   for (let filled = 256; filled < value.length; filled *= 2) value.copyWithin(filled, 0, filled)
   const list = Array.from({ length: records }, (_, i) => ({
     timestamp: timestamp < 0 ? -1 : timestamp + i,

@@ -94,7 +94,8 @@ export class LogModel {
     )
     checkOrder(content)
     const states = [{ batches: this.batches, logStart: this.logStart }, ...this.former.toReversed()]
-    // The new log start may be on disk although the change before it is not.
+    // Allow the highest log start of any state, because a new log start can reach the disk before an earlier change
+    // does.
     const latestStart = Math.max(...states.map((state) => state.logStart))
     assert.ok(logStart <= latestStart, `the log starts at ${logStart}, above ${latestStart}`)
     const found = states.some((state) => isPartOf(batches, state))

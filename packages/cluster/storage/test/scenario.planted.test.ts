@@ -1,5 +1,4 @@
-// Plants bugs into the journal, one at a time. The random operations must find each of them, or they would prove
-// nothing.
+// Plants bugs in the journal, one at a time, to check that the random scenario detects each of them.
 import type { Done } from '@millrace/base'
 import { afterEach, describe, expect, it, vi } from 'vitest'
 import { ShortageReporter } from '../src/disk/shortages.ts'

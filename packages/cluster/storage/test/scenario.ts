@@ -205,8 +205,8 @@ export class Scenario {
   }
 
   /**
-   * Draws how far below the log start the next batch begins. A follower gets such a batch if its leader's log starts in
-   * the middle of it. In page-cache mode, a power loss right afterwards counts as damage, as after a restart.
+   * Draws how far below the log start the next batch begins. A follower gets such a batch if its leader's log starts
+   * inside it. Page-cache mode always gets 0, because a power loss right afterwards would count as damage.
    */
   private partBelowStart(): number {
     const { mode, log, random } = this
@@ -250,7 +250,7 @@ export class Scenario {
     disk.fault = () => undefined
     if (failed) assert.deepEqual([this.log.endOffset, this.log.sizeBytes, this.log.lastEpoch], before)
     else for (const batch of batches) this.model.append(batch)
-    // The error hit the delayed write of an earlier append, which takes the directory offline.
+    // If the error hit the buffered write of an earlier append, the directory is now offline and needs a restart.
     if (this.reports.error === null) return
     this.lacked = true
     this.crash()
@@ -279,8 +279,8 @@ export class Scenario {
   }
 
   /**
-   * Returns the lowest offset to truncate to. An unclean election can truncate below the high watermark. In page-cache
-   * mode, a crash right after that looks like damage, and the replica is copied again.
+   * Returns the lowest offset to truncate to. In fsync mode, it is sometimes below the high watermark, as after an
+   * unclean election. Page-cache mode avoids that, because a crash right afterwards would look like damage.
    */
   private lowestTruncation(): number {
     const { model, mode, log } = this
@@ -415,8 +415,8 @@ export class Scenario {
     const { world, directory } = this.opened
     const dir = '/data/topic-0'
     directory.delete(this.log)
-    // On Windows, the name is unavailable until the old log's files are closed. Wait for that, where a broker would
-    // retry.
+    // On Windows, the name is unavailable until the old log's files are closed. A broker would retry, but the test just
+    // waits.
     if (world.disk.openFilesBlockRenames) world.until(() => !world.disk.has(dir), 'the rename of the folder')
     const made = createLog(this.opened, this.config, this.random.below(3) * 50)
     this.log = made.log

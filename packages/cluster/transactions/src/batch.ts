@@ -9,7 +9,7 @@ export interface ProducerBatch {
    * The first sequence number, or -1 for a coordinator's batch (a transaction marker or a transactional offset commit).
    */
   readonly baseSequence: number
-  /** The number of sequence numbers minus one. It stays the same when compaction removes records. */
+  /** The last sequence number minus the first. It does not change when compaction removes records. */
   readonly lastOffsetDelta: number
   readonly transactional: boolean
   /** Whether the batch is a marker that ends a transaction. */

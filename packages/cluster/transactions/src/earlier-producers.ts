@@ -9,8 +9,10 @@ const SAMPLES = 10_000
 
 /**
  * Returns the producer state that a log starting at `offset` cannot rebuild from its own batches: each producer's epoch
- * and last batches below the offset. Batches that have left a producer's window are omitted, because they were
- * acknowledged and will not be retried. So are transactions, because only decided ones move to remote storage.
+ * and last batches below that offset.
+ *
+ * Batches older than a producer's last five are omitted, because they will not be retried. Transactions are omitted
+ * too, because only completed ones move to remote storage.
  */
 export function producersBelow(table: ProducerTable, offset: number): ProducerTable {
   const earlier = new ProducerTable()

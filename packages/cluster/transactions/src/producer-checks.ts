@@ -16,7 +16,7 @@ export function hasValidProducer({ producerId, producerEpoch, lastOffsetDelta }:
   return Number.isSafeInteger(producerId) && producerId >= 0 && producerEpoch >= 0 && lastOffsetDelta >= 0
 }
 
-/** Rejects a header with invalid producer fields; null when they are valid. */
+/** Returns a rejection if the batch header has invalid producer fields, or else null. */
 export function invalidHeader(batch: ProducerBatch, origin: BatchOrigin): ProducerCheckResult | null {
   if (hasValidProducer(batch) && (batch.baseSequence >= 0 || origin === 'coordinator')) return null
   const { producerId, producerEpoch, baseSequence } = batch
@@ -82,7 +82,7 @@ export function checkNewProducer(
 ): ProducerCheckResult {
   const { baseSequence, producerId } = batch
   if (origin === 'coordinator' || baseSequence === 0) return ACCEPTED
-  // A transaction that has its own epoch always starts at sequence 0.
+  // With a new epoch per transaction (KIP-890), the first batch must have sequence 0.
   const lowest = origin === 'transaction' ? 0 : (unknownProducers?.lowestSequence(batch) ?? baseSequence)
   if (baseSequence > lowest)
     return reject(
@@ -99,8 +99,8 @@ export function checkNewProducer(
 }
 
 /**
- * Checks a transaction marker. A late marker must not end the next transaction, which has the same epoch as the marker
- * if the epoch was bumped.
+ * Checks a transaction marker's epochs. With KIP-890, a marker has the same epoch as the producer's next transaction. A
+ * late marker is therefore rejected if that transaction is already open.
  */
 export function checkKnownMarker(rows: ProducerRows, row: number, marker: MarkerBatch): ErrorCode {
   if (row < 0) return ErrorCode.NONE

@@ -31,9 +31,9 @@ export interface ExpiryPass {
 }
 
 /**
- * Returns the offset of a producer's last batch if it is recent, or else Infinity. A batch is recent if the log's time
- * has since advanced by less than the expiration time. All later batches are then recent too, even if their own
- * timestamps, which are all that a snapshot stores, are old.
+ * Returns the offset of a producer's last batch if that batch is recent, or else Infinity. Recent means that the log's
+ * max timestamp has since advanced by less than the expiration time. Batches after a recent batch also count as recent,
+ * whatever timestamps a snapshot stored for them.
  */
 export function recentOffset(rows: ProducerRows, row: number, expiry: ExpiryPass): number {
   return rows.count(row) === 0 || seemsOld(rows, row, expiry) ? Infinity : rows.lastOffset(row)
@@ -48,11 +48,11 @@ function seemsOld(rows: ProducerRows, row: number, { logTimeMs, expirationMs }: 
  * needed.
  *
  * Batch timestamps can be wrong, because producers choose them and clocks can be off. So a future time counts as now,
- * and a producer that looks expired at a restart gets the full time again.
+ * and a producer that looks expired at a restart gets the full expiration time again.
  *
- * That alone would make a replica that copies or loads an old log keep all its producers. So if there are many, a
- * producer also expires if the log's time advanced by the expiration time after its last batch, and it has been silent
- * here for the grace period.
+ * A replica that copies or loads an old log would then keep all its producers. So if there are many, a producer expires
+ * after only the grace period, provided that the log's max timestamp has advanced by the expiration time since its last
+ * batch.
  */
 export function hasExpired(rows: ProducerRows, row: number, expiry: ExpiryPass): boolean {
   const { nowMs, expirationMs, isRestored, areMany, recentFrom } = expiry

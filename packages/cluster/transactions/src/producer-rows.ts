@@ -115,14 +115,14 @@ export class ProducerRows {
     if (size * 4 < capacity && capacity > KEPT_CAPACITY) this.resizeFirstPage(Math.max(KEPT_CAPACITY, size * 2))
   }
 
-  /** Sets the epoch. A new epoch starts with an empty window. */
+  /** Sets the producer epoch. A new epoch clears the producer's recent batches. */
   setEpoch(row: number, epoch: number): void {
     if (this.integer(row, EPOCH) === epoch) return
     this.setInteger(row, EPOCH, epoch)
     this.setInteger(row, COUNT, 0)
   }
 
-  /** Adds a batch to the window. Replaces the oldest one when the window is full. */
+  /** Adds a batch to the producer's recent batches, replacing the oldest if there are already `WINDOW`. */
   push(row: number, lastSequence: number, delta: number, lastOffset: number, timestampMs: number): void {
     const count = this.count(row)
     const slot = count === 0 ? 0 : (this.integer(row, NEWEST) + 1) % WINDOW
@@ -134,7 +134,7 @@ export class ProducerRows {
     this.setDouble(row, TIMESTAMPS + slot, timestampMs)
   }
 
-  /** The number of batches in the window. */
+  /** The number of recent batches stored for the producer. */
   count(row: number): number {
     return this.integer(row, COUNT)
   }

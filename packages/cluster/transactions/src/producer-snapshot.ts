@@ -79,7 +79,7 @@ export function oneShotChecksum(bytes: Uint8Array, checksum: Checksum): RunningC
   return () => (crc ??= checksum(bytes, COUNT_AT))
 }
 
-/** A snapshot of these tables has at least this size, and at most six times as much. */
+/** A lower bound for the size of a snapshot of these tables. The actual size is at most six times as large. */
 export function minSnapshotBytes({ table, aborted }: SnapshotTables): number {
   return HEADER_BYTES + table.size * ENTRY_BYTES + aborted.size * ABORTED_BYTES
 }
@@ -176,7 +176,7 @@ export class SnapshotEncoder {
     if (slot < 0 || table.timestampAt(row, slot) !== timestamp) this.writeEntry(row, slot, timestamp)
   }
 
-  /** `slot` is -1 when the entry has no batch. */
+  /** Writes one snapshot entry. Pass -1 as `slot` for an entry without a batch. */
   private writeEntry(row: number, slot: number, timestamp: number): void {
     const { table } = this.tables
     const at = this.reserve(ENTRY_BYTES)

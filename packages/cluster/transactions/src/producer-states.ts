@@ -68,8 +68,8 @@ export class ProducerStates {
   /** The snapshot that is being encoded in steps. */
   private encoder: SnapshotEncoder | null = null
   /**
-   * The offset from which the rows track all changes, as increments require. Earlier changes came from a snapshot, or
-   * their producers have expired.
+   * The lowest offset that an incremental snapshot can build on. Earlier changes are not tracked, because they came
+   * from a snapshot or their producers have expired.
    */
   private changesFrom: number
   /** The largest timestamp of the producers' batches. */
@@ -79,7 +79,7 @@ export class ProducerStates {
    * truncation.
    */
   private isRestored = false
-  /** As far as the last `expire` could determine, the batches from this offset on are recent. */
+  /** The offset from which the last `expire` found all batches to be recent. See `recentOffset`. */
   private recentFrom = 0
 
   /** Starts without producers; the log begins at `startOffset`. */
@@ -250,16 +250,16 @@ export class ProducerStates {
   }
 
   /**
-   * The high watermark has reached `offset`, so no truncation goes below it. Calling this is optional and saves memory.
+   * Frees the undo state below the high watermark `offset`, which no truncation will need. Calling this is optional.
    */
   committedUpTo(offset: number): void {
     this.undoLog.committedUpTo(offset)
   }
 
   /**
-   * The log was truncated to `endOffset`. Returns true when the state is correct afterwards. Otherwise it is empty and
-   * the caller must rebuild it: `load` the last snapshot at or below `endOffset`, or start empty, and `replay` the log
-   * from there.
+   * Rolls the state back after a truncation to `endOffset`, and returns whether that succeeded. If not, the state is
+   * empty and the caller must rebuild it: `load` the last snapshot at or below `endOffset`, if there is one, and
+   * `replay` the log from there.
    */
   truncate(endOffset: number): boolean {
     assert(this.encoder === null, 'a snapshot must be abandoned before a truncation')
@@ -345,7 +345,7 @@ export class ProducerStates {
     return joinSnapshot(runSteps(new SnapshotEncoder(tables, null).encode(() => 0)), checksum)
   }
 
-  /** A snapshot has at least this size, and at most six times as much. */
+  /** A lower bound for the size of a snapshot. The actual size is at most six times as large. */
   get minSnapshotBytes(): number {
     return minSnapshotBytes(this.tables)
   }
@@ -389,8 +389,8 @@ export class ProducerStates {
   }
 
   /**
-   * All producers; those with an open transaction come first, the oldest one first. Do not change the state during the
-   * iteration.
+   * Yields all producers, starting with those that have an open transaction, oldest transaction first. Do not change
+   * the state during the iteration.
    */
   *producers(): Generator<ProducerView, void> {
     const { table } = this
@@ -398,7 +398,7 @@ export class ProducerStates {
     for (let row = 0; row < table.size; row++) if (table.double(row, TXN_START_OFFSET) < 0) yield table.view(row)
   }
 
-  /** Closes the producer's open transaction, if it has one, and records an abort. */
+  /** Closes the producer's open transaction, if any, and records it if it was aborted. */
   private completeTransaction({ producerId, baseOffset, aborts }: AppendedBatch, firstOffset: number): void {
     if (firstOffset < 0) return
     this.open.end(producerId)

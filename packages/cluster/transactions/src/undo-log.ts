@@ -2,7 +2,7 @@ import { LIMITS } from '@millrace/base'
 import { ProducerRows } from './producer-rows.ts'
 
 /**
- * The most by which the undo limit is multiplied for a table with very many producers, which would be slow to reload.
+ * Tables with very many producers are slow to reload, so their undo log may be up to this many times the usual size.
  */
 const MAX_FACTOR = 64
 
@@ -36,7 +36,7 @@ export class UndoLog {
     this.ends.push(end)
   }
 
-  /** The high watermark has reached `offset`; older entries are not needed any more. */
+  /** Drops the saved rows below the high watermark `offset`, which no truncation will need. */
   committedUpTo(offset: number): void {
     while (this.first < this.ends.length && (this.ends[this.first] as number) <= offset) this.forget()
   }

@@ -1,6 +1,6 @@
 import type { AppendedBatch } from '../src/index.ts'
 
-/** A batch of a client with one record; `fields` overrides its defaults. */
+/** Builds a single-record client batch. `fields` overrides the defaults. */
 export function batch(fields: Partial<AppendedBatch> = {}): AppendedBatch {
   return {
     producerId: 7,

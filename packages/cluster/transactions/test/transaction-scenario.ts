@@ -200,8 +200,8 @@ export class TransactionScenario implements Network {
   }
 
   /**
-   * Delivers the responses of earlier ticks. They may be delayed by records of other transactional IDs, but must
-   * precede all later responses.
+   * Delivers the delayed responses of earlier ticks. Records of other transactional IDs can delay them, but they must
+   * still precede all later responses.
    */
   private answerTick(): void {
     for (const { reply, response } of this.ofTick.splice(0)) (reply as (response: unknown) => void)(response)

@@ -180,8 +180,7 @@ export class TwoReplicas {
     const loaded = new ProducerStates()
     for (const source of this.chain) runSteps(loaded.loadInSteps(source, continueCrc32c))
     const content = contentOf(loaded)
-    // Like the log, an increment does not record expirations, so compare only the transactions once a producer has
-    // expired.
+    // Incremental snapshots do not record expirations, so compare only the transactions if any producer has expired.
     if (this.expired && isIncrement) assert.deepEqual(content.transactions, expected.transactions)
     else assert.deepEqual(content, expected)
     if (isIncrement) this.seen.increments++

@@ -117,7 +117,10 @@ export class ChangeEvents {
     }
   }
 
-  /** Called with the error of a change that could not be converted. Throws it, unless the settings skip the change. */
+  /**
+   * Handles a change that could not be converted. Rethrows the error, unless the connector is configured to skip such
+   * changes.
+   */
   failed(error: unknown, position: SourcePosition): void {
     const { config, context } = this.options
     if (context === undefined) throw error

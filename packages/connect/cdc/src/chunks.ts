@@ -34,7 +34,7 @@ export interface ChunkOptions {
   readonly log: Logger
 }
 
-/** The backoff before a chunk that missed changes is read again. */
+/** The backoff before rereading a chunk whose query could not yet see all logged changes. */
 const TOO_EARLY_MS = 50
 const LOCKED_MS = 5_000
 
@@ -66,7 +66,7 @@ async function readWindow(snapshot: IncrementalSnapshot, source: ChunkSource, co
   const id = randomUUID()
   const window = { openWindowTimestamp: new Date().toISOString() }
   await source.insertSignal({ id: `${id}-open`, type: WINDOW_OPEN, data: JSON.stringify(window) })
-  // Empty tables share the window of the next non-empty table.
+  // Skip empty tables within the same pair of watermarks, until a table returns a chunk.
   try {
     for (let next = snapshot.request; next !== null; next = snapshot.request) {
       const chunk = await source.readChunk(next)
@@ -74,8 +74,8 @@ async function readWindow(snapshot: IncrementalSnapshot, source: ChunkSource, co
       else snapshot.fill(id, chunk)
     }
   } catch (error) {
-    // Ignore a failed delete: it only keeps the signaling table small, and the user may lack the privilege. A lost
-    // connection shows at the next statement.
+    // Ignore a failure to delete the signal. The delete only keeps the signaling table small, and the user may lack the
+    // privilege. The next statement will detect a lost connection.
     if (error instanceof TableLocked) await source.deleteSignal(`${id}-open`).catch(() => undefined)
     throw error
   }

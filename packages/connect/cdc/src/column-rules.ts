@@ -20,7 +20,7 @@ interface Rule {
   readonly apply: (column: Column) => MappedColumn
 }
 
-/** The rules that hide a value come first, so that no other rule can expose it. */
+/** The precedence of the column rules. Masks and hashes come first, so that no other rule can expose their values. */
 const PRECEDENCE = { mask: 0, hash: 1, hashV2: 2, truncation: 3, sourceType: 4 } as const
 
 /** Applies to each column the first rule that matches it. */

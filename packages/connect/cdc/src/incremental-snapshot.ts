@@ -23,7 +23,7 @@ export interface Chunk {
   readonly lastKey?: RowKey
   /** The maximum key of the table when its first chunk was read. Later rows arrive as changes. */
   readonly until: RowKey
-  /** Describes the sort columns. If the request had a different order, the table starts over with this chunk. */
+  /** Identifies the sort columns. If they differ from the request's, the table is being read from the start again. */
   readonly order?: string
   /** Whether this is the table's last chunk. */
   readonly isLast: boolean
@@ -45,7 +45,7 @@ export interface ChunkRequest {
   readonly size?: number
 }
 
-/** The rows of a closed window, without those that changed while it was open. */
+/** The snapshot rows that remain when a window closes. Rows that changed while it was open have been dropped. */
 export interface ClosedWindow extends Pick<Chunk, 'path' | 'events' | 'errors'> {
   /** Whether the rows are keys to delete from the topic, because the table does not contain them. */
   readonly isRemoval?: boolean
@@ -232,7 +232,7 @@ export class IncrementalSnapshot {
     this.removals.onRowWritten(path, after)
     const { window } = this
     if (window === null || !window.isOpen || !isSame(window.chunk.path, path)) return
-    // A skipped change produces no record, so it cannot replace the snapshot row.
+    // Keep the snapshot row if the change is skipped, because no change record will replace it.
     if (isSkipped === true && after !== null) return
     if (operation === 't') window.rows.clear()
     const [former, name] = [before, after].map((row) => (row === null ? null : rowIdentity(row, window.chunk.identity)))

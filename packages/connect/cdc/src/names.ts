@@ -16,7 +16,7 @@ export function compileMatchIndex(list: readonly string[]): (name: string) => nu
   return (name) => expressions.findIndex((regex) => regex.test(name))
 }
 
-/** The status text for a setting's regular expressions that match none of the names; empty if all match. */
+/** Returns a status message that lists the setting's regular expressions that match no name, or an empty string. */
 export function unmatchedEntries(key: string, list: readonly string[], names: readonly string[]): string {
   if (list.length === 0) return ''
   const missing = splitList(list).filter((entry) => {

@@ -32,7 +32,7 @@ interface Watch {
   described: DescribedTable | null
 }
 
-/** Bounds the memory of a watch that is never closed. */
+/** The maximum number of changed keys to track. It bounds the memory of a watch that is never ended. */
 const MAX_CHANGED = 200_000
 
 /**
@@ -65,7 +65,8 @@ export class Removals {
     const body = parseExactly(data ?? '') as Pick<Watch, 'table' | 'columns'> & { watch: string; keys: unknown[][] }
     if (type === WATCH_KEYS) {
       if (typeof body.table !== 'string' || !Array.isArray(body.columns)) throw new Error('it names no table and key')
-      // Connectors may share the signaling table, so the signal may be meant for another connector.
+      // Reject a table that is not captured. The signal may be meant for another connector that shares the signaling
+      // table.
       if (!known.includes(body.table)) throw new Error(`the connector does not capture ${body.table}`)
       this.watch = { id, table: body.table, columns: body.columns, changed: new Set(), described: null }
     }

@@ -57,7 +57,7 @@ export interface MarkedRow<From> extends Pick<HeldRow<From>, 'table' | 'row'> {
  * the next one arrives, because only then is it known whether it was the last one. `From` identifies a table.
  */
 export class MarkedRows<From> {
-  /** How many rows were returned. */
+  /** The number of rows returned so far. */
   count = 0
   private held: HeldRow<From> | null = null
 

@@ -63,7 +63,7 @@ export class TableEvents {
         ...settings.rules.apply(table.path, column),
       })),
     )
-    // Column filters apply to the records of the signaling table, not to its signals.
+    // Always read all columns of the signaling table, because signals need them even if a column filter excludes them.
     const signalColumns = settings.signals.has(table.path) ? table.columns.map(({ name }) => name) : []
     this.columns = new Set([
       ...table.key,
@@ -152,8 +152,8 @@ export class TableEvents {
   }
 
   /**
-   * A primary key update: for consumers, the old row is deleted and a new one is created. Headers carry the other key,
-   * as in Debezium.
+   * Converts a primary key update to a delete of the old row and a create of the new row. As in Debezium, each record
+   * has the other key in a header.
    */
   private primaryKeyUpdate(oldKey: Data, newKey: Data, change: Change): readonly SourceRecord[] {
     const first = { ...change, sourceOffset: change.previousOffset, endsTransaction: false, after: null }

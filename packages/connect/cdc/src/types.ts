@@ -46,8 +46,8 @@ export interface Change extends SourcePosition {
   /** Where and when the change happened: the values for the connector's `source` schema. */
   readonly source: Row
   /**
-   * The offset before this change. If a change produces several records, all but the last carry this offset, so that a
-   * restart between them replays the whole change.
+   * The source offset before this change. If a change produces several records, all but the last carry this offset, so
+   * that a restart between them replays the whole change.
    */
   readonly previousOffset: SourceMap
 }

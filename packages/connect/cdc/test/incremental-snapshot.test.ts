@@ -151,7 +151,7 @@ describe('an incremental snapshot', () => {
     expect(await idsOf(snapshot, rows)).toEqual([])
     rows.unseen.delete(8)
     rows.unseen.add(9)
-    // This transaction's changes arrive between the watermarks.
+    // Transaction 9 is invisible too, but it forces no reread because its changes arrive between the watermarks.
     expect(await idsOf(snapshot, rows, () => snapshot.begin(9))).toEqual([1, 2])
   })
 
@@ -217,7 +217,7 @@ describe('an incremental snapshot', () => {
       snapshot.signal({ id: 'x', type, data }, TABLES)
     expect(notes.slice(1)).toEqual(Array.from({ length: 5 }, () => 'a signal was ignored'))
     expect(snapshot.table).toBe('public.orders')
-    // The watermark of another connector.
+    // Another connector's watermark must be ignored.
     expect(snapshot.signal({ id: 'other-close', type: 'snapshot-window-close', data: null }, [])).toBeNull()
   })
 })

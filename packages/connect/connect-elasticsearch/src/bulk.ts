@@ -91,7 +91,7 @@ export class BulkWriter {
         } catch (error) {
           if (!isRetriable(error)) throw error
           busy = error as Error
-          // A batch that was split may be partly stored.
+          // Retry only the changes without an outcome, because a batch that was split may be partly stored.
           for (const [change] of batch) if (!outcomes.has(change)) outcomes.set(change, { kind: 'busy', error: busy })
         }
     }

@@ -20,7 +20,10 @@ export interface Change {
   readonly kept: readonly string[]
   /** After a key change, the IDs of the documents to read the `kept` fields from, in order of preference. */
   readonly origins?: readonly string[]
-  /** The change applies only if the stored document has no higher version. Null applies it unconditionally. */
+  /**
+   * The document version. The change is ignored if the stored document's version is higher. Null applies it
+   * unconditionally.
+   */
   readonly version: Version | null
 }
 

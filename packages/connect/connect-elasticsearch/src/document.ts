@@ -56,8 +56,8 @@ export class DocumentFormat {
   }
 
   /**
-   * Converts a record value to a document. `properties` is the index mapping, which determines the times to write as
-   * dates. Throws `InvalidRecordError` if the value has no fields.
+   * Converts a record value to a document. `properties` is the index mapping, which determines which time fields are
+   * written as dates. Throws `InvalidRecordError` if the value has no fields.
    */
   toDocument({ schema, value }: Data, properties: Properties | null): Document {
     const json = this.json(schema, value, properties === null ? undefined : { properties })

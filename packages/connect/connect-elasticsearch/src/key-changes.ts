@@ -1,5 +1,5 @@
-// Sources write a changed key as a tombstone and a new row, marked by headers. The new row may lack its large values,
-// which only the old document has. So the sink writes the new document first, and then deletes the old one.
+// CDC sources write a primary key change as a tombstone and a new row, marked by headers. The new row may lack large
+// values that only the old document has. So the sink writes the new document first, and then deletes the old one.
 import { isTombstone, parseExactly, type SinkRecord } from '@millrace/connect'
 import { type Change, documentPath } from './changes.ts'
 import { documentId } from './document.ts'
@@ -39,8 +39,8 @@ export function joinKeyChanges(changes: readonly Change[], ordered: ReadonlySet<
     const earlier = ofOld.filter(([index]) => index < at)
     const deletes = earlier.slice(earlier.findLastIndex((entry) => !isHalf(entry)) + 1)
     let origins = [id]
-    // If a document with the new ID exists, this is a redelivery, so prefer that document. This does not hold if the
-    // sink receives no deletes.
+    // If the sink receives deletes, a document with the new ID can only come from an earlier delivery of this change,
+    // so read from it first. Otherwise it may be stale, so read from the old document first.
     if (oldId !== null && (deletes.length > 0 || isHalf(ofOld[earlier.length]))) origins = [id, oldId]
     else if (oldId !== null && ordered.has(record.source.topic)) origins = [oldId, id]
     slots[at] = [{ ...change, origins }, ...deletes.flatMap(([index]) => slots[index]?.splice(0) ?? [])]
@@ -52,7 +52,7 @@ export function joinKeyChanges(changes: readonly Change[], ordered: ReadonlySet<
 function readOldId({ headers }: SinkRecord): string | null {
   const key = headers.findLast((header) => header.key === '__debezium.oldkey')?.value
   try {
-    // The default header converter leaves a key with very large numbers as text.
+    // Parse the key if it is still JSON text. The default header converter does not parse keys with very large numbers.
     return documentId(typeof key === 'string' && key.startsWith('{') ? parseExactly(key) : key)
   } catch {
     return null

@@ -59,8 +59,8 @@ export class OffsetIds {
   /** Returns the record's document ID. Call `identify` and prepare the index first. */
   async of(target: Target, { source, offset }: SinkRecord): Promise<string> {
     const { id: own, restores, undeletes } = this.topics.get(source) as TopicDescription
-    // Restores and undeletes reuse offsets. With the same ID, an index would overwrite the lost record, but a data
-    // stream would drop the new record.
+    // Restores and undeletes reuse offsets, so data streams need an ID suffix or they would drop the new record as a
+    // duplicate. An index needs none, because it overwrites the lost record's document.
     const suffix =
       (restores === undefined ? '' : `+restore${restores}`) + (undeletes === undefined ? '' : `+undelete${undeletes}`)
     const id = `${source.topic}+${source.partition}+${offset}${target.isStream ? suffix : ''}`

@@ -150,7 +150,7 @@ export class RecordWriter {
         changes[at] = merged
         continue
       }
-      // Fields can be read only when the earlier changes are in the index.
+      // A change that reads stored fields must wait until earlier changes to those documents are written.
       const mustWait = paths.some((docPath) => waiting.has(docPath) || (needsFields(change) && lastIndex.has(docPath)))
       // The old document of a key change must stay until the new one is stored.
       if (mustWait || change.origins !== undefined) for (const docPath of paths) waiting.add(docPath)
@@ -188,8 +188,8 @@ export class RecordWriter {
       else await this.context.reject(record, outcome.error, mode)
       return records.length === 1
     } else if (origins !== undefined && kept.length > 0) {
-      // By default this only warns, because a redelivered key change also finds no document if the row has since moved
-      // again.
+      // By default, lost fields cause only a warning. A redelivered key change can also find no document, if the row's
+      // key has since changed again.
       const error = lostFieldsError(change)
       this.context.status(`storing records, with a warning: ${error.message}`)
       await this.context.reject(record, error, mode ?? 'warn')
@@ -210,10 +210,12 @@ export class RecordWriter {
     }
     const { topic } = (records[0] as SinkRecord).source
     const isTruncated = records.some((record) => this.reusesOffset(record))
-    // An index that was copied from another index has the same versions, but lacks its `_meta`.
+    // Switch to timestamp versions if offsets cannot order these records, or if the stored version is already a
+    // timestamp. The latter happens in a copied index, which keeps its versions but not its `_meta`.
     if (isTruncated || current >= MIN_TIMESTAMP || !(await this.hasOnePartition(topic)))
       await this.versions.useTimestamps(target)
-    // The versions in the index may be offsets from before the topic was recreated.
+    // Trust the conflict only if the index still uses this topic's offsets. Its versions may be from before the topic
+    // was recreated.
     return (await this.versions.versionKind(target, topic)) === 'offsets'
   }
 

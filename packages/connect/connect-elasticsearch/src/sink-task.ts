@@ -40,7 +40,7 @@ export class SearchSinkTask implements SinkTask<Config> {
       try {
         if (Date.now() >= dueMs) await this.store(records)
       } catch (error) {
-        // The next flush tries again.
+        // Ignore a retriable error, because the next flush tries again.
         if (!isRetriable(error)) throw error
       }
     return this.takeOffsets()

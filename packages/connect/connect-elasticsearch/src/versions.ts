@@ -26,7 +26,7 @@ const CLAIM_MS = 1_000
 const VERSIONS = 'document_versions'
 const TIMESTAMPS = 'timestamps'
 
-/** Versions from this value up are timestamps. As a time it is in 2001, and no partition reaches such an offset. */
+/** The lowest version that is treated as a timestamp. It is a time in 2001, and far above any real offset. */
 export const MIN_TIMESTAMP = 10n ** 12n
 /** The last three digits of a timestamp-based version encode the record's partition. */
 const PARTITION_TAGS = 1_000n
@@ -149,7 +149,7 @@ export class Versions {
     if (!allAgree(before, null)) return allAgree(before, present)
     const isWritten = await this.indices.putMeta(target, () => ({ [VERSIONS]: present }))
     const writtenMs = performance.now()
-    // If the write took too long, another task may already have confirmed the claim that this write has overwritten.
+    // Give up if the write was slow, because it may have overwritten a claim that another task has already confirmed.
     if (!isWritten || writtenMs - checkedMs >= CLAIM_MS) return false
     this.claims = [...this.claims, { target, present, writtenMs }]
     return true
@@ -157,8 +157,8 @@ export class Versions {
 }
 
 /**
- * Whether the indices that have a `document_versions` entry all have this value. With null, whether no index has the
- * entry.
+ * Whether every `document_versions` entry in these indices equals `versions`. If that is null, checks that there is no
+ * such entry.
  */
 function allAgree(notes: IndexMeta, versions: string | null): boolean {
   const found = notes.flatMap((meta) => meta[VERSIONS] ?? [])

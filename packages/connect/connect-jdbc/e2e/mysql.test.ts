@@ -51,7 +51,7 @@ describe.skipIf(!HAS_SERVERS).each(['mysql', 'mariadb'] as const)('%s', (name) =
     const config = { 'connection.url': database.url, mode: 'incrementing', 'topic.prefix': 'shop-' }
     await using run = await runSource(jdbcSource, { ...config, 'table.whitelist': 'polled', 'poll.interval.ms': '50' })
     await run.take(1)
-    // The source keeps its session, and the insert gets a new one.
+    // Re-enable autocommit for the insert, which uses a new session. The source's session is unaffected.
     await database.query('SET GLOBAL autocommit = 1')
     await database.query('INSERT INTO polled VALUES (2)')
     expect(await run.take(1)).toMatchObject([{ value: { value: { id: 2 } } }])

@@ -132,8 +132,8 @@ function localOffsetMs(zone: string, localMs: number): number {
 }
 
 /**
- * Returns the instant up to which local times will never recur. That is usually `now`. During an hour that will repeat
- * when daylight saving time ends, it is the start of that hour.
+ * Returns `now`, except during the hour that will repeat when daylight saving time ends. Then it returns the start of
+ * that hour, because later rows could still get the same local times.
  */
 export function settledUntil(now: Instant, zone: string): Instant {
   const offset = offsetMs(zone, now.ms)

@@ -129,7 +129,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     expect((await second.take(3)).map((record) => record.key?.value)).toEqual([key, key, key])
   })
 
-  // This setting is the default on Windows.
+  // `lower_case_table_names=1` is the default on Windows.
   it('recognizes a table name written in uppercase, with lower_case_table_names=1', async (context) => {
     const [server] = await database.run('SELECT @@lower_case_table_names AS mode')
     context.skip(server?.['mode'] !== 1)

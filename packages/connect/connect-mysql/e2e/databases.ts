@@ -53,7 +53,7 @@ export class TestDatabase {
       user: USER,
       password: PASSWORD,
       charset: 'utf8mb4',
-      // Tests open thousands of these connections, so they skip TLS. Only the connector uses it.
+      // Test connections skip TLS, because tests open thousands of them. Only the connector uses TLS.
       allowPublicKeyRetrieval: true,
     })
     // Ignore connection errors: tests kill the server while connections are open.
@@ -73,7 +73,7 @@ export class TestDatabase {
     }
   }
 
-  /** Makes an empty database with this name. */
+  /** Drops and recreates a database. */
   async empty(name: string): Promise<void> {
     await this.run(`DROP DATABASE IF EXISTS ${name}`, `CREATE DATABASE ${name} CHARACTER SET utf8mb4`)
   }
@@ -102,7 +102,7 @@ export function rowsOf(records: readonly SourceRecord[]): readonly ChangeValue['
   return records.map((record) => valueOf(record)?.after ?? null)
 }
 
-/** Returns the last value of each key, as a consumer would end up with. */
+/** Replays the records, and returns the last value of each key. */
 export function stateOf(records: readonly SourceRecord[]): ReadonlyMap<string, ChangeValue['after']> {
   const state = new Map<string, ChangeValue['after']>()
   for (const record of records) {

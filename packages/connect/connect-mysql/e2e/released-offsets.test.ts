@@ -53,8 +53,8 @@ describe.skipIf(!HAS_SERVERS)('mariadb', () => {
     })
 
     /**
-     * Resumes from an offset and returns the next changes of `t`. `later` lists the table versions stored after the
-     * snapshot's.
+     * Resumes from an offset, and returns the next changes of table `t`. `later` adds table versions to the schema
+     * history.
      */
     async function changes(
       count: number,

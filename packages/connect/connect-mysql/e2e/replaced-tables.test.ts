@@ -62,7 +62,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mariadb', 'mysql'])('%s', (flavour
     await sql('CREATE TABLE marks (id int PRIMARY KEY)', ...table, ...more)
   }
 
-  /** The offsets after a snapshot of the table `t` with one row. */
+  /** Creates table `t` with one row, takes a snapshot, and returns the resulting offsets. */
   async function begin(...more: readonly string[]): Promise<readonly SourcePosition[]> {
     await create(...more)
     return (await session([])).offsets
@@ -335,7 +335,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mariadb', 'mysql'])('%s', (flavour
     let { offsets, records: all } = await session([])
     const columns = ['a']
     let next = 1
-    /** Each value encodes its row and column, which exposes values under the wrong column name. */
+    /** Returns a value that encodes its row and column, so that a value in the wrong column is detected. */
     const valueAt = (id: number, column: string): number => id * 1_000 + (column === 'a' ? 9 : Number(column.slice(1)))
     const insert = (table: string, id = ++next): string =>
       `INSERT INTO ${table} (id, ${columns.join()}) VALUES (${id}, ${columns.map((name) => valueAt(id, name)).join()})`

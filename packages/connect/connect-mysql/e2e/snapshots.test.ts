@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest'
 import { idsOf } from '../../cdc/test/records.ts'
 import { type Flavour, useDatabase } from './databases.ts'
 
-/** More rows than the connector reads ahead, so that the snapshot has not started the next table yet. */
+/** The table size. It exceeds the connector's read-ahead, so the snapshot pauses before it starts the next table. */
 const ROWS = 4_000
 
 describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour) => {

@@ -104,7 +104,8 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     await run.take(1)
     await database.run('SET GLOBAL net_write_timeout = DEFAULT')
     const before = await sender()
-    // The connector takes the first transaction, and the second one is too large for the buffers of the connection.
+    // Make the server block on its socket: the first transaction keeps the connector busy, and the second overflows the
+    // connection's buffers.
     const insert = (rows: string, bytes: number): string =>
       `INSERT INTO t SELECT seq, repeat('x', ${bytes}) FROM ${rows}`
     await database.run('USE slow', insert('seq_1_to_3000', 1), insert('seq_3001_to_3400', 60_000), 'DO sleep(3)')

@@ -67,7 +67,7 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
   /** Where streaming starts after an interrupted snapshot. */
   private since: BinlogPosition | null = null
   private lastSnapshot: Snapshot | null = null
-  /** The progress of an incremental snapshot, and of replaced tables. */
+  /** The offset fields that track an incremental snapshot and the rereads of replaced tables. */
   private progress: SourceMap = {}
   private items: Items | null = null
   private readonly open = new Set<Database>()

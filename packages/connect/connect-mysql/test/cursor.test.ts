@@ -39,7 +39,7 @@ function transaction(
 
 const START = startPosition('binlog.000001', 100, `${A}:1-5`)
 
-/** The position after the first rows of a transaction. */
+/** Returns the position after the first `rows` rows of a transaction. */
 function within(rows: number): BinlogPosition {
   const cursor = new LogCursor(START, false)
   cursor.setGtid(`${A}:6`)

@@ -10,7 +10,7 @@ import { commitUnseen, commitUntil, connectTo, createDatabase, startServer } fro
 
 const ROWS = 4_000
 /**
- * A table with more rows than the connector reads at once, so that the snapshot has not started the next tables yet.
+ * Creates a table too large to read in one batch, so that the test can act before the snapshot reaches the next tables.
  */
 const LARGE = `CREATE TABLE a (id integer PRIMARY KEY, note text);
   INSERT INTO a SELECT n, repeat('x', 1000) FROM generate_series(1, ${ROWS}) AS n`

@@ -137,7 +137,7 @@ export async function commitUntil(run: SourceRun, isTrue: () => Promise<boolean>
 
 let skippedMs = 0
 
-/** Moves `Date.now` forward for the rest of the test, which ends the connector's pauses between its searches. */
+/** Advances `Date.now` for the rest of the test, to skip the connector's pause between searches for new tables. */
 export function skipAhead(ms: number): void {
   if (skippedMs === 0) {
     const { now } = Date

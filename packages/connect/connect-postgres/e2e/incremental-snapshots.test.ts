@@ -269,7 +269,7 @@ it.skipIf(!HAS_SERVERS)('signals pause, resume and stop an incremental snapshot'
   )
   await using run = await database.read(SETTINGS)
   await reading(run)
-  /** Changes a table, and counts the rows of the snapshot that come before this change. */
+  /** Inserts a marker row, and returns how many snapshot rows arrive before it. */
   const countTo = async (mark: number): Promise<number> => {
     await database.sql.query('INSERT INTO marks VALUES ($1)', [mark])
     for (let count = 0; ; count++) if ((await take(run, 1))[0]?.topic === 't.public.marks') return count
@@ -357,7 +357,7 @@ it.skipIf(!HAS_SERVERS)('a signal requests the currently published columns and r
 })
 
 it.skipIf(!HAS_SERVERS)('errors.tolerance skips and counts only the rows that cannot be converted', async () => {
-  // The whole second chunk is skipped.
+  // Only the first and last rows can be converted, so the whole second chunk is skipped.
   await using database = await createDatabase(
     server,
     `${SIGNALS}; CREATE TABLE items (id integer PRIMARY KEY, amount numeric(10, 2));

@@ -277,7 +277,7 @@ it.skipIf(!HAS_SERVERS)(
     }
     await fill(3)
     while (warnings.length === 0) {
-      // The connector checks its slot every two seconds, and only while it is being polled.
+      // Trigger a slot check. The connector runs one every two seconds, and only while it is being polled.
       skipAhead(2_000)
       await run.take(100)
     }
@@ -320,7 +320,8 @@ it.skipIf(!HAS_SERVERS)(
     await own.kill()
     await own.start()
     const sql = await connectTo(own, properties['database.dbname'])
-    // A restarted standby accepts connections before it has replayed all the WAL that it had already sent.
+    // Put the offset ahead of the standby. This simulates a restarted standby that has not yet replayed all the WAL it
+    // sent before.
     const ahead = first.offsets.map((entry) => ({
       ...entry,
       sourceOffset: { ...entry.sourceOffset, lsn_commit: 2 ** 40 },

@@ -14,7 +14,9 @@ const ROUNDS = 10 * inject('depth')
 const STEPS = 4
 const NAMES = ['one.a', 'one.b', 'two.a', 'two.b']
 const CAPTURED = ['one.a', 'one.b', 'two.a']
-/** Each primary key needs a unique name, because its index moves with the table. */
+/**
+ * Returns column definitions with a uniquely named primary key. Its index moves with the table, so names could collide.
+ */
 const columns = (key: number): string => `(id integer CONSTRAINT "key ${key}" PRIMARY KEY, step integer)`
 
 let server: TestServer
@@ -25,7 +27,7 @@ afterAll(async () => {
   if (HAS_SERVERS) await server[Symbol.asyncDispose]()
 })
 
-/** Generates a random migration that leaves a table under every name. */
+/** Generates a random migration after which all the table names still exist. */
 function statementsOf(draw: Draw, step: number): readonly string[] {
   const [name = '', other = ''] = [NAMES[draw(0, 3)], NAMES[draw(0, 3)]]
   const [schema, table] = name.split('.')

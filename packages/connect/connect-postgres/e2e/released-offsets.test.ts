@@ -34,7 +34,7 @@ const RELEASES: Readonly<Record<string, Release>> = {
   },
 }
 
-/** Returns the OID of `items`. */
+/** Creates the publications that the connector manages, and returns the OID of `items`. */
 async function createOwnPublications(sql: Client, slot: string): Promise<number> {
   await sql.query(`CREATE PUBLICATION dbz_publication FOR TABLE ONLY items, ONLY signals;
       CREATE PUBLICATION dbz_publication_inserts WITH (publish = 'insert, truncate')`)

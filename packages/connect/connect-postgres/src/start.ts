@@ -142,7 +142,7 @@ function hasPassedSnapshot(slot: Slot | null, offset: SourceMap | null): boolean
 }
 
 /**
- * Corrects an offset from earlier releases, which stored the end of a logical message plus 1 and could thus skip a
+ * Corrects an offset from earlier releases, which was one byte past the end of a logical message and could skip a
  * commit. Such an offset is recognizable because WAL records start at multiples of 8.
  */
 function atMessageEnd(position: Position, slot: Slot | null, log: Logger): Position {
@@ -179,7 +179,10 @@ async function usablePosition(
   return null
 }
 
-/** The error text if changes after a position predate the publication; otherwise null. */
+/**
+ * Returns an error text if the publication was created after this position, so that some changes cannot be streamed.
+ * Otherwise returns null.
+ */
 function unpublishedAfter({ committed }: Position, slot: Slot | null, { names, since }: Publications): string | null {
   // After a Debezium snapshot, only the slot knows where streaming starts.
   const next = Math.max(committed, slot?.confirmed ?? 0)
@@ -231,8 +234,8 @@ async function freshStart(
   const isAgain = isWanted && !publications.isNew
   const added = (await publications.own?.assignAll(sql, isAgain)) ?? []
   const keys = await keysAt(deps, last)
-  // An existing slot can replay changes from before the snapshot, but only if the publications existed then. An
-  // interrupted start may have created them later.
+  // An existing slot can replay changes from before the snapshot only if the publications are at least as old as those
+  // changes. After an interrupted start, they may be newer.
   const isUsable = slot !== null && !slot.isLost
   const hasChanges = isUsable && (last?.committed ?? slot.confirmed) >= publications.since
   if (hasChanges && !isWanted)
@@ -270,8 +273,8 @@ interface SnapshotTopics {
 }
 
 /**
- * Maps the topics to the tables that a connection sees. A replaced table for which `isRead` is false is left to be read
- * later.
+ * Maps each topic to its table, as this connection sees the catalog. `isRead` tells whether the snapshot reads a table.
+ * Replaced tables that it skips are read later.
  */
 async function topicsAt(
   sql: Client,

@@ -164,7 +164,7 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
     const chunks = hasNext ? [] : await replication.next(IDLE_MS)
     if (!hasNext && chunks.length === 0) await this.checkSilence(replication, sql)
     const items = [...(await log.read(chunks))]
-    // The records before a change that cannot be converted are still written.
+    // Throw a conversion error only after the records before it have been returned.
     if (log.failure !== null && items.length === 0) throw log.failure.error
     if (log.isReplyRequested) replication.sendStatusUpdate()
     log.isReplyRequested = false
@@ -173,7 +173,7 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
     return items
   }
 
-  /** Returns heartbeats, and an offset that moves past changes without records. */
+  /** Returns any due heartbeats, and an offset that moves past changes that produced no records. */
   private async idleItems(log: ChangeReader, sql: Client): Promise<readonly SourceItem[]> {
     const items: SourceItem[] = []
     if (hasElapsed(this.lastIdleMs + IDLE_MS, IDLE_MS)) {

@@ -37,7 +37,7 @@ export class TestBucket implements AsyncDisposable {
     return new TestBucket(await startServer('s3'), 'none').another('first')
   }
 
-  /** Another bucket of the same server. */
+  /** Creates another bucket on the same server. */
   async another(name: string): Promise<TestBucket> {
     const bucket = new TestBucket(this.server, name)
     await bucket.client.send(new CreateBucketCommand({ Bucket: name }))
@@ -86,7 +86,7 @@ export class TestBucket implements AsyncDisposable {
     return found
   }
 
-  /** The uploads that are not complete. */
+  /** Returns the IDs of the incomplete multipart uploads. */
   async uploadIds(): Promise<readonly string[]> {
     const { Uploads = [] } = await this.client.send(new ListMultipartUploadsCommand({ Bucket: this.name }))
     return Uploads.map(({ UploadId = '' }) => UploadId)

@@ -10,7 +10,7 @@ const PACKAGES = ['pyarrow', 'fastavro', 'duckdb', 'cramjam', 'pytz']
 const DIRECTORY = join(TEST_CACHE, 'file-judge')
 const PROGRAM = join(import.meta.dirname, 'judge.py')
 
-/** False on machines that cannot install the Python packages. */
+/** Whether this machine can install the Python packages that read the files. */
 export const HAS_PYTHON = spawnSync('python3', ['-c', 'import ensurepip, venv']).status === 0
 if (!HAS_PYTHON)
   process.stdout.write(

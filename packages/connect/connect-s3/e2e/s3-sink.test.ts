@@ -165,7 +165,7 @@ describe.skipIf(!HAS_SERVERS)('the S3 sink and a real server', () => {
     const bucket = await first.another('burst')
     const own = config(bucket, { 'rotate.schedule.interval.ms': String(MINUTE_MS), 'flush.size': '1000' })
     const run = await runSink(s3Sink, own)
-    // The server accepts a clock that is a few minutes ahead.
+    // Keep the fake clock within a few minutes of the real time, so that the server still accepts requests.
     const beginMs = Math.ceil(Date.now() / MINUTE_MS) * MINUTE_MS + 1_000
     vi.useFakeTimers({ toFake: ['Date'], now: beginMs })
     try {

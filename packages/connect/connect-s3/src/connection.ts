@@ -126,8 +126,8 @@ export function connectionProblems(config: ConnectionConfig): readonly ConfigPro
 }
 
 /**
- * Checks the bucket, and reports only definite failures. S3 may be temporarily unavailable, and the connector does not
- * otherwise need permission for this request.
+ * Checks the bucket, and reports only definite failures. An outage may be temporary, and a denial proves nothing
+ * because the connector does not need this request's permission.
  */
 export async function bucketProblems(config: ConnectionConfig, signal: AbortSignal): Promise<readonly ConfigProblem[]> {
   const client = s3Client({ ...config, 's3.part.retries': 0 })

@@ -1,6 +1,6 @@
 import { crc32 } from 'node:zlib'
 
-/** What the name of a sink object encodes, apart from its directory and format. */
+/** The parts encoded in a sink object's name, other than its directory and format. */
 export interface ObjectName {
   readonly topic: string
   readonly partition: number

@@ -41,7 +41,7 @@ async function backUpAndRestore(
   return await source.take(records.length)
 }
 
-/** JSON files have no schemas, so a value comes back as its JSON. */
+/** Returns the value expected after a round trip through a JSON file, which has no schema. */
 function asJson({ schema, value }: Data): unknown {
   return JSON.parse(
     encodeValue(schema, value, { numericDecimals: false, nullIsDefault: false }),

@@ -414,7 +414,7 @@ describe('the S3 sink', () => {
 
   it('stores each record of an undeleted topic once, although another topic had its name meanwhile', async () => {
     await storeAnew('first', 0, 'old 0')
-    // The sink stores this record when its topic is deleted, and can no longer commit it.
+    // Simulate a record that is stored while its topic is being deleted, so its offset is never committed.
     await storeAnew('first', 1, 'old 1')
     await storeAnew('second', 0, 'new 0')
     await storeAnew('first', 1, 'old 1')
@@ -438,7 +438,7 @@ describe('the S3 sink', () => {
         await expect.poll(() => run.flush()).toEqual([{ topic: 'orders', partition, offset: offset + 1 }])
       }
     }
-    // The test server lists only two objects per page.
+    // Write three objects for partition 0. The test server lists two per page, so partition 1 is not on the first page.
     await store('first', [...[0, 1, 2].map((offset) => [0, offset, 0] as const), [1, 0, 0], [1, 1, 0]])
     await store('second', [
       [1, 0, 5],

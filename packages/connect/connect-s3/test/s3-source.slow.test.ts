@@ -31,7 +31,7 @@ const values = (records: readonly { readonly value: Data }[]): readonly unknown[
 
 describe('the S3 source', () => {
   it.each([
-    // JSON has neither bytes nor times.
+    // Compare only some fields for JSON, which has no types for bytes or times.
     [
       'Json',
       [

@@ -62,8 +62,8 @@ interface ConnectorClass<Keys extends ConfigKeys> {
 export interface SourceConnector<Keys extends ConfigKeys = ConfigKeys> extends ConnectorClass<Keys> {
   readonly kind: 'source'
   /**
-   * Whether a restart from the last offset neither duplicates nor skips records, so that the worker can write exactly
-   * once. Default: false.
+   * Whether the connector supports exactly-once delivery: a restart from the last offset neither duplicates nor skips
+   * records. Default: false.
    */
   exactlyOnce?(config: ConfigOf<Keys>): boolean
   /**
@@ -190,8 +190,8 @@ export interface TopicDescription {
 }
 
 /**
- * The topic in another cluster that a partition's first records were copied from, at the same offsets, by
- * `millrace migrate`.
+ * The topic in another cluster from which `millrace migrate` copied a partition's first records. The copies have the
+ * same offsets.
  */
 export interface PartitionOrigin {
   readonly id: string
@@ -239,8 +239,8 @@ export interface SinkContext<Config> extends TaskContext<Config> {
 
 export interface SinkClosing {
   /**
-   * The task was removed from the group, for example after a process pause. Another task may own its partitions, and
-   * the returned offsets are not committed.
+   * Whether the task was removed from the group, for example after a process pause. If so, another task may own its
+   * partitions, and the returned offsets are not committed.
    */
   readonly isLate: boolean
   /**

@@ -30,7 +30,7 @@ export class WorkerDenials {
   private last: { readonly error: Error; readonly atMs: number } | null = null
   /** When each message was last logged. */
   private readonly logged = new Map<string, number>()
-  /** The latest write of each key that has not succeeded yet. */
+  /** The latest pending write for each key. */
   private readonly writes = new Map<string, () => Promise<void>>()
 
   constructor(log: Logger) {

@@ -9,8 +9,8 @@ export interface PauseOptions {
 }
 
 /**
- * Resolves after a delay of any length, or when the signal is aborted. Never rejects. Users configure a year or more to
- * mean "never", which would overflow a Node timer and fire immediately.
+ * Resolves after a delay, or when the signal is aborted. Never rejects. Unlike a Node timer, it supports very long
+ * delays, because users configure a year or more to mean "never".
  */
 export async function pause(ms: number, options: PauseOptions = {}): Promise<void> {
   for (let leftMs = ms; ; leftMs -= MAX_TIMER_MS) {

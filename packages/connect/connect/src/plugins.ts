@@ -10,8 +10,8 @@ import { fileSource } from './file/file-source.ts'
 const PACKAGE = /^(?:@[^/]+\/connect-.+|millrace-connect-.+)$/
 
 /**
- * Finds connectors by the name in `connector.class`: the built-in ones, those of the application, and those of
- * packages.
+ * Finds connectors by their `connector.class` name. It searches the built-in connectors, the application's connectors
+ * and installed packages.
  */
 export class Plugins {
   private readonly log: Logger

@@ -1,6 +1,6 @@
 import type { Schema } from './schema.ts'
 
-/** A value with its schema. Without a schema (null) it is whatever JSON can hold. */
+/** A value with its schema. If the schema is null, the value can be any JSON value. */
 export interface Data {
   readonly schema: Schema | null
   readonly value: unknown
@@ -69,7 +69,7 @@ export const COPIED_FROM = '__connect.copied.from'
  */
 export interface SourceRecord extends SourcePosition {
   readonly topic: string
-  /** The partition of the topic to write to. Default: the key decides. */
+  /** The partition to write to. By default, it is chosen from the key. */
   readonly partition?: number
   /** The key of the record, which the key converter serializes. Default: none. */
   readonly key?: Data
@@ -79,8 +79,8 @@ export interface SourceRecord extends SourcePosition {
   /** The time of the record, in milliseconds since 1970. Default: the time of the write. */
   readonly timestamp?: number
   /**
-   * The location that the record was read from, if a sink may have stored it there. It is written as the
-   * {@link COPIED_FROM} header, so that the sink can skip its own records.
+   * The location that the record was read from. Set it if a sink may also write there: it becomes the
+   * {@link COPIED_FROM} header, which lets that sink skip records it has already stored.
    */
   readonly copiedFrom?: string
 }

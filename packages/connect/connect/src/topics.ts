@@ -40,7 +40,8 @@ export async function denialFor(admin: Admin, topic: string, signal?: AbortSigna
 export async function isWriteDenied(admin: Admin, topic: string, signal: AbortSignal): Promise<boolean> {
   try {
     const operations = await admin.authorizedTopicOperations(topic, { signal })
-    // This request itself requires `describe`. If the list lacks it, the broker does not report authorized operations.
+    // The request succeeded, so the user has `describe`. A list without it means that the broker does not report
+    // authorized operations.
     return operations !== null && operations.includes('describe') && !operations.includes('write')
   } catch (error) {
     return error instanceof AuthorizationError

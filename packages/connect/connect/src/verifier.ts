@@ -7,8 +7,8 @@ import type { Data, SinkRecord, SourceRecord } from './record.ts'
 export type Wait = () => Promise<string | null>
 
 /**
- * What a source provides for `millrace connector verify`. It has its own connection, and may run in another worker than
- * the task.
+ * A source's implementation of `millrace connector verify`. It has its own connection, and may run on a different
+ * worker than the task.
  */
 export interface SourceVerifier {
   /** The tables that the connector captures. */
@@ -99,7 +99,7 @@ export type RowChange =
   | { readonly kind: 'delete'; readonly table: string; readonly key: string }
   | { readonly kind: 'truncate'; readonly table: string }
 
-/** What a sink provides for `millrace connector verify`. It changes nothing. */
+/** A sink's implementation of `millrace connector verify`. It only reads. */
 export interface SinkVerifier {
   /**
    * Returns the changes that the sink would make for a record, or the reason why its table cannot be compared. Keys are

@@ -35,7 +35,7 @@ function applications(setup: Setup, id: string): readonly Application[] {
   ]
 }
 
-/** A worker with a source and a sink, which use the registry and tolerate all errors. */
+/** A worker with a source and a sink. Both connectors use the registry and tolerate all errors. */
 class Pipeline implements AsyncDisposable {
   readonly acls: readonly Acl[]
   /** The warnings and errors of the worker. */
@@ -86,7 +86,7 @@ class Pipeline implements AsyncDisposable {
     return true
   }
 
-  /** Gives each connector one more number, and the sink also a poison record. */
+  /** Feeds one more number to each connector, and a poison record to the sink. */
   async feed(subjectTopic = `in${this.id}`): Promise<void> {
     const value = String(++this.numbers.available)
     const { admin } = schemaRegistry({ url: cluster.registry, connection: cluster.connection })
@@ -183,7 +183,7 @@ async function revoke(acl: Acl): Promise<void> {
   await cluster.addApplication({ kind: 'producer', user: 'barrier', topics: ['barrier'] })
 }
 
-/** The ACLs to remove, one per test. The later setups test only the ACLs that they use differently from the first. */
+/** The ACLs to revoke, one per test. For setups after the first, only the ACLs that they use differently are listed. */
 const CASES = SETUPS.flatMap((setup) =>
   applications(setup, '')
     .flatMap(aclsFor)

@@ -39,8 +39,8 @@ describe('a worker', () => {
     await create(worker, 'stuck', config)
     await cluster.send('stuck', [{ value: 'x' }])
     await expect.poll(() => calls).toBe(1)
-    // A new configuration takes effect only after all outdated tasks have stopped, so the stuck task could block every
-    // connector.
+    // Reconfigure the stuck connector. New tasks start only after all outdated ones have stopped, so without a time
+    // limit the stuck task would block every connector.
     expect((await ask(worker, 'PUT', '/connectors/stuck/config', { ...config, more: 'x' })).status).toBe(200)
     await expect.poll(() => stops).toBe(1)
     const file = join(directory, 'beside')

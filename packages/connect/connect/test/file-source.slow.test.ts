@@ -89,7 +89,7 @@ it('reads Windows-1252, and a CR LF that is written in two parts', async () => {
 
 it('keeps the rest of a UTF-8 line that was cut within a character', async () => {
   writeFileSync(file, Buffer.from('注文完了').subarray(0, -1))
-  // The last two bytes of this word happen to be a character in UTF-8.
+  // This Windows-1252 line must not be mistaken for UTF-8, although its last two bytes form a valid UTF-8 character.
   appendFileSync(file, '\n\x84Fuß\x93\n', 'latin1')
   await using run = await startAt(0)
   expect(await take(run, 2)).toEqual(['注文完\uFFFD', '„Fuß“'])

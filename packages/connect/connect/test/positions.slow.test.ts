@@ -28,7 +28,7 @@ async function valuesOf(topic: string, count: number, from = cluster): Promise<r
   return (await from.records(topic, { count, value: text, timeoutMs: 60_000 })).map(({ value }) => value)
 }
 
-/** Starts a fake schema registry that is too busy for every request. */
+/** Starts a fake schema registry that rejects every request as overloaded. */
 async function startBusyRegistry() {
   const registry = {
     url: '',

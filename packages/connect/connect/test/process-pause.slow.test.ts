@@ -43,7 +43,10 @@ afterAll(() => {
   rmSync(directory, { recursive: true })
 })
 
-/** Starts the worker to pause. Each test waits for this worker's session to expire, so the tests run concurrently. */
+/**
+ * Starts the worker process that the test will pause. The tests run concurrently, because each has to wait for a
+ * session timeout.
+ */
 function startProcess(cluster: TestCluster, properties: Readonly<Record<string, string>> = {}): Promise<WorkerProcess> {
   return startWorkerProcess(cluster, { ...properties, 'session.timeout.ms': '10000' }, (child) => children.push(child))
 }

@@ -89,7 +89,7 @@ it("forwards REST requests and tasks' reconfiguration requests to the leader", a
     ),
   )
   expect(created.map(({ status }) => status)).toEqual([201, 201])
-  // Each worker has one of the two tasks.
+  // Wait until each worker runs one of the two tasks.
   const owners = () => workers.map(({ assignments }) => assignments.tasks.length)
   await expect.poll(owners).toEqual([1, 1])
   const other = workers.find(({ assignments }) => !assignments.isLeader)

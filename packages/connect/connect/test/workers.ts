@@ -132,7 +132,6 @@ export async function ask({ url }: Pick<Worker, 'url'>, method: string, path: st
   return { status: answer.status, body: given === '' ? null : (JSON.parse(given) as unknown) }
 }
 
-/** Creates a connector. */
 export async function configure(worker: Pick<Worker, 'url'>, name: string, config: object): Promise<void> {
   expect(await ask(worker, 'PUT', `/connectors/${name}/config`, config)).toMatchObject({ status: 201 })
 }

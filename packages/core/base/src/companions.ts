@@ -50,8 +50,8 @@ export function ownerOf(topic: string): string | null {
 }
 
 /**
- * Returns a companion's new name when its owner is copied under the name `owner`. For a topic that is not a companion,
- * returns `owner` itself.
+ * Returns the name that a companion gets when its owner topic is copied under the new name `owner`. If the topic is not
+ * a companion, returns `owner`.
  */
 export function companionFor(companion: string, owner: string): string {
   return companionsOf(owner)[companionsOf(ownerOf(companion) ?? companion).indexOf(companion)] ?? owner
@@ -65,7 +65,7 @@ export function deletedWith(topic: string): readonly string[] {
   return [scheduleTopic(topic)]
 }
 
-/** The companions that hold records of a topic. They inherit its ACLs, its durability and its size limit. */
+/** Returns the companions that hold a topic's records. They inherit the topic's ACLs, durability and size limit. */
 export function inheritingCompanions(topic: string): readonly string[] {
   return [scheduleTopic(topic), undeliverableTopic(topic)]
 }
@@ -131,16 +131,17 @@ export interface OwnerSettings {
   readonly minInSync?: string | undefined
 }
 
-/** The settings that a companion needs to keep its records. The controller refuses to change them. */
+/** Returns the settings without which a companion would lose records. The controller refuses to change them. */
 export function fixedConfigs(topic: string): Readonly<Record<string, string>> {
-  // Retention would delete waiting records, and compaction would drop all but the last retry of a key.
+  // A schedule topic must be compacted, because retention would delete waiting records. A retry topic must not be,
+  // because compaction would keep only the last retry of each key.
   if (scheduleTarget(topic) !== null) return { 'cleanup.policy': 'compact' }
   return isRetryTopic(topic) ? { 'cleanup.policy': 'delete' } : {}
 }
 
 /**
- * Whether a topic must keep a single partition. A schedule topic must, because a cancellation has to follow its record
- * in the same log.
+ * Whether a topic must have exactly one partition. This applies to schedule topics, where a cancellation must follow
+ * its record in the same log.
  */
 export function hasOnePartition(topic: string): boolean {
   return scheduleTarget(topic) !== null

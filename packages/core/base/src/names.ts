@@ -33,7 +33,8 @@ export const CHANGES_TOPIC = '__changes'
 export const SCHEMAS_TOPIC = '_schemas'
 
 /**
- * The feature that shows clients the metadata level. Kafka's tools would read `metadata.version` as a Kafka release.
+ * The feature name under which clients see the metadata level. It is not `metadata.version`, because Kafka's tools
+ * would interpret that as a Kafka release.
  */
 export const METADATA_LEVEL_FEATURE = 'millrace.version'
 

@@ -34,7 +34,7 @@ export class ReplicaPlanner<B extends RackedBroker = RackedBroker> {
     this.openByRack = [...Map.groupBy(open, ({ id, rack }) => rack ?? id).values()]
   }
 
-  /** How many other replicas are in the rack of `broker`, not counting the one on `without`. */
+  /** Counts the other replicas in the same rack as `broker`, ignoring the replica on broker `without`. */
   rackPeers(replicas: Replicas, broker: number, without = broker): number {
     const rack = this.racks.get(broker)
     if (rack === undefined) return 0
@@ -49,8 +49,8 @@ export class ReplicaPlanner<B extends RackedBroker = RackedBroker> {
   }
 
   /**
-   * The best broker for the replica that leaves `from`, or for an additional one. Null if every open broker has a
-   * replica.
+   * Returns the best broker for a replica that moves off `from`, or for an additional replica. Returns null if every
+   * open broker already has one.
    */
   target(replicas: Replicas, order: BrokerOrder<B>, from = -1): B | null {
     let best: B | null = null
@@ -114,7 +114,7 @@ export class ReplicaPlanner<B extends RackedBroker = RackedBroker> {
   distribute(partitions: readonly { readonly partition: number; readonly factor: number }[]): (Replicas | null)[] {
     const ring = this.alternatingRacks()
     const positions = new Map(ring.map((broker, at) => [broker, at]))
-    // How often each broker is the second replica, the third, and so on. Racks of unequal size would skew a plain
+    // Count how often each broker is used at each replica position, because racks of unequal size would skew a plain
     // rotation.
     const uses: Map<B, number>[] = []
     return partitions.map(({ partition, factor }) => {
@@ -133,7 +133,7 @@ export class ReplicaPlanner<B extends RackedBroker = RackedBroker> {
     })
   }
 
-  /** The first open broker of each rack, then the second, and so on. */
+  /** Orders the open brokers so that racks alternate: the first broker of each rack, then the second, and so on. */
   private alternatingRacks(): readonly B[] {
     return this.openByRack
       .flatMap((rack) => rack.map((broker, round) => ({ broker, round })))

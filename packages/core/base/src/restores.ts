@@ -1,6 +1,6 @@
 /**
- * The step by which a restore raises leader epochs. It is added once for each owner that the bucket has had since the
- * restore point.
+ * The step by which a restore raises leader epochs. It is added once for each cluster that has taken over the bucket
+ * since the restore point.
  */
 export const RESTORE_GAP = 100_000
 
@@ -13,8 +13,8 @@ export function restoreCount(topic: { readonly partitions: readonly { readonly l
 }
 
 /**
- * How far an undelete advances a partition's leader epoch and head version. It exceeds what a partition uses up between
- * its last restore point and its deletion.
+ * How far an undelete advances a partition's leader epoch and tier head version. It is large enough to skip all values
+ * that were used between the last restore point and the deletion.
  */
 export const UNDELETE_GAP = 1_000
 

@@ -1,6 +1,6 @@
 import { gauge, type Exposition } from './text/exposition.ts'
 
-/** The build replaces this identifier with the commit hash. When the CLI runs from source, it defines it at startup. */
+/** The commit hash, which the build substitutes. A CLI that runs from source defines this identifier at startup. */
 declare const MILLRACE_COMMIT: string | undefined
 
 /** The version of Millrace. `npm version` copies it from the root's `package.json`. */

@@ -15,7 +15,7 @@ export interface CertificateContent {
 /** The issuer of a certificate. */
 export interface Signer {
   readonly key: KeyObject
-  /** Null for the self-signed certificate of the CA. */
+  /** The issuer's certificate, or null when a CA signs its own certificate. */
   readonly certificate: X509Certificate | null
 }
 
@@ -53,7 +53,7 @@ export function signCertificate(content: CertificateContent, { key, certificate 
 export function readSubjectName(certificate: Uint8Array): DerValue {
   const [signed] = readChildren(readDer(certificate))
   const fields = readChildren(signed as DerValue)
-  // The version is left out in certificates of version 1.
+  // Version 1 certificates have no version field, so their subject comes one field earlier.
   return fields[fields[0]?.tag === 0xa0 ? 5 : 4] as DerValue
 }
 
@@ -98,7 +98,7 @@ function extension(id: string, value: Buffer, critical?: 'critical'): Buffer {
   return der(TAG.sequence, objectId(id), ...(critical === undefined ? [] : [TRUE]), der(TAG.octetString, value))
 }
 
-/** The key identifier, which indicates the CA key that signed (RFC 5280, section 4.2.1.2). */
+/** Computes the key identifier, which links a certificate to the CA key that signed it (RFC 5280, section 4.2.1.2). */
 function keyIdentifier(publicKey: Buffer): Buffer {
   const [, key] = readChildren(readDer(publicKey))
   return createHash('sha1')

@@ -28,8 +28,8 @@ const CONSTRUCTED = 0x20
 const MAX_LEVELS = 50
 
 /**
- * Reads the value at the start. Accepts the indefinite-length form that older tools write. Throws `RangeError` for
- * other bytes.
+ * Reads the first DER value, and accepts the indefinite-length form that older tools write. Throws `RangeError` for
+ * invalid input.
  */
 export function readDer(bytes: Uint8Array, level = 0): DerValue {
   const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)

@@ -16,8 +16,8 @@ const KEYWORDS: Readonly<Record<string, string>> = {
 }
 
 /**
- * The subject of a certificate as Java writes it (RFC 2253), because Kafka's settings and ACLs identify clients by it:
- * `CN=node-1,OU=Messaging,O=Example`.
+ * Formats a certificate's subject as Java does (RFC 2253), such as `CN=node-1,OU=Messaging,O=Example`. Kafka's settings
+ * and ACLs identify clients in this form.
  */
 export function formatSubject({ raw, subject }: X509Certificate): string {
   try {

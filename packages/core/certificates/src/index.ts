@@ -6,7 +6,7 @@ export { readSubjectName } from './certificate.ts'
 export { formatSubject } from './distinguished-name.ts'
 export { readPkcs12 } from './pkcs12.ts'
 
-/** A certificate with its private key, both as PEM text. The key has the format PKCS #8, which Java needs, too. */
+/** A certificate and its private key, both as PEM text. The key is in PKCS #8 format, as Java requires. */
 export interface KeyPair {
   readonly certificate: string
   readonly key: string

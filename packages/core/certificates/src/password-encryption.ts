@@ -2,7 +2,7 @@ import { createDecipheriv, createHash, getHashes, pbkdf2Sync } from 'node:crypto
 import { type DerValue, readInteger, readObjectId, readOctets, readChildren, TAG } from './der.ts'
 import { decryptRc2 } from './rc2.ts'
 
-/** An AlgorithmIdentifier. */
+/** A parsed ASN.1 AlgorithmIdentifier. */
 export interface Algorithm {
   readonly id: string
   readonly parameters: DerValue
@@ -62,7 +62,7 @@ export function hashNamed(id: string): string {
   throw new RangeError(`the hash ${name ?? id} is not supported`)
 }
 
-/** Decrypts with a password. Throws `RangeError` if that is wrong or the encryption is unknown. */
+/** Decrypts with a password. Throws `RangeError` if the password is wrong or the algorithm is unknown. */
 export function decrypt(algorithm: DerValue, encrypted: Buffer, password: string): Buffer {
   const { id, parameters } = parseAlgorithm(algorithm)
   if (id === PBES2) return decryptPbes2(parameters, encrypted, password)
@@ -120,7 +120,7 @@ export function pbkdf2(derivation: DerValue, password: string, length: number | 
 const PURPOSES = { key: 1, iv: 2, mac: 3 } as const
 
 interface Pkcs12Derivation {
-  /** Null means no password, which differs from an empty password. */
+  /** The password, or null for none. That is not the same as an empty password. */
   readonly password: string | null
   readonly salt: Buffer
   readonly iterations: number

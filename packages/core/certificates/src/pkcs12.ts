@@ -50,7 +50,6 @@ export function readPkcs12(file: Uint8Array, password: string): Pkcs12Content {
   }
 }
 
-/** The content of a ContentInfo. */
 function readContentInfo(info: DerValue | undefined, type: string): DerValue {
   const [id, content] = info === undefined ? [] : readChildren(info)
   if (id === undefined || content === undefined || readObjectId(id) !== type)

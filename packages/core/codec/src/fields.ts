@@ -4,8 +4,8 @@ const ALWAYS = 0
 const FOR_EVER = 0x7fff
 
 /**
- * A field that exists from version `min` on. In older versions it decodes to `fallback`, a primitive, null or an empty
- * array.
+ * Declares a field that exists from version `min` on. In older versions it decodes to `fallback`, which is a primitive,
+ * null or an empty array.
  */
 export function since<T>(min: number, type: Type<T>, fallback: NoInfer<T>): Field<T> {
   return between(min, FOR_EVER, type, fallback)
@@ -30,7 +30,8 @@ export function between<T>(min: number, max: number, type: Type<T>, fallback: No
 }
 
 /**
- * A tagged field, in versions from `min` on, all of which must be flexible. A value equal to `fallback` is not written.
+ * Declares a tagged field that exists from version `min` on. All those versions must be flexible. A value equal to
+ * `fallback` is not written.
  */
 export function tagged<T>(tag: number, min: number, type: Type<T>, fallback: NoInfer<T>): Field<T> {
   return Object.freeze({ ...since(min, type, fallback), tag })

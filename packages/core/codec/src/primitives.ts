@@ -33,7 +33,7 @@ export const int16: Type<number> = fixed('int16', {
   write: (writer, value) => writer.int16(value),
 })
 
-/** An unsigned 16-bit number, as ports are. Writing a number outside its range is an EncodeError. */
+/** An unsigned 16-bit integer, such as a port. Writing a number outside its range is an EncodeError. */
 export const uint16: Type<number> = fixed('uint16', {
   minBytes: 2,
   read: (reader) => reader.uint16(),
@@ -55,7 +55,7 @@ export const uint32: Type<number> = fixed('uint32', {
 })
 
 /**
- * A safe integer, or base's LONG_MIN or LONG_MAX. Reading any other int64 is a DecodeError, writing any other number an
+ * A signed 64-bit integer, limited to safe integers, `LONG_MIN` and `LONG_MAX`. Any other value causes a DecodeError or
  * EncodeError.
  */
 export const int64: Type<number> = fixed('int64', {

@@ -11,7 +11,7 @@ export interface DecodeLimits {
   readonly maxElements: number
 }
 
-/** Enough for any request or record. The response for a very large cluster can need a higher limit. */
+/** The default limits, which suffice for any request or record. Responses from a very large cluster can need more. */
 export const DEFAULT_LIMITS: DecodeLimits = { maxElements: 1_000_000 }
 
 /**

@@ -15,7 +15,7 @@ export const string: Type<string> = sequence<string>({ kind: 'string' }, () => (
   write: (writer, value, compact) => writer.text(value, compact),
 }))
 
-/** Bytes. Decoding returns a view of the frame: copy it if it is kept longer. */
+/** A byte string. Decoding returns a view of the frame, so copy the value if it must outlive the frame. */
 export const bytes: Type<Uint8Array> = byteSequence('bytes')
 
 /**
@@ -28,7 +28,7 @@ export const records: Type<Uint8Array> = byteSequence('records')
 export function array<T>(element: Type<T>): Type<readonly T[]> {
   return sequence<readonly T[]>({ kind: 'array', element, fields: element.fields }, (binding) => {
     const codec = element.bind({ ...binding, tagged: false })
-    // With empty elements an array length could not be checked against the remaining bytes.
+    // Reject zero-size elements, because the array length could not be validated against the remaining bytes.
     if (codec.minBytes === 0) throw new EncodeError('an array element must take at least one byte')
     return {
       widthBytes: 4,

@@ -26,7 +26,7 @@ export interface Layout {
   readonly blank: Value
   /** The fields without a tag, in the order of the protocol. */
   readonly present: readonly BoundField[]
-  /** The fields that the version lacks and that must have their fallback. */
+  /** The fields that this version lacks. Encoding fails unless they have their fallback values. */
   readonly absent: readonly AbsentField[]
   readonly tags: readonly TaggedField[]
   /** The codec of the tagged fields, or null if the version is not flexible. */
@@ -54,7 +54,10 @@ export function layoutCodec(layout: Layout, minBytes: number): Codec<Value> {
   return codec
 }
 
-/** Loops over the fields. All structs share this code, so V8 has to look up every property. */
+/**
+ * Returns a codec that loops over the fields. It is slower than generated code, because all structs share it and V8
+ * must look up every property.
+ */
 function interpret({ blank, present, absent, section }: Layout): StructCode {
   return {
     read(reader) {
@@ -96,7 +99,8 @@ function compile(layout: Layout): StructCode | null {
     const create = new Function(...Object.keys(scope), source) as (...values: unknown[]) => StructCode
     return create(...Object.values(scope))
   } catch (error) {
-    // Runtimes that forbid code generation throw various kinds of errors.
+    // A SyntaxError is a bug in the generated code. Any other error is taken to mean that the runtime forbids code
+    // generation.
     if (error instanceof SyntaxError) throw error
     return null
   }

@@ -45,7 +45,9 @@ export function structCodec(fields: FieldMap, binding: Binding): Codec<Value> {
   return layoutCodec(layout, minBytes)
 }
 
-/** Flexible versions always have a tag section, even if the struct has no tagged fields. */
+/**
+ * Builds the layout of one version of a struct. Flexible versions always get a tag section, even without tagged fields.
+ */
 export function buildLayout(fields: FieldMap, binding: Binding): Layout {
   const inner = { version: binding.version, flexible: binding.flexible, tagged: false }
   const present: BoundField[] = []

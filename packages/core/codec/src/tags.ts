@@ -30,7 +30,7 @@ const EMPTY: TagSection = {
 }
 
 class KnownTags implements TagSection {
-  /** Sorted by tag. */
+  /** The known fields, sorted by tag. */
   private readonly fields: readonly TaggedField[]
 
   constructor(fields: readonly TaggedField[]) {
@@ -50,7 +50,7 @@ class KnownTags implements TagSection {
   }
 }
 
-/** Whether the field is written if it has this value. */
+/** Whether a tagged field must be written, because its value differs from the fallback. */
 export function isSet({ fallback }: TaggedField, value: unknown): boolean {
   return value !== undefined && !sameValue(value, fallback)
 }

@@ -5,14 +5,14 @@ import type { Writer } from './writer.ts'
 export interface Codec<T> {
   read(reader: Reader): T
   write(writer: Writer, value: T): void
-  /** The minimum size of a value in bytes, with which array lengths are checked. */
+  /** The minimum encoded size of a value, used to validate array lengths. */
   readonly minBytes: number
 }
 
 /** The properties of the version for which a codec is created. */
 export interface Binding {
   readonly version: number
-  /** The version has compact lengths, and a tag section at the end of every struct. */
+  /** Whether the version is flexible: it has compact lengths, and a tag section at the end of every struct. */
   readonly flexible: boolean
   /** Whether this is the value of a tagged field, where a nullable struct begins with a varint instead of an int8. */
   readonly tagged: boolean
@@ -61,10 +61,10 @@ export interface Field<T> extends Typed<T> {
   /** The first and last version with this field, both inclusive. */
   readonly min: number
   readonly max: number
-  /** The decoded value in versions without the field, and of a tagged field that was not sent. */
+  /** The value to decode if the version lacks the field, or if a tagged field was not sent. */
   readonly fallback: T
   readonly tag: number | null
-  /** Whether versions without the field omit its value without an error. */
+  /** Whether the value is silently dropped when encoding a version that lacks the field. */
   readonly ignorable: boolean
 }
 

@@ -8,8 +8,8 @@ declare const TextDecoder: new (
 ) => { decode(bytes: Uint8Array): string }
 declare const TextEncoder: new () => { encode(text: string): Uint8Array }
 
-// `fatal`, because different invalid bytes would otherwise decode to the same text. A byte-order mark is kept as part
-// of the text.
+// Reject invalid UTF-8, because different byte sequences would otherwise decode to the same text. Keep a byte order
+// mark as part of the text.
 const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
 const encoder = new TextEncoder()
 

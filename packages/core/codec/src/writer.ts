@@ -5,7 +5,7 @@ import { encodeUtf8, isAsciiText } from './utf8.ts'
 /** Byte fields of at least this length become separate parts without a copy. Copying shorter ones is faster. */
 const REFERENCE_FROM = 1024
 /**
- * The first buffer of a writer is taken from a shared pool, because an allocation costs more than encoding most
+ * The size of a writer's first buffer. It comes from a shared pool, because an allocation costs more than encoding most
  * messages.
  */
 const FIRST_BYTES = 256
@@ -186,7 +186,7 @@ export class Writer {
   /** Returns the parts. The writer must not be used afterwards. */
   parts(): Uint8Array[] {
     this.flush()
-    // The next writer uses the rest of the buffer.
+    // Return the unused rest of the shared buffer, for the next writer.
     if (this.buffer === slab.bytes && this.end === taken) this.end = taken = this.at
     return this.done
   }

@@ -52,7 +52,9 @@ interface Travelled<T> {
   readonly back: readonly T[]
 }
 
-/** Version 0 is classic, version 1 is flexible and ends with an empty tag section. */
+/**
+ * Round-trips a value through a classic version (0) and a flexible version (1), which ends with an empty tag section.
+ */
 function sent<T>(type: Type<T>, it: T): Travelled<T> {
   const schema = only(type)
   const [classic, flexible] = [encodeToBytes(schema, 0, { it }), encodeToBytes(schema, 1, { it })]

@@ -6,7 +6,9 @@ export interface Api<Q = unknown, R = unknown> {
   readonly name: string
   /** The versions that can be decoded and encoded, both inclusive. */
   readonly versions: readonly [min: number, max: number]
-  /** The versions that an ApiVersions response lists. Wider than `versions` only if a client needs that. */
+  /**
+   * The versions listed in ApiVersions responses. The range is wider than `versions` only where a client requires it.
+   */
   readonly advertised: readonly [min: number, max: number]
   /** The first flexible version, or null if there is none. */
   readonly flexible: number | null

@@ -25,17 +25,21 @@ export interface DecodedRequest {
   readonly header: RequestHeader
   /** The request body, or null if `header.supported` is false or `refusal` is set. */
   readonly value: unknown
-  /** Set if the request is valid so far, but has more than {@link MAX_REQUEST_ELEMENTS}. */
+  /**
+   * The error for a request that is valid so far, but has more than {@link MAX_REQUEST_ELEMENTS} elements. Otherwise
+   * null.
+   */
   readonly refusal: DecodeError | null
   /** The end of the body in the frame. */
   readonly bodyEnd: number
 }
 
 /**
- * Decodes a whole request frame, without the four bytes of its length. Byte fields are views of the frame. Throws
- * `DecodeError` if it does not begin with a request of a supported version: the connection is then closed without a
- * response. Bytes after the request are ignored, as in Kafka, because librdkafka 2.16 sends three of them after a
- * Metadata request for all topics.
+ * Decodes a request frame, excluding its four-byte length prefix. Byte fields are views of the frame. Throws
+ * `DecodeError` for an invalid or unsupported request, and the connection is then closed without a response.
+ *
+ * Trailing bytes are ignored, as in Kafka, because librdkafka 2.16 sends three extra bytes after a Metadata request for
+ * all topics.
  */
 export function decodeRequest(frame: Uint8Array): DecodedRequest {
   const reader = new Reader(frame, REQUEST_LIMITS)
@@ -51,9 +55,8 @@ export function decodeRequest(frame: Uint8Array): DecodedRequest {
 }
 
 /**
- * Encodes a response as the parts of one vectored write, which begin with the four bytes of its length. Long record and
- * byte fields are not copied and must not change until they are sent. Throws `EncodeError` if the version cannot
- * represent the value.
+ * Encodes a response, including its length prefix, as the parts of one vectored write. Long record and byte fields are
+ * not copied, and must not change until they are sent. Throws `EncodeError` if the version cannot represent the value.
  */
 export function encodeResponse<R>(
   api: Api<unknown, R>,
@@ -92,9 +95,11 @@ export function responseCorrelationId(frame: Uint8Array): number {
 }
 
 /**
- * Decodes a whole response frame, without the four bytes of its length, to a request sent in `version`. A broker that
- * knows ApiVersions only in older versions responds in version 0 with UNSUPPORTED_VERSION (KIP-511), which is decoded
- * too. Throws `DecodeError`.
+ * Decodes a response frame, excluding its four-byte length prefix. `version` is the version of the request. Throws
+ * `DecodeError`.
+ *
+ * It also decodes the version 0 UNSUPPORTED_VERSION response that an older broker sends to a newer ApiVersions request
+ * (KIP-511).
  */
 export function decodeResponse<R>(
   api: Api<unknown, R>,
@@ -123,8 +128,8 @@ export function* decodeResponseInSteps<R>(
 }
 
 /**
- * Encodes the response to ApiVersions in an unsupported version: it has version 0 and lists only the versions of
- * ApiVersions (KIP-511).
+ * Encodes the response to an ApiVersions request whose version is unsupported. The response uses version 0, and lists
+ * only the supported ApiVersions versions (KIP-511).
  */
 export function encodeUnsupportedApiVersions(correlationId: number): Uint8Array[] {
   const [minVersion, maxVersion] = ApiVersionsApi.advertised

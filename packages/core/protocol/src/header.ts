@@ -9,12 +9,13 @@ export interface RequestHeader {
   readonly api: Api
   readonly apiKey: number
   readonly apiVersion: number
-  /** Chosen by the client, may be negative, and is returned in the response. */
+  /** The client's ID for the request, which the response echoes. It may be negative. */
   readonly correlationId: number
   readonly clientId: string | null
   /**
-   * False only for an unsupported version of ApiVersions. In that case, do not decode the body, and respond with
-   * `encodeUnsupportedApiVersions` (KIP-511). Any other unsupported request is a DecodeError.
+   * Whether the request's version is supported. It can be false only for ApiVersions, because other unsupported
+   * requests cause a DecodeError. If it is false, skip the body and respond with `encodeUnsupportedApiVersions`
+   * (KIP-511).
    */
   readonly supported: boolean
   /** The start of the body in the frame. */
@@ -38,8 +39,8 @@ export function responseHeaderVersion(api: Api, version: number): 0 | 1 {
 }
 
 /**
- * Decodes the header of a request frame, without the four bytes of its length. Throws `DecodeError` if it is invalid or
- * if the API or the version is not supported: in all these cases the connection is closed without a response.
+ * Decodes the header of a request frame, excluding the length prefix. Throws `DecodeError` if the header is invalid, or
+ * its API or version is unsupported. The connection is then closed without a response.
  */
 export function decodeRequestHeader(frame: Uint8Array): RequestHeader {
   return readRequestHeader(new Reader(frame))

@@ -139,7 +139,7 @@ const BY_KEY: ReadonlyMap<number, Api> = new Map(
   [...APIS, BackUpClusterApi, DebugNodeApi, RestoreClusterApi, RestoreMetadataApi].map((api) => [api.key, api]),
 )
 
-/** The API with this key, or undefined if none is declared: the broker then closes the connection. */
+/** Returns the API with this key, or undefined if there is none. A broker closes the connection on an unknown key. */
 export function apiByKey(key: number): Api | undefined {
   return BY_KEY.get(key)
 }

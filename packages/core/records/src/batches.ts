@@ -4,8 +4,8 @@ import { BATCH_HEADER_BYTES, MAGIC, batchBytes, magic } from './header.ts'
 export const MALFORMED = -1
 
 /**
- * The size of the complete batch at `at`; 0 if the bytes end before the batch does; {@link MALFORMED} if they cannot be
- * a batch. Never reads outside of `bytes`.
+ * Returns the size of the batch at `at`, 0 if it is incomplete, or {@link MALFORMED} if the bytes cannot be a batch.
+ * Never reads outside of `bytes`.
  */
 export function wholeBatchBytes(bytes: Uint8Array, at: number): number {
   if (at + 17 > bytes.length) return 0

@@ -5,7 +5,7 @@ import { InvalidBatch } from './errors.ts'
 import * as header from './header.ts'
 import { RecordReader } from './record-reader.ts'
 
-/** The limits of the topic and the request. Milliseconds and bytes; `LONG_MAX` or `Infinity` for no limit. */
+/** The limits that apply to a produced batch, in milliseconds and bytes. `LONG_MAX` or `Infinity` means no limit. */
 export interface ProduceLimits {
   readonly maxMessageBytes: number
   /** The size limit for each record of a compressed batch, or undefined for no limit. */
@@ -16,7 +16,7 @@ export interface ProduceLimits {
   readonly timestampType: 'CreateTime' | 'LogAppendTime'
   readonly timestampBeforeMaxMs: number
   readonly timestampAfterMaxMs: number
-  /** Whether the request's version is one that may carry zstd (Produce 7 and later). */
+  /** Whether the request's version allows zstd (Produce 7 and later). */
   readonly zstdAllowed: boolean
 }
 
@@ -42,10 +42,12 @@ const MAX_RECORD_ERRORS = 100
 const NO_TIMESTAMP = -1
 
 /**
- * Checks a batch without reading its records: there must be exactly one complete batch of format 2, and its size, CRC,
- * counts, attributes, producer fields and timestamp type must be valid. `records` are the bytes of one partition in a
- * produce request. If the result is NONE, the batch is `records.subarray(0, batchBytes(records, 0))`, and the caller
- * must drop the bytes after it. Never throws.
+ * Validates one partition's bytes in a produce request, without reading the records. They must hold exactly one
+ * complete batch of format 2, with a valid size, CRC, counts, attributes, producer fields and timestamp type. Never
+ * throws.
+ *
+ * If the result is NONE, the batch is `records.subarray(0, batchBytes(records, 0))`, and the caller must drop any bytes
+ * after it.
  */
 export function checkProducedBatch(records: Uint8Array | null, limits: ProduceLimits): BatchVerdict {
   return (

@@ -26,7 +26,7 @@ export interface BatchOptions extends Partial<
   Omit<BatchHeader, 'recordCount' | 'baseTimestamp' | 'maxTimestamp' | 'codec'>
 > {
   readonly codec?: Codec
-  /** The compression level of gzip or zstd; their own default if absent. */
+  /** The compression level for gzip or zstd. Defaults to the codec's default. */
   readonly level?: number
   /**
    * The base of the records' timestamp deltas. Defaults to the first record's timestamp. If `deleteHorizon` is set,

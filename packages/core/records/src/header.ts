@@ -61,7 +61,8 @@ export function isTransactional(bytes: Uint8Array, at: number): boolean {
   return ((bytes[at + 22] as number) & TRANSACTIONAL_BIT) !== 0
 }
 /**
- * Whether the batch is a control batch, such as a transaction marker. It has an offset, but applications never get it.
+ * Whether the batch is a control batch, such as a transaction marker. It occupies an offset, but is never delivered to
+ * applications.
  */
 export function isControl(bytes: Uint8Array, at: number): boolean {
   return ((bytes[at + 22] as number) & CONTROL_BIT) !== 0
@@ -112,11 +113,11 @@ export function recordCount(bytes: Uint8Array, at: number): number {
   return readInt32(bytes, at + 57)
 }
 
-/** The CRC-32C of the bytes that the CRC covers; the batch must be whole. */
+/** Computes the batch's CRC-32C. The batch must be complete. */
 export function computeCrc(bytes: Uint8Array, at: number): number {
   return crc32c(bytes, at + CRC_FROM, at + batchBytes(bytes, at))
 }
-/** Whether the stored CRC is right; the batch must be whole. */
+/** Whether the stored CRC matches the content. The batch must be complete. */
 export function crcMatches(bytes: Uint8Array, at: number): boolean {
   return computeCrc(bytes, at) === storedCrc(bytes, at)
 }

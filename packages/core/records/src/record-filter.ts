@@ -18,9 +18,9 @@ import { RecordReader } from './record-reader.ts'
 import { varlongBytes, VarintReader, varintBytes, writeVarint, writeVarlong } from './varint.ts'
 
 /**
- * Removes records from a batch. Read all records with `reader`, call `keep` for each one that stays, then call
- * `encode`. The records are copied as bytes, because their deltas stay correct while the base offset and the base
- * timestamp are the same.
+ * Removes records from a batch. Read all records with `reader`, call `keep` for each one to retain, then call `encode`.
+ * Records are copied without re-encoding, because their deltas stay valid as long as the base offset and base timestamp
+ * do not change.
  */
 export class RecordFilter {
   readonly reader: RecordReader
@@ -49,7 +49,7 @@ export class RecordFilter {
     if (timestamp > this.maxTimestamp) this.maxTimestamp = timestamp
   }
 
-  /** Encodes the remaining records, uncompressed. `base` sets another base timestamp. */
+  /** Encodes the kept records without compression. Pass `base` to use a different base timestamp. */
   encode(base = this.currentBase): EncodedRecords {
     const { batch } = this
     const rebased = base !== baseTimestamp(batch, 0) && !isLogAppendTime(batch, 0)

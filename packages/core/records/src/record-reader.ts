@@ -28,13 +28,13 @@ function headerKey(bytes: Uint8Array, at: number, length: number): string {
   if (length === lastKey.length) while (same < length && bytes[at + same] === lastKey.charCodeAt(same)) same++
   if (same === length && length > 0) return lastKey
   const key = text.decode(bytes.subarray(at, at + length))
-  // A key with one character per byte is safe to cache. Each character is either ASCII or U+FFFD, which never matches a
-  // byte.
+  // Cache only keys with one character per byte, because the lookup compares characters with bytes. An invalid byte
+  // decodes to U+FFFD, which cannot cause a false match.
   if (key.length === length && length < lastKeys.length) lastKeys[length] = key
   return key
 }
 
-/** One header of a record; the value may be null, the key never. */
+/** A record header. Its value may be null, but its key may not. */
 export interface RecordHeader {
   readonly key: string
   readonly value: Uint8Array | null

@@ -21,7 +21,7 @@ export class VarintReader {
 
   /** A 32-bit zig-zag varint of at most five bytes. */
   varint(): number {
-    // Most numbers have one byte. This part is small enough to be inlined for every field of a record.
+    // The fast path for the common one-byte case. It is kept small so that V8 can inline it for every record field.
     const first = this.at < this.end ? (this.bytes[this.at] as number) : 0x80
     if (first >= 0x80) return this.longVarint()
     this.at++

@@ -84,7 +84,7 @@ describe.each(PACKING)('invalid %s data', (codec) => {
   })
 })
 
-/** The decompressed size; 0 for an `InvalidBatch` error. Other errors are thrown. */
+/** Returns the decompressed size, or 0 on an `InvalidBatch` error. Rethrows other errors. */
 function inflatedBytes(codec: Codec, bytes: Uint8Array, limit: number): number {
   try {
     return inflate(codec, bytes, limit).length
@@ -98,8 +98,8 @@ describe('data of other writers', () => {
   const bytes = repetitive(300_000)
 
   it('a raw snappy block is read, with all kinds of literals and overlapping copies', () => {
-    // "abcd" as a literal, then a copy of 8 bytes at distance 4 (one-byte and two-byte offsets), as Google's format has
-    // it.
+    // A raw snappy block: the literal "abcd", then two copies of 8 bytes at distance 4, with a one-byte and a two-byte
+    // offset.
     const block = Uint8Array.of(20, (4 - 1) << 2, 97, 98, 99, 100, ((8 - 4) << 2) | 1, 4, ((8 - 1) << 2) | 2, 4, 0)
     expect(Buffer.from(inflate('snappy', block, 100)).toString()).toBe('abcdabcdabcdabcdabcd')
     const long = Buffer.concat([Uint8Array.of(0x80, 0x01, 60 << 2, 127), Buffer.alloc(128, 7)])

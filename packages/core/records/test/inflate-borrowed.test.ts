@@ -47,7 +47,10 @@ const isSame = (actual: Uint8Array | null, expected: Uint8Array): boolean =>
 
 describe.each(WRITERS)('%s in reused memory', (_, codec, write) => {
   const valid = write(TEXT)
-  /** Whether any output for these bytes matches that of `inflate`, and the next batch is unaffected. */
+  /**
+   * Checks that `inflateBorrowed` either returns null or agrees with `inflate`, and that it still decodes the next
+   * batch correctly.
+   */
   const isHarmless = (bytes: Uint8Array): boolean => {
     const borrowed = inflateBorrowed(codec, bytes, LIMIT)
     if (borrowed !== null && !isSame(borrowed, inflate(codec, bytes, LIMIT))) return false

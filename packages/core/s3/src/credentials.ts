@@ -57,7 +57,7 @@ function asContainerFailure(error: Error): Error {
  * AWS's default credential chain. It caches credentials, files and pending calls, so it is replaced after any failure.
  */
 export class DefaultChain {
-  /** `memoized` keeps the SDK from adding a cache that cannot be reset. */
+  /** The provider for the SDK. It is marked `memoized`, so that the SDK does not add a cache that cannot be reset. */
   readonly provider: Provider = Object.assign(
     forwardInvalidation(
       (options) => this.load(options),

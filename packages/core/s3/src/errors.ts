@@ -12,7 +12,7 @@ export interface S3Error extends Error {
 const TRANSIENT = /^(?:InternalError|SlowDown|ServiceUnavailable|RequestTimeout|OperationAborted|Throttl.*)$/
 /** STS reports these transient errors with the status 400. */
 const TRANSIENT_IN_STS = /^(?:IDPCommunicationError|RequestLimitExceeded|TooManyRequests)(?:Exception)?$/
-/** Errors without a response that are not retriable: invalid settings, and untrusted certificates. */
+/** Non-retriable errors that occur before any response, such as invalid settings and untrusted certificates. */
 const PERMANENT =
   /^(?:CredentialsProviderError|AbortError|TypeError|RangeError|ERR_INVALID_URL|ERR_TLS_CERT.*|CERT_.*|.*SELF_SIGNED.*|UNABLE_TO_.*)$/
 const UNAUTHENTICATED =

@@ -56,7 +56,7 @@ export class MultipartUpload {
     return new MultipartUpload(client, { Bucket: object.Bucket, Key: object.Key, UploadId }, token)
   }
 
-  /** Parts are numbered from 1. */
+  /** Uploads one part. Part numbers start at 1. */
   async sendPart(PartNumber: number, Body: Uint8Array, options: RequestOptions): Promise<CompletedPart> {
     const part = new UploadPartCommand({ ...this.target, PartNumber, Body })
     const { ETag, ChecksumCRC32 } = await this.client.send(part, options)

@@ -1,7 +1,7 @@
 import { setImmediate } from 'node:timers/promises'
 import type { ObjectContent } from '@millrace/base'
 
-/** The bytes per step, which take about a millisecond to hash. */
+/** The number of bytes per step. Hashing them takes about a millisecond. */
 const STEP_BYTES = 512 * 1024
 
 /** Visits all bytes in order, and lets the event loop run after each small step. */

@@ -14,7 +14,7 @@ import { invalidResponse } from './errors.ts'
 interface Response {
   readonly statusCode: number
   readonly headers: Readonly<Record<string, string>>
-  /** The SDK's handler for `fetch` returns a Blob if there is no body. */
+  /** The response body. With the SDK's `fetch` handler, a missing body is a Blob. */
   body: ((AsyncIterable<Uint8Array> | Uint8Array | Blob) & { destroy?(): void }) | null
 }
 
@@ -40,7 +40,7 @@ const RESPONSE_CHECKS: Readonly<Record<string, ResponseChecks>> = {
   ListObjectsV2: { root: 'ListBucket(?:V2)?Result', output: listingProblem },
   CreateMultipartUpload: { root: '\\w+MultipartUploadRes\\w+', output: requireAnyField('UploadId') },
   UploadPart: { output: requireAnyField('ETag') },
-  // Some versions of Ceph leave the ETag empty.
+  // Accept `Key` as well, because some versions of Ceph leave the ETag empty.
   CompleteMultipartUpload: { root: 'CompleteMultipartUploadRes\\w+', output: requireAnyField('ETag', 'Key') },
   AbortMultipartUpload: { head: deletionProblem },
   ListMultipartUploads: { root: 'ListMultipartUploadsResult', output: uploadsProblem },

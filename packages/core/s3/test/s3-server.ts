@@ -13,7 +13,7 @@ export interface StoredObject {
   readonly body: Buffer
   readonly etag: string
   readonly modified: Date
-  /** The headers `x-amz-meta-…`. */
+  /** The object's `x-amz-meta-…` headers. */
   readonly metadata: Readonly<Record<string, string>>
   tags?: string
   /** Whether the object must be restored before it can be read, as in the GLACIER storage class. */
@@ -145,7 +145,7 @@ export class S3Server implements AsyncDisposable {
     if (method === 'POST') {
       const parts = [...upload.parts].toSorted(([one], [other]) => one - other).map(([, part]) => part)
       if (parts.slice(0, -1).some(({ length }) => length < MIN_PART_BYTES)) return failure(400, 'EntityTooSmall')
-      // Require equal part sizes, although only Cloudflare R2 does so.
+      // Require equal part sizes, as Cloudflare R2 does. Other services are more lenient.
       const [{ length } = { length: 0 }] = parts
       if (parts.some((part, at) => part.length > length || (part.length < length && at < parts.length - 1)))
         return failure(400, 'InvalidPart')

@@ -2,7 +2,9 @@ import { createServer, type Server } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { promisify } from 'node:util'
 
-/** Responds to AssumeRole with credentials for an hour, and never closes an idle connection. */
+/**
+ * A fake STS server. It responds to AssumeRole with credentials valid for an hour, and never closes idle connections.
+ */
 export class StsServer implements AsyncDisposable {
   isDenying = false
   requests = 0

@@ -27,7 +27,7 @@ export interface WireAclFilter {
   readonly permissionType: number
 }
 
-/** A request contains an unknown numeric code. */
+/** Thrown when a request contains an unknown numeric code. */
 export class UnknownCodeError extends Error {
   override readonly name = 'UnknownCodeError'
 }

@@ -7,7 +7,7 @@ export interface Acls extends Iterable<Acl> {
   /** Changes whenever the ACLs change, which invalidates cached decisions. */
   readonly version: number
   has(acl: Acl): boolean
-  /** The ACLs of all patterns that apply to a resource: its name, a prefix of it, and `*`. */
+  /** Returns the ACLs that apply to a resource: those for its exact name, for a prefix of its name, and for `*`. */
   matching(type: ResourceType, name: string): readonly Acl[]
   /** All ACLs for a type of resource. */
   ofType(type: ResourceType): Iterable<Acl>
@@ -24,8 +24,8 @@ interface TypeIndex {
 const NONE: readonly Acl[] = Object.freeze([])
 
 /**
- * {@link Acls} that can be changed. The cost of a change or a lookup does not depend on the number of ACLs for other
- * resources.
+ * A mutable implementation of {@link Acls}. The cost of a change or lookup does not depend on how many ACLs other
+ * resources have.
  */
 export class AclTable implements Acls {
   size = 0

@@ -44,7 +44,7 @@ export const WILDCARD_PRINCIPAL = 'User:*'
 export interface Acl {
   readonly resourceType: ResourceType
   readonly resourceName: string
-  /** For `literal`, the name `*` stands for all resources of the type. */
+  /** How the resource name is matched. In a `literal` pattern, `*` matches all resources of the type. */
   readonly pattern: 'literal' | 'prefixed'
   /** The principal, such as `User:alice`. `User:*` matches all users. */
   readonly principal: string
@@ -58,7 +58,7 @@ export interface Acl {
 export interface AclFilter {
   readonly resourceType: ResourceType | null
   readonly resourceName: string | null
-  /** `match`: all patterns that apply to the resource `resourceName`. */
+  /** The pattern type to select. `match` selects every pattern that applies to the resource `resourceName`. */
   readonly pattern: Acl['pattern'] | 'match' | null
   readonly principal: string | null
   readonly host: string | null

@@ -10,9 +10,10 @@ const ESCAPED_TEXT = String.raw`((?:\\.|[^\\/])*)`
 const RULE = new RegExp(String.raw`\s*(?:(DEFAULT)|RULE:${ESCAPED_TEXT}/${ESCAPED_TEXT}/([LU]?))?\s*(?:,|$)`, 'sy')
 
 /**
- * Reads Kafka's `ssl.principal.mapping.rules` (KIP-371): `RULE:pattern/replacement/` with an optional `L` or `U` for
- * lower or upper case, or `DEFAULT` for the whole subject, separated by commas. The first rule whose pattern matches
- * the whole subject applies. Returns a string if a rule is invalid.
+ * Parses Kafka's `ssl.principal.mapping.rules` (KIP-371), or returns an error message.
+ *
+ * Rules are separated by commas, and the first one that matches the whole subject applies. `DEFAULT` keeps the subject.
+ * `RULE:pattern/replacement/` rewrites it, and an optional `L` or `U` converts the result to lower or upper case.
  */
 export function parsePrincipalMapping(text: string): PrincipalMapping | string {
   const rules: Rule[] = []

@@ -1,6 +1,6 @@
 /** The authenticated identity of a client. Kafka writes it as `User:alice`. */
 export interface Principal {
-  /** `User`, unless an ACL uses another type. */
+  /** The principal type, normally `User`. ACLs may name other types. */
   readonly type: string
   readonly name: string
 }

@@ -7,7 +7,7 @@ function mapped(rules: string, subject: string): string | null {
   return mapping.principalName(subject)
 }
 
-/** The cases of Kafka's own documentation and of KIP-371. */
+/** These cases come from Kafka's documentation and KIP-371. */
 test.each([
   ['DEFAULT', 'CN=kafka1,OU=SME,O=mycp,L=Fulton,ST=MD,C=US', 'CN=kafka1,OU=SME,O=mycp,L=Fulton,ST=MD,C=US'],
   [

@@ -26,7 +26,7 @@ const authorizer: ValueRule = {
       : `must be one of ${AUTHORIZER_CLASSES.join(', ')}; other classes are written in Java, which Millrace cannot run`,
 }
 
-/** Kafka separates principals by semicolons, because the names in certificates have commas. */
+/** A list of principals. As in Kafka, the separator is a semicolon, because certificate names contain commas. */
 const principals: ValueRule = {
   type: 'string',
   problem: (value) =>

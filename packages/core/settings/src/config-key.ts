@@ -14,9 +14,9 @@ export interface ConfigKey {
   /** The default as it would appear in a properties file, or null if there is none. */
   readonly default: string | null
   readonly documentation: string
-  /** `broker`: a setting in server.properties. */
+  /** What the setting applies to. Settings with the scope `broker` belong in server.properties. */
   readonly scope: 'topic' | 'broker' | 'group'
-  /** `none`: a setting of Kafka that is accepted but has no effect in Millrace. */
+  /** Whether the setting has an effect. `none` marks a Kafka setting that Millrace accepts but ignores. */
   readonly effect: 'yes' | 'none'
   /** Whether the value can change while the broker runs. */
   readonly dynamic: boolean

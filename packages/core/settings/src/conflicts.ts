@@ -4,7 +4,7 @@ import { parseInteger } from './value-rules.ts'
 
 /** Two valid broker settings that contradict each other. */
 export interface ConfigConflict {
-  /** The conflicting keys. The first is explicitly set, and its line is reported. */
+  /** The conflicting keys. The first is always explicitly set, so the error can point to its line. */
   readonly keys: readonly [string, string]
   readonly message: string
 }
@@ -43,7 +43,7 @@ const PAIRS: readonly Pair[] = [
   atMost('socket.request.max.bytes', 'queued.max.request.bytes'),
 ]
 
-/** For each of these settings, a value at or below this one means "no limit", and never causes a conflict. */
+/** The highest value that means "no limit" for each setting. Such values never cause a conflict. */
 const NO_LIMIT: Readonly<Record<string, number>> = { 'connections.max.idle.ms': -1, 'queued.max.request.bytes': 0 }
 
 function atMost(lesser: string, greater: string): Pair {

@@ -1,6 +1,6 @@
 import { oneOfIgnoreCase, boolean, int, long, short, nonEmptyListOf, type Declared } from './value-rules.ts'
 
-/** Settings of the coordinators of groups and transactions, and of the internal topics in which they write. */
+/** The settings of the group and transaction coordinators, and of their internal topics. */
 export const COORDINATOR_KEYS: Readonly<Record<string, Declared>> = {
   'changes.topic.enable': [
     boolean,

@@ -16,7 +16,7 @@ export interface TopicConfig {
   readonly localRetentionBytes: number
   readonly localRetentionMs: number
   readonly maxCompactionLagMs: number
-  /** Undefined if there is no limit. */
+  /** The size limit for each record of a compressed batch, or undefined for no limit. */
   readonly maxDecompressedMessageBytes: number | undefined
   readonly maxMessageBytes: number
   readonly messageTimestampAfterMaxMs: number
@@ -24,14 +24,17 @@ export interface TopicConfig {
   readonly messageTimestampType: 'CreateTime' | 'LogAppendTime'
   readonly minCleanableDirtyRatio: number
   readonly minCompactionLagMs: number
-  /** The configured value. For the value of a partition see `minInsyncReplicas` of the metadata package. */
+  /**
+   * The configured `min.insync.replicas`. For a partition's effective value, see `minInsyncReplicas` in the metadata
+   * package.
+   */
   readonly minInsyncReplicas: number
   readonly remoteLogCopyDisable: boolean
   readonly remoteLogDeleteOnDisable: boolean
   readonly remoteStorageEnable: boolean
   /** The size limit per partition, or -1 for unlimited. */
   readonly retentionBytes: number
-  /** -1: unlimited. */
+  /** The retention time, or -1 for unlimited. */
   readonly retentionMs: number
   readonly segmentBytes: number
   readonly segmentIndexBytes: number
@@ -68,7 +71,7 @@ export function brokerConfigProblem(name: string, value: string): string | null 
   return restriction === null ? null : `${name}: ${restriction}`
 }
 
-/** The effective text of a broker setting: the configured value if it is valid, else the default, else ''. */
+/** Returns a broker setting's configured value if it is valid. Otherwise returns its default, or an empty string. */
 export function brokerConfigValue(properties: Properties, name: string): string {
   const key = BROKER_KEYS.get(name)
   const value = properties.get(name)
@@ -102,8 +105,8 @@ function tieringProblem(config: TopicConfig): string | null {
 }
 
 /**
- * The effective text of a topic setting: the topic's own value, else the first broker setting in `brokerKeys` that is
- * set (converted to the topic's unit), else the default. `source` says which of them.
+ * Returns a topic setting's effective value and its source. In order of precedence, that is the topic's override, the
+ * first configured broker setting in `brokerKeys` (converted to the topic's unit), or the default.
  */
 export function topicConfigValue(
   key: ConfigKey,

@@ -1,7 +1,7 @@
 import { boolean, className, double, int, list, long, password, short, text } from './value-rules.ts'
 import type { ValueRule } from './value-rules.ts'
 
-/** Name, rule and default of a setting. `dynamic`: Kafka can change it while a broker runs. */
+/** A setting's name, validation rule and default. `dynamic` means that Kafka can change it at runtime. */
 export type InertKey = readonly [
   name: string,
   rule: ValueRule,
@@ -11,8 +11,8 @@ export type InertKey = readonly [
 ]
 
 /**
- * Broker settings that have no effect in Millrace, because their feature is absent or not yet supported. All but one,
- * which is from earlier releases, come from Kafka 4.4. They are accepted in server.properties and shown by tools.
+ * Broker settings that have no effect in Millrace, because their feature is absent or not yet supported. They are
+ * accepted in server.properties and shown by tools. One comes from earlier releases, and the rest from Kafka 4.4.
  */
 export const INERT_BROKER_KEYS: readonly InertKey[] = [
   ['add.partitions.to.txn.retry.backoff.max.ms', int({ min: 0 }), '100'],

@@ -12,7 +12,7 @@ import { isSecurityKey } from './security-keys.ts'
 export interface ListenerKey {
   /** The listener name as written, which may contain dots. */
   readonly listener: string
-  /** Null if the setting applies to all mechanisms. */
+  /** The SASL mechanism, or null if the setting applies to all mechanisms. */
   readonly mechanism: string | null
   readonly key: string
 }
@@ -23,8 +23,8 @@ const MECHANISMS = ['plain', 'scram-sha-256', 'scram-sha-512', 'oauthbearer', 'g
 const OF_MECHANISM = /^(?:sasl\.|connections\.max\.reauth\.ms$)/
 
 /**
- * Security settings of Kafka's clients, and of brokers of Kafka 4.4. They have no effect here, and ignoring them does
- * not weaken security.
+ * Security settings of Kafka clients and Kafka 4.4 brokers that have no effect here. Ignoring them does not weaken
+ * security.
  */
 const OTHER_KEYS: ReadonlySet<string> = new Set([
   'sasl.mechanism',
@@ -48,7 +48,10 @@ export function listenerKey(name: string): ListenerKey | null {
   return null
 }
 
-/** A setting of one listener without its prefixes: `ssl.client.auth` for `listener.name.clients.ssl.client.auth`. */
+/**
+ * Strips a setting's listener and mechanism prefixes: `listener.name.clients.ssl.client.auth` becomes
+ * `ssl.client.auth`.
+ */
 export function withoutListener(name: string): string {
   return listenerKey(name)?.key ?? name
 }

@@ -13,7 +13,7 @@ export function cordonsPath(value: string, path: string): boolean {
   return parseList(value).some((item) => item === '*' || directoryPath(item) === path)
 }
 
-/** The items in a value of `cordoned.log.dirs` that name none of these log directories. */
+/** Returns the entries of `cordoned.log.dirs` that match none of these log directories. */
 export function unknownCordons(value: string, paths: readonly string[]): readonly string[] {
   return parseList(value).filter((item) => item !== '*' && !paths.includes(directoryPath(item)))
 }

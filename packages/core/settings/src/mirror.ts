@@ -8,7 +8,7 @@ export interface MirrorSource {
   readonly topic: string
 }
 
-/** A value of `mirror.source`, such as `hSsoLmkSRlCYXSPjO1mLDw:orders`. */
+/** Validates `mirror.source` values, such as `hSsoLmkSRlCYXSPjO1mLDw:orders`. */
 export const mirrorSourceRule: ValueRule = {
   type: 'string',
   problem: (value) =>
@@ -17,7 +17,7 @@ export const mirrorSourceRule: ValueRule = {
       : 'must be the id and the name of a topic, as in ID:NAME',
 }
 
-/** The source of a mirror topic with these settings; null for a regular topic, and after promotion. */
+/** Returns a mirror topic's source, given its settings. Returns null for a regular or promoted topic. */
 export function mirrorSource(settings: Properties): MirrorSource | null {
   return parseBoolean(settings.get('mirror.promoted') ?? '') ? null : mirrorOrigin(settings)
 }
@@ -37,7 +37,7 @@ function parseMirrorSource(text: string): MirrorSource | null {
   return isUuid(topicId) ? { topicId, topic } : null
 }
 
-/** A value of `mirror.promoted.offsets`, such as `120,,7`. */
+/** Validates `mirror.promoted.offsets` values, such as `120,,7`. */
 export const promotedOffsetsRule: ValueRule = {
   type: 'string',
   problem: (value) =>

@@ -1,7 +1,7 @@
 import { LONG_MAX, LONG_MIN } from '@millrace/base'
 import type { ConfigType } from './config-key.ts'
 
-/** The type of a setting, and the check of its text. */
+/** A setting's type and validation rule. */
 export interface ValueRule {
   readonly type: ConfigType
   /** Returns null if the text is valid. Otherwise returns the requirement, worded to follow "KEY=VALUE: ". */
@@ -51,19 +51,19 @@ export function except({ type, problem }: ValueRule, refused: number, instead: s
   return { type, problem: (value) => (parseInteger(value) === refused ? `must be ${instead}` : problem(value)) }
 }
 
-/** One of these words, case-sensitive. */
+/** Accepts exactly one of these words, case-sensitively. */
 export function oneOf(...words: readonly string[]): ValueRule {
   const problem = `must be ${formatChoices(words)}`
   return { type: 'string', problem: (value) => (words.includes(value.trim()) ? null : problem) }
 }
 
-/** One of these words, not case-sensitive. */
+/** Accepts one of these words, ignoring case. */
 export function oneOfIgnoreCase(...words: readonly string[]): ValueRule {
   const { type, problem } = oneOf(...words)
   return { type, problem: (value) => problem(value.toLowerCase()) }
 }
 
-/** Any number of these words, separated by commas. The list may be empty, and duplicates are ignored. */
+/** Accepts a comma-separated list of these words. The list may be empty, and duplicates are ignored. */
 export function listOf(...words: readonly string[]): ValueRule {
   return {
     type: 'list',
@@ -72,7 +72,7 @@ export function listOf(...words: readonly string[]): ValueRule {
   }
 }
 
-/** At least one of these words. */
+/** Like `listOf`, but rejects an empty list. */
 export function nonEmptyListOf(...words: readonly string[]): ValueRule {
   const { type, problem } = listOf(...words)
   return {
@@ -120,7 +120,7 @@ function integer(type: ConfigType, bounds: Required<Range>, range: Range): Value
       const trimmed = value.trim()
       if (!/^[+-]?\d{1,40}$/.test(trimmed)) return `must be an integer${usual}`
       const exact = BigInt(trimmed.replace(/^\+/, ''))
-      // `LONG_MAX` is the nearest double, which is one more than Long.MAX_VALUE.
+      // Subtract one from `LONG_MAX`, because Java's Long.MAX_VALUE rounds up when stored as a double.
       if (exact > (max === LONG_MAX ? BigInt(max) - 1n : BigInt(max))) return `must be an integer ${between}`
       if (exact < BigInt(min)) return `must be an integer${range.min === undefined ? ` ${between}` : usual}`
       return null

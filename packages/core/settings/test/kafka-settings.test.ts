@@ -52,7 +52,8 @@ const STRICTER = new Set([
 ])
 
 const OTHER_DEFAULTS: Readonly<Record<string, string>> = {
-  // Shorter than in Kafka, because members learn of a rebalance only from their next heartbeat response.
+  // The heartbeat intervals are shorter than Kafka's, because members learn of a rebalance only from a heartbeat
+  // response.
   'group.consumer.heartbeat.interval.ms': '3000',
   'group.consumer.min.heartbeat.interval.ms': '3000',
   'consumer.heartbeat.interval.ms': '3000',
@@ -60,8 +61,8 @@ const OTHER_DEFAULTS: Readonly<Record<string, string>> = {
 }
 
 /**
- * Settings that are dynamic in Kafka (to change a listener's security, not to add or remove listeners) but static in
- * Millrace. Millrace reads them at startup, and reloads the files that they name whenever those change.
+ * Settings that Kafka makes dynamic so that a listener's security can change, but that are static in Millrace. Millrace
+ * reads them at startup, and reloads the files that they name when those files change.
  */
 const FIXED_HERE = new Set([
   'listeners',

@@ -37,7 +37,7 @@ export interface FormattedDirectory {
    * its old one.
    */
   readonly directoryId: Uuid
-  /** Null until the node has joined or formed its cluster. */
+  /** The cluster ID, or null until the node has joined or formed its cluster. */
   readonly clusterId: Uuid | null
   /** Why the directory cannot be used; null if it can. */
   readonly failure: IoError | null
@@ -55,8 +55,8 @@ export type WithTimeout = <T>(path: string, work: Promise<T>) => Promise<T>
  */
 const IGNORED_FILES: readonly string[] = ['nodes', `${META}.tmp`, DIRECTORY_LOCK, REMOTE_CACHE, ...SYSTEM_FILES]
 /**
- * Directory sync errors that are safe to ignore, because they imply that this process cannot have created anything
- * there.
+ * Errors that are safe to ignore when syncing a directory, because this process cannot have created anything in such a
+ * directory.
  */
 const NOT_WRITABLE: ReadonlySet<IoErrorCode> = new Set<IoErrorCode>(['EACCES', 'EROFS', 'ENOENT'])
 /** Errors caused by the process (too many open files, out of memory) rather than by a directory. */
@@ -92,7 +92,7 @@ interface DirectoryState {
   readonly path: string
   readonly meta: MetaProperties | null
   /**
-   * Why its meta.properties must be written: the directory is new, or the file was damaged and is restored from the
+   * Why meta.properties must be written: the directory is new, or the file was damaged and is being restored from the
    * other directories.
    */
   readonly unwritten: 'new' | 'restored' | null
@@ -103,9 +103,11 @@ interface DirectoryState {
 type Step = (dir: DirectoryState) => Promise<Partial<DirectoryState>>
 
 /**
- * Reads and locks all directories, and formats the empty ones. A directory that cannot be read or written is returned
- * with its failure. Rejects if all of them failed, or if a directory belongs to Apache Kafka, to another node or to
- * another cluster, or contains other files.
+ * Reads and locks all directories, and formats the empty ones. An unreadable or unwritable directory is returned with
+ * its error.
+ *
+ * Rejects if all directories have failed, or if any directory contains unrelated files or belongs to Apache Kafka,
+ * another node or another cluster.
  */
 export async function openDirectories(
   world: World,
@@ -212,8 +214,8 @@ class DirectoryStart {
   }
 
   /**
-   * Checks whether a directory without meta.properties may be formatted. Creates it if it does not exist; changes
-   * nothing if it is rejected.
+   * Checks whether a directory without meta.properties may be formatted, and creates the directory if it is missing.
+   * Nothing is changed if the check fails.
    */
   private async checkUnformatted(path: string): Promise<Partial<DirectoryState>> {
     const before = this.knownAt(path)
@@ -280,7 +282,7 @@ class DirectoryStart {
     try {
       await writeMeta(this.disk, path, this.nodeId, next)
     } catch (error) {
-      // On a full disk the existing file is good enough.
+      // Tolerate a full disk if the existing file is valid and only its list of directories is outdated.
       if (unwritten !== null || !(error instanceof IoError) || error.code !== 'ENOSPC') throw error
     }
     const fields = { directory: path, directoryId: next.directoryId }
@@ -299,7 +301,7 @@ class DirectoryStart {
   }
 }
 
-/** Returns an error that concerns only this directory; throws any other. */
+/** Returns the error if it affects only this directory, and rethrows it otherwise. */
 function diskFailure(path: string, error: unknown): IoError {
   if (error instanceof IoError && !PROCESS_ERRORS.has(error.code)) return error
   if (error instanceof MillraceError && (error.code === 'IO_FAILED' || error.code === 'STORE_DAMAGED'))

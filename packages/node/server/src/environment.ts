@@ -25,17 +25,19 @@ export interface EnvironmentSettings {
   readonly ignored: readonly string[]
 }
 
-/** Bitnami's image has this prefix for the settings of the broker. */
+/** The prefix of broker settings in Bitnami's Kafka image. */
 const BITNAMI = 'KAFKA_CFG_'
 /** Bitnami's names for `ssl.client.auth`, with an optional listener. */
 const CLIENT_AUTH = /^KAFKA_TLS_(?:(.+)_)?CLIENT_AUTH$/
 const ACCESS_CONTROL = /^(?:authorizer\.|allow\.everyone\.|listener\.security\.)/
 
 /**
- * Reads the settings in variables such as `MILLRACE_LOG_RETENTION_MS`. The prefixes are `MILLRACE_`, `KAFKA_` and
+ * Reads settings from variables such as `MILLRACE_LOG_RETENTION_MS`. The prefixes are `MILLRACE_`, `KAFKA_` and
  * `KAFKA_CFG_`, in order of precedence. After the prefix, `___` stands for a dash, `__` for an underscore and `_` for a
- * dot. An unknown `MILLRACE_` variable is returned as an unknown setting, which stops the start. Other programs use the
- * prefix `KAFKA_` too, so unknown variables with it are only reported, unless they resemble a security setting.
+ * dot.
+ *
+ * An unknown `MILLRACE_` variable is returned as an unknown setting, which makes startup fail. Other programs use
+ * `KAFKA_` too, so unknown variables with that prefix are only reported, unless they resemble a security setting.
  */
 export function environmentSettings(variables: Readonly<Record<string, string | undefined>>): EnvironmentSettings {
   const settings: Property[] = []
@@ -44,7 +46,7 @@ export function environmentSettings(variables: Readonly<Record<string, string | 
     ignored.push('CLUSTER_ID: a new cluster generates its own id, and nodes store it in their log directories')
   if (variables['KAFKA_OPTS']?.includes('java.security.auth.login.config'))
     ignored.push('KAFKA_OPTS: JAAS files are not read; put their users in listener.name.NAME.plain.sasl.jaas.config')
-  // The last setting of a key wins.
+  // Sort by ascending precedence, because the last value of a key wins.
   for (const name of Object.keys(variables)
     .sort()
     .sort((a, b) => precedence(a) - precedence(b))) {
@@ -92,7 +94,7 @@ export function variableToSetting(variable: string): string | null {
   return !isKnownKey(key) && NO_SETTING.some((pattern) => pattern.test(variable)) ? null : key
 }
 
-/** The variable for a setting. */
+/** Returns the environment variable name for a setting. */
 export function settingToVariable(key: string, prefix: 'MILLRACE' | 'KAFKA' = 'MILLRACE'): string {
   const name = key.replaceAll(/[._-]/g, (sign) => ({ '.': '_', _: '__' })[sign] ?? '___')
   return `${prefix}_${name.toUpperCase()}`

@@ -9,8 +9,8 @@ const MAX_WAIT_US = 1_000_000
 type Acceptor = Pick<ByteStreams, 'listen'>
 
 /**
- * Streams that accept client connections at once, so that a port in use is detected early, but read from them only
- * after `open`.
+ * Streams that accept client connections immediately, but do not read from them until `open` is called. Binding early
+ * detects a port that is already in use.
  */
 export interface GatedStreams {
   readonly streams: ByteStreams

@@ -6,11 +6,11 @@ import type { Node } from './node.ts'
 /** A read-only view of a running node's current state, for tests that check it after every event. */
 export interface NodeView {
   readonly nodeId: number
-  /** Null on a node without the controller role, and before its identity is known. */
+  /** The Raft state. Null on a broker-only node, and until the controller's identity is known. */
   readonly raft: RaftView | null
   /** The committed metadata of this node's controller; null on a node without the controller role. */
   readonly committed: ClusterImage | null
-  /** Null on a node without the broker role. */
+  /** The broker's state, or null on a controller-only node. */
   readonly broker: BrokerInspection | null
 }
 

@@ -33,7 +33,7 @@ export interface ListenerInput {
 
 type Protocols = ReadonlyMap<string, SecurityProtocol>
 
-/** A listener with the name of a protocol uses that protocol by default. */
+/** The security protocols. A listener named after one of them uses it by default. */
 const PROTOCOLS: readonly string[] = [
   'PLAINTEXT',
   'SSL',
@@ -44,7 +44,7 @@ const JWKS_URL = 'sasl.oauthbearer.jwks.endpoint.url'
 /** A config provider placeholder, which Kafka would substitute. */
 const REFERENCE = /\$\{[^}]*:[^}]*\}/
 
-/** Reads everything about the listeners of a node. */
+/** Parses and validates a node's listener settings. */
 export function readListeners(roles: { broker: boolean; controller: boolean }, input: ListenerInput): ListenerConfig {
   return new ListenerReader(input).read(roles)
 }
@@ -95,8 +95,8 @@ class ListenerReader {
   }
 
   /**
-   * As in Kafka, controller listeners use plain text if the file has no protocol map and no listener has the name of a
-   * secure protocol.
+   * Resolves each listener's security protocol. As in Kafka, controller listeners default to PLAINTEXT if there is no
+   * protocol map and no listener is named after a secure protocol.
    */
   private resolveProtocols(names: readonly string[], controllerNames: readonly string[]): Protocols {
     const { map, problems } = parseProtocolMap(this.text('listener.security.protocol.map'))
@@ -137,7 +137,9 @@ class ListenerReader {
     }
   }
 
-  /** The listener for other nodes: the one in `peer.listener.name`, else the controller listener. */
+  /**
+   * Returns the inter-node listener, which is named by `peer.listener.name` and defaults to the controller listener.
+   */
   private peer(roles: { controller: boolean }, found: FoundListeners): BoundAddress | null {
     const chosen = this.settings.get('peer.listener.name')
     const names = chosen === undefined ? found.controllerNames : [chosen.value.toUpperCase()]
@@ -173,7 +175,7 @@ class ListenerReader {
     const interBroker = this.interBroker(clients, protocols)
     const input = { settings: this.settings, clients, peer, protocols, used, interBroker }
     const security = readSecurity(input, this.report)
-    // The inter-node listener always requires certificates, so this setting counts as used.
+    // Count `ssl.client.auth=required` as used, because an inter-node TLS listener always requires certificates.
     if (usesTls(peer.protocol) && /^required$/i.test(this.text('ssl.client.auth').trim())) used.add('ssl.client.auth')
     const names = clients.map((listener) => listener.name.toLowerCase())
     const unused: string[] = []

@@ -5,9 +5,7 @@ import { fromCallback } from './from-callback.ts'
 
 export type LogRepair = Exclude<RepairOutcome, { readonly kind: 'open' }>
 
-/**
- * Repairs the damaged log of a partition whose node is stopped. Rejects if the node runs, or was not stopped cleanly.
- */
+/** Repairs a partition's damaged log offline. Rejects if the node is running, or was not stopped cleanly. */
 export async function repairPartitionLog(request: RepairRequest, lock: LockDirectory): Promise<LogRepair> {
   const directory = parentPath(request.dir)
   await lock(directory)

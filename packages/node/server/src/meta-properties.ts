@@ -7,12 +7,12 @@ import { parseProperties } from './properties.ts'
 export const META = 'meta.properties'
 const FORMAT = 'millrace-1'
 /**
- * The format name of a finalized directory. Millrace 0.1 does not know it, so it refuses the directory before opening
- * anything, and prints this text.
+ * The format name that marks a finalized directory. Millrace 0.1 refuses this unknown format before opening anything,
+ * and shows the name in its error.
  */
 const FINALIZED_FORMAT = 'millrace-2 (finalized by Millrace 0.2)'
 
-/** A log directory of this node at its last start. */
+/** A log directory as it was recorded at the node's last startup. */
 export interface KnownDirectory {
   readonly path: string
   readonly directoryId: Uuid
@@ -24,9 +24,7 @@ export interface KnownDirectory {
 export interface MetaProperties {
   readonly directoryId: Uuid
   readonly clusterId: Uuid | null
-  /**
-   * All log directories of the node, so that a missing one can be identified by the others. Empty if there is only one.
-   */
+  /** All of the node's log directories, so that a missing one can be identified. Empty if the node has only one. */
   readonly known: readonly KnownDirectory[]
   /** Whether the directory has the metadata log of a finalized cluster. */
   readonly isFinalized?: boolean
@@ -44,7 +42,7 @@ function parseMeta(path: string, content: Uint8Array, nodeId: number): MetaPrope
   const values = new Map(parseProperties(content).map(({ key, value }) => [key, value]))
   const directoryId = values.get('directory.id') ?? ''
   const clusterId = values.get('cluster.id') ?? null
-  // Apache Kafka's file has a version too, but no format.
+  // A file without `version` is damaged. A file with `version` but no `format` was written by Apache Kafka.
   if (!values.has('version')) throw damagedError(path)
   if (!values.has('format'))
     throw foreignDirectoryError(
@@ -89,7 +87,7 @@ export function foreignDirectoryError(message: string, fix: string): MillraceErr
   return new MillraceError('DIRECTORY_FOREIGN', message, { fix })
 }
 
-/** Writes the meta.properties of a directory. It is on disk when the promise is fulfilled. */
+/** Durably writes a directory's meta.properties. */
 export async function writeMeta(disk: Disk, path: string, nodeId: number, meta: MetaProperties): Promise<void> {
   const lines = [
     '# Written by Millrace. Do not edit.',
@@ -106,7 +104,10 @@ export async function writeMeta(disk: Disk, path: string, nodeId: number, meta: 
   await fromCallback(replaceSmallFile(disk, path, META, new TextEncoder().encode(`${lines.join('\n')}\n`)))
 }
 
-/** Marks the directory of a finalized metadata log. No other write of its meta.properties may be in progress. */
+/**
+ * Marks the metadata log's directory as finalized. It must not run concurrently with another write to that
+ * meta.properties.
+ */
 export async function markFinalized(disk: Disk, path: string, nodeId: number): Promise<void> {
   const meta = await readMeta(disk, path, nodeId)
   if (meta !== null && meta.isFinalized !== true) await writeMeta(disk, path, nodeId, { ...meta, isFinalized: true })

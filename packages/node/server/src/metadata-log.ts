@@ -16,7 +16,7 @@ import type { NodeConfig } from './node-config.ts'
 export async function findMetadataLog({ disk, log }: World, config: NodeConfig): Promise<string> {
   const { metadataDir, logDirs, nodeId } = config
   const others = logDirs.filter((path) => path !== metadataDir)
-  // If the disk of this directory fails, `openDirectories` reports it.
+  // Also keep the configured directory if its disk is unreadable. `openDirectories` reports that failure later.
   if ((await hasMetadataLog(disk, metadataDir)) ?? true) return metadataDir
   const [found, another] = await withMetadataLog(disk, others)
   if (found !== undefined && another !== undefined)

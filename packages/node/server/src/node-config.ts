@@ -57,7 +57,7 @@ export interface NodeConfig {
 }
 
 export interface ReadConfig {
-  /** Null if there are problems. */
+  /** The configuration, or null if there are problems. */
   readonly config: NodeConfig | null
   /** All problems, in the order of the file. */
   readonly problems: readonly ConfigProblem[]
@@ -266,7 +266,7 @@ class Reader {
     return { broker: roles.includes('broker'), controller: roles.includes('controller') }
   }
 
-  /** `self` is this node if it has the controller role. */
+  /** Reads the controller quorum settings. `self` describes this node, or is null if it is not a controller. */
   private controllers(
     self: { id: number; peer: NodeConfig['peer'] } | null,
   ): Pick<NodeConfig, 'voters' | 'bootstrapControllers'> {
@@ -308,7 +308,7 @@ class Reader {
     return { voters: [], bootstrapControllers: addresses }
   }
 
-  /** The HTTP endpoint is advertised with `ownHost`, unless it is bound to a specific address. */
+  /** Reads `http.listener`. The advertised host is `ownHost`, unless the endpoint is bound to a specific address. */
   private http(ownHost = this.hostname): NodeConfig['http'] {
     const bind = this.address('http.listener')
     if (bind === null) return null

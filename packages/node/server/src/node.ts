@@ -72,14 +72,13 @@ export interface StartOptions {
    * contacted.
    */
   readonly isNew?: boolean
-  /**
-   * Opens a client of the cluster from which topics are copied. By default `migration.source.config` says how to reach
-   * it.
-   */
+  /** Opens a client for the source cluster of a migration. By default, it uses `migration.source.config`. */
   readonly openSource?: () => Promise<Client>
-  /** Runs the console and the schema registry in a process of their own. By default they run in this one. */
+  /** Runs the console and the schema registry in a separate process. By default, they run in the node's process. */
   readonly supervisor?: ServiceSupervisor
-  /** The log of the node, if the caller also writes to it. By default the node creates one on `world.log`. */
+  /**
+   * The node's log. Pass one if the caller also writes to it. By default, the node creates one on top of `world.log`.
+   */
   readonly log?: NodeLog
 }
 
@@ -145,7 +144,7 @@ class RunningNode implements Node {
 
   async start({ isNew = false, ...options }: StartOptions): Promise<void> {
     const { config, world } = this
-    // A directory that was added to log.dirs has no id yet.
+    // Write the cluster ID to any directory that was newly added to log.dirs.
     if (this.directories.clusterId !== null) this.directories.learnClusterId(this.directories.clusterId)
     if (config.controller) {
       const evidence = await findClusterEvidence(world.disk, this.directories.all)
@@ -187,8 +186,8 @@ class RunningNode implements Node {
 
   private async stopInOrder(): Promise<void> {
     const { broker, controller, peerListener, http } = this
-    // Closes client connections as soon as the broker stops responding, so that clients connect to
-    // the new leaders and do not wait for the logs to be closed.
+    // Close client connections as soon as the broker stops serving, so that clients move to the new leaders without
+    // waiting for the logs to close.
     const silent = (): void => void this.closeToClients().catch(() => undefined)
     await this.services.stop()
     this.balancerChanges?.stop()
@@ -324,14 +323,14 @@ class RunningNode implements Node {
       await this.bind('http.listener', http.bind, (done: Done<Address>) => endpoint.start(http.bind, done))
       this.http = endpoint
     } catch (error) {
-      // Not fatal on a controller-only node. Older releases ignored `http.listener` there, so it may name the port of a
-      // broker on the same machine.
+      // On a controller-only node, a bind failure is not fatal. Older releases ignored `http.listener` there, so the
+      // setting may clash with a broker on the same machine.
       if (broker !== null) throw error
       world.log.error({ error }, 'this controller runs without its HTTP endpoint')
     }
   }
 
-  /** Binds a listener. If the port is in use the error names the setting with the port. */
+  /** Binds a listener. If the port is in use, the error names the setting to change. */
   private async bind<T>(key: string, at: Address, call: (done: Done<T>) => void): Promise<T> {
     try {
       return await fromCallback<T>(call)

@@ -16,7 +16,7 @@ import type { TieringNode } from './tiering/snapshots.ts'
 
 interface StartDeps extends Omit<HttpServiceHostDeps, 'config'> {
   readonly broker: Broker
-  /** Opens a client of the cluster from which topics are copied, instead of `migration.source.config`. */
+  /** Opens a client for the source cluster of a migration, overriding `migration.source.config`. */
   readonly openSource: (() => Promise<Client>) | undefined
 }
 
@@ -25,7 +25,7 @@ interface StartDeps extends Omit<HttpServiceHostDeps, 'config'> {
  * They never block startup or shutdown.
  */
 export class ServiceHost {
-  /** Null until the node serves clients. */
+  /** The scheduler, or null until the node serves clients. */
   scheduler: NodeScheduler | null = null
   private readonly config: HttpServiceHostDeps['config']
   private readonly sourceFile: string | undefined
@@ -46,7 +46,7 @@ export class ServiceHost {
     return this.mirrors?.view() ?? null
   }
 
-  /** The id of the cluster from which topics are copied; null if it is not known. */
+  /** Returns the ID of the migration's source cluster, or null if it is unknown. */
   sourceClusterId(): string | null {
     return this.identity?.clusterId() ?? null
   }
@@ -56,7 +56,7 @@ export class ServiceHost {
     if (this.hasHttpServices) await Promise.all([httpServicesModule.get(), clusterModule.get()])
   }
 
-  /** Whether the node, once it is ready, accepts connections for its schema registry. */
+  /** Whether the node accepts connections for its schema registry. Call it once the node is ready. */
   async hasRegistry(): Promise<boolean> {
     await this.listening
     return this.http?.hasRegistry ?? false
@@ -69,7 +69,7 @@ export class ServiceHost {
 
   /** Starts the services. They are clients of the cluster, so call this once the node is serving. */
   start({ world, broker, openCluster, changed, supervisor, openSource: given }: StartDeps): void {
-    // A node can become ready while it stops.
+    // Start nothing if the node became ready during shutdown.
     if (this.isStopped) return
     if (this.hasHttpServices)
       this.listening = this.listen({ world, config: this.config, openCluster, changed, supervisor })

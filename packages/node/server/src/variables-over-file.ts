@@ -62,8 +62,8 @@ class ListenerSettings {
   listeners(): Property | null {
     const advertised = this.given.get('advertised.listeners')
     const ofFile = listSetting(this.own, 'listeners')
-    // If the file has no listeners, only the `KAFKA_` variable always implies them. With the `MILLRACE_` variable, the
-    // default PLAINTEXT listener counts as defined.
+    // If the file has no listeners, `KAFKA_ADVERTISED_LISTENERS` always determines them. The `MILLRACE_` variable does
+    // so only if it names a listener other than the default PLAINTEXT.
     const known = ofFile.length > 0 || advertised?.origin?.startsWith('KAFKA_') === true ? ofFile : ['PLAINTEXT']
     const isKnown = listSetting(this.given, 'advertised.listeners').every((item) => has(known, listenerName(item)))
     const chosen = this.given.get('listeners') ?? (advertised === undefined || isKnown ? undefined : advertised)
@@ -108,9 +108,9 @@ class ListenerSettings {
 }
 
 /**
- * Adjusts `controller.quorum.voters` if the file's only voter is this node. The entry follows a changed node ID or
- * port, or the node would wait for its former self. It is dropped if the variables describe a different node and give
- * the controllers' addresses.
+ * Adjusts `controller.quorum.voters` if the file lists this node as the only voter. A changed node ID or port is copied
+ * into the entry, or the node would wait for a voter that no longer exists. The entry is dropped if the variables
+ * describe a different node and give the controllers' addresses.
  */
 function voter(own: Settings, given: Settings, listeners: Property | null): Property | null {
   const all = new Map([...own, ...given, ...(listeners === null ? [] : ([[listeners.key, listeners]] as const))])

@@ -62,7 +62,7 @@ describe('a node that belongs to a cluster', () => {
     expect(machine.log.lines.map(({ event }) => event)).toContainEqual(
       expect.stringContaining('the metadata log is in /old and stays there'),
     )
-    // This still holds on the next start, when both directories have the cluster ID.
+    // Start once more, now that both directories have the cluster ID.
     expect(await machine.run(...changed)).toBe(clusterId)
   })
 

@@ -17,7 +17,7 @@ export const check = argument.createChecker(process)
  * machines.
  */
 export const DEFAULTS = {
-  /** Most test runners time out after 5 s, and the error must be reported before that. */
+  /** The default timeout. It expires before the usual 5 s test timeout, so that its error is reported. */
   timeoutMs: 4_000,
   /** How long a started node may take to become ready. No option overrides this. */
   readyMs: 20_000,
@@ -83,7 +83,7 @@ const delays = objectOf<Delays>('milliseconds, or { networkMs, diskMs }', {
   diskMs: optional(numberAtLeast(0)),
 })
 
-/** Returns a validator for a function's arguments, by name. */
+/** Builds a validator for a function's arguments from one validator per argument name. */
 function namedArguments(fields: Readonly<Record<string, argument.Validator>>): argument.Validator {
   return objectOf<Record<string, unknown>>('arguments', fields)
 }

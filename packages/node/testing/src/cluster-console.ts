@@ -10,7 +10,6 @@ interface ConsoleDeps {
   readonly running: () => Node
 }
 
-/** The console of a test cluster. */
 export interface ClusterConsole {
   readonly url: string
   close(): Promise<void>

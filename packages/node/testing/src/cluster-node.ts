@@ -66,13 +66,13 @@ export class ClusterNode {
   readonly paths = { network: new LatencyPath(), disk: new LatencyPath() }
   disk: FaultyDisk
   isPaused = false
-  /** Whether the node's disk was replaced. It then looks new to itself, but other nodes may still know it. */
+  /** Whether the node's disk was replaced. The node then starts empty, but other nodes may still remember it. */
   private isWiped = false
   private raftStore: RaftStoreFactory
   private readonly config: NodeConfig
   private readonly log: Logger
   private readonly shared: SharedWorld
-  /** Set as soon as the node begins to start, so that it can be killed while it starts. */
+  /** The current run of the node. It is set when startup begins, so that a starting node can be killed. */
   private running: Incarnation | null = null
 
   constructor(config: NodeConfig, log: Logger, shared: SharedWorld) {
@@ -89,7 +89,7 @@ export class ClusterNode {
     return this.config.peer.advertised.host
   }
 
-  /** Null if the node is not running. */
+  /** The running node, or null if it is not running. */
   get node(): Node | null {
     return this.running?.node ?? null
   }
@@ -204,8 +204,8 @@ export class ClusterNode {
   }
 
   /**
-   * Whether this node is a committed voter of the controller quorum, or has read in the log that it was removed from
-   * the voters.
+   * Whether this node's quorum membership is settled: either it is a committed voter, or the metadata log says that it
+   * was removed.
    */
   private isInQuorum({ controller }: Node): boolean {
     const raft = controller?.raft ?? null

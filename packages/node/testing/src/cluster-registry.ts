@@ -13,7 +13,6 @@ interface ClusterRegistryOptions {
   readonly authorizingNode: (() => Node) | null
 }
 
-/** The schema registry of a test cluster. */
 export interface ClusterRegistry {
   readonly url: string
   close(): Promise<void>

@@ -35,7 +35,7 @@ type PollResult<T> = { readonly result: T } | { readonly missing: string }
 const POLL_INTERVAL_MS = 10
 const SHOWN_CHARACTERS = 200
 
-/** Waits for cluster states. A timeout error reports the last observed state. */
+/** Waits for the cluster to reach a given state. A timeout error reports the last observed state. */
 export class ClusterStates {
   private readonly client: Client
   private readonly timeoutMs: number
@@ -78,7 +78,7 @@ export class ClusterStates {
     })
   }
 
-  /** Waits until `behind` returns no more nodes. */
+  /** Waits until all nodes have applied a change. `behind` returns the nodes that have not applied it yet. */
   applied(behind: () => readonly number[]): Promise<void> {
     return this.until('all nodes to apply a change', {}, () => {
       const nodes = behind()

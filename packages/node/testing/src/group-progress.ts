@@ -6,7 +6,10 @@ export interface PartitionProgress extends TopicPartition {
   readonly offset: number | null
   /** The end offset, or null while the partition has no leader. */
   readonly end: number | null
-  /** Whether nothing but transaction markers and aborted, compacted or deleted records follow the offset. */
+  /**
+   * Whether the group has no records left to read. Transaction markers and aborted, compacted or deleted records do not
+   * count.
+   */
   readonly isCaughtUp: boolean
 }
 

@@ -32,13 +32,11 @@ import { createTopics, sendAll, type TestRecord } from './test-topics.ts'
 
 /** How long clients may take to close. This is short because the nodes are about to be killed anyway. */
 const CLIENT_CLOSE_TIMEOUT_MS = 5_000
-/**
- * Shorter than the default 4 s wait for a cluster state, so that there is time to try another node if one is paused.
- */
+/** The request timeout. It is below the default 4 s wait, to leave time for another node if one is paused. */
 const REQUEST_TIMEOUT_MS = 1_500
 /**
- * How long to wait for nodes to serve again after a clock jump. They need the controller's confirmation, so a node
- * without a controller times out.
+ * How long to wait for nodes to serve clients again after a clock jump. The wait is limited because a node that cannot
+ * reach the controller never resumes.
  */
 const SERVING_TIMEOUT_MS = 1_000
 const POLL_INTERVAL_MS = 5
@@ -388,7 +386,7 @@ class InProcessCluster implements TestCluster {
     return this.nodes.filter(({ node, isPaused }) => node !== null && !isPaused)
   }
 
-  /** The metadata of the active controller. If two claim to be active, the newer one is used. */
+  /** The metadata of the active controller. If two controllers claim to be active, the newer metadata is used. */
   private image(): ClusterImage | null {
     const images = this.active().flatMap(({ node }) =>
       node?.controller?.active === true ? [node.controller.image] : [],

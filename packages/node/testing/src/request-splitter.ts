@@ -17,7 +17,7 @@ export class RequestSplitter {
   private readonly isWanted: (apiKey: number) => boolean
   /** How many more bytes of the current request pass through unbuffered. */
   private passing = 0
-  /** The beginning of a request is kept until `needed` bytes of it have arrived. */
+  /** The chunks of an incomplete request, buffered until `needed` bytes have arrived. */
   private begun: Uint8Array[] = []
   private begunBytes = 0
   private needed = 0
@@ -38,7 +38,7 @@ export class RequestSplitter {
     let [from, at] = [0, this.passing]
     while (at + START_BYTES <= bytes.length) {
       const size = LENGTH_BYTES + readInt32(bytes, at)
-      // The node rejects a request that is too short, and closes the connection.
+      // Stop parsing at an invalid length. The node will reject the request and close the connection.
       if (size < START_BYTES) at = Number.POSITIVE_INFINITY
       else if (!this.isWanted(readInt16(bytes, at + LENGTH_BYTES))) at += size
       else if (at + size > bytes.length) {
@@ -62,7 +62,7 @@ export class RequestSplitter {
   }
 }
 
-/** Decodes a frame with its length prefix. Returns null for bytes that are no request, which the node then rejects. */
+/** Decodes a length-prefixed frame. Returns null for an invalid request, which the node then rejects. */
 export function decodeFrame(frame: Uint8Array): ReturnType<typeof decodeRequest> | null {
   try {
     return decodeRequest(frame.subarray(LENGTH_BYTES))

@@ -22,7 +22,7 @@ export function securedListener(passwords: Readonly<Record<string, string>>): Re
   return Object.fromEntries(Object.entries(properties).map(([key, value]) => [key, propertyText(value)]))
 }
 
-/** A quoted value of `sasl.jaas.config`. */
+/** Quotes a value for `sasl.jaas.config`. */
 export function jaasText(value: string): string {
   return `"${value.replaceAll(/["\\]/g, String.raw`\$&`)}"`
 }

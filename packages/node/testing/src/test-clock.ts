@@ -3,7 +3,7 @@ import { SystemTimers } from '@millrace/runtime'
 
 // Capture the real clocks at load time, because a test runner's fake timers would stop the nodes.
 const { now: wallNow } = Date
-/** Milliseconds of the real monotonic clock. */
+/** Reads the real monotonic clock, in milliseconds. */
 export const steadyNow = performance.now.bind(performance)
 
 /** A duration in milliseconds, or with a unit, such as `90s`, `10m`, `12h` or `7d`. */

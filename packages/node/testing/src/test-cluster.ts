@@ -111,7 +111,7 @@ export interface TestCluster extends AsyncDisposable {
    * requires no authentication, even with `users`.
    */
   readonly console: string
-  /** A client of the cluster, closed together with it. No ACL restricts it, except with the option `secured`. */
+  /** A client that is closed together with the cluster. ACLs do not restrict it unless `secured` is set. */
   readonly client: Client
   readonly network: DirectNetwork
   /** The running node with this id; ids begin at 1. Throws if the node is not running. */
@@ -151,9 +151,9 @@ export interface TestCluster extends AsyncDisposable {
   /** Shuts a node down cleanly. It first transfers leadership of its partitions. */
   stop(id: number): Promise<void>
   /**
-   * Starts a killed or stopped node with its existing data, or with an empty disk if `wipe` is set. Resolves when
-   * the node serves clients and is a voter of the controller quorum. A node with an empty disk needs time to become
-   * a voter, and until then the cluster tolerates the loss of one node less.
+   * Starts a killed or stopped node with its existing data, or with an empty disk if `wipe` is set. Resolves when the
+   * node serves clients and is a voter of the controller quorum. A wiped node needs time to become a voter, and until
+   * then the cluster tolerates one fewer node failure.
    */
   start(id: number, how?: { readonly wipe?: boolean }): Promise<void>
   /**
@@ -194,9 +194,10 @@ export interface TestCluster extends AsyncDisposable {
 
   /**
    * Advances the clocks and timers of all nodes, for example by `7d`. Resolves when the work that became due, such as
-   * retention and scheduled records, is complete. Clients stay on real time: records that they stamp with the current
-   * time get the time of the nodes, and a group member whose session timeout is shorter than the jump times out and
-   * rejoins automatically.
+   * retention and scheduled records, is complete.
+   *
+   * Clients stay on real time, but the timestamps of their new records are shifted to the nodes' clock. If the jump
+   * exceeds a group member's session timeout, the member times out and rejoins automatically.
    */
   advance(by: Duration): Promise<void>
   /** The time of the nodes, in milliseconds since 1970. */

@@ -129,7 +129,7 @@ describe('a cluster of three nodes', () => {
     const follower = replicas.find((id) => id !== leader) as number
     cluster.kill(follower)
     await inSync(cluster, 1)
-    // The leader may not know the smaller ISR yet. It then appends the records, and the request times out.
+    // Accept a timeout too. A leader that has not seen the smaller ISR yet appends the record instead of rejecting it.
     await using producer = cluster.client.producer({ deliveryTimeoutMs: 300, requestTimeoutMs: 300, lingerMs: 0 })
     await expect(producer.send({ topic: TOPIC, partition: 0, value: 'refused' })).rejects.toThrow(
       /not acknowledged|NOT_ENOUGH|not enough/i,

@@ -39,7 +39,8 @@ describe('behind a load balancer without affinity', () => {
     await send(1, '/login', ADA)
     await expect.poll(async () => (await send(1, '/topics')).body).toContain('orders')
     for (const node of [2, 3]) expect((await send(node, '/topics')).body).toContain('orders')
-    // Node 1 refuses this body and closes its stream. The next request uses the same connection to node 2.
+    // Node 2 forwards this oversized body to node 1, which rejects it and closes the stream. The browser's connection
+    // to node 2 must remain usable for the next request.
     expect([413, 502]).toContain((await send(2, '/query', { sql: 'x'.repeat(3_000_000) })).status)
     const { topicId } = await cluster.client.admin.describeTopic('orders')
     expect(await send(2, '/topics/orders/delete', { id: topicId, name: 'orders' })).toMatchObject({ status: 200 })

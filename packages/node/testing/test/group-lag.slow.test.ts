@@ -10,7 +10,7 @@ import { FEW_PARTITIONS } from './quick-groups.ts'
 
 const TOPIC = 'orders'
 const GROUP = 'readers'
-/** A trend needs ten commits, so it is known after ten of these intervals. */
+/** A short interval, because a lag trend is known only after ten intervals with a commit. */
 const INTERVAL_MS = 50
 
 interface GroupAnswer {
@@ -139,7 +139,7 @@ describe('the lag of a group of kafkajs', () => {
     expect(stopped.partitions[0]).toMatchObject({ status: 'STOP', lag: 50, losesRecords: true, clientId: null })
     expect(stopped.partitions[0]?.['lagSeconds']).toBeGreaterThan(0)
 
-    // Manual commits below the end of the log, then a commit of a lower offset.
+    // Commit increasing offsets below the log end, and then rewind to a lower offset.
     const { admin } = cluster.client
     for (let offset = 15; offset < 30; offset++) {
       await admin.groups.alterOffsets(

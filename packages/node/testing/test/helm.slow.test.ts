@@ -126,7 +126,7 @@ describe.skipIf(spawnSync('helm', ['version']).error !== undefined)('the Helm ch
   })
 
   describe('before an upgrade', () => {
-    /** Runs the command of the Job against these HTTP endpoints. No host name resolves. */
+    /** Runs the pre-upgrade Job's command against these HTTP endpoints, with all DNS lookups failing. */
     function check(endpoints: readonly string[]): Promise<{ readonly passed: boolean; readonly output: string }> {
       const [{ command }] = find(render(), 'Job').spec.template.spec.containers
       const resolver = join(directory, 'resolver.cjs')

@@ -67,7 +67,7 @@ describe.skipIf(isMissing('prometheus'))('the dashboard with Prometheus', () => 
     rmSync(directory, { recursive: true })
   })
 
-  /** The panels with a query that has no result. */
+  /** Returns the dashboard panels that have a query with no result. */
   async function emptyPanels(): Promise<string[]> {
     const empty: string[] = []
     for (const { title, targets } of panels)

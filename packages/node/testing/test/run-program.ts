@@ -24,7 +24,7 @@ export async function runProgram(
   return { code, output }
 }
 
-/** The path of a program that a package contains. */
+/** Resolves the path of a program inside an npm package. */
 export function programOf(name: string, path: string): string {
   return join(dirname(require.resolve(`${name}/package.json`)), path)
 }

@@ -51,7 +51,7 @@ beforeAll(async () => {
       const timestamp = String(offset === NEWEST.offset ? NEWEST.timestamp : FIRST_MS + offset)
       await transaction.send({ topic, messages: [{ value: String(offset).padEnd(140_000), timestamp }] })
     }
-    // Segments have seven records, so the aborted round 10 spans the tiers.
+    // A segment holds seven records, so the aborted transaction of round 10 is partly remote and partly local.
     await (round % 2 === 0 ? transaction.abort() : transaction.commit())
     if (round % 2 === 1) committed.push(...offsets)
     await reached(-1, (round + 1) * ROUND_OFFSETS)

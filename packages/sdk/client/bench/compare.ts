@@ -150,7 +150,7 @@ function runProcess({ driver }: InstalledClient, job: Job): Promise<Answer> {
   const { NODE_COMPILE_CACHE: _, ...env } = process.env
   const child = fork(fileURLToPath(new URL(`clients/${driver}.ts`, import.meta.url)), {
     env,
-    // kafkajs sets timers with negative delays.
+    // Silence the warning that kafkajs causes by setting timers with negative delays.
     execArgv: ['--disable-warning=TimeoutNegativeWarning'],
   })
   return new Promise((resolve) => {

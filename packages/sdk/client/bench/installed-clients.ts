@@ -21,7 +21,8 @@ interface Source {
   readonly package: string
   readonly version: string
   /**
-   * For a drop-in replacement, the client that it replaces. It is installed under that name and uses the same driver.
+   * The client for which this package is a drop-in replacement. The package is installed under that client's name and
+   * uses its driver.
    */
   readonly replaces?: string
   /** Whether the client's install script downloads or compiles a native library. */

@@ -67,7 +67,7 @@ export interface ClientOptions extends ConnectionOptions {
   /** The timeout of a SASL exchange. Default: `requestTimeoutMs`. */
   readonly authenticationTimeoutMs?: number
   /**
-   * How long before its expiry a SASL session is renewed at the latest. Renewal never happens in the first half of a
+   * The minimum time before its expiry at which a SASL session is renewed. Renewal never happens in the first half of a
    * session. The default of 0 renews after 85 to 95% of the lifetime.
    */
   readonly reauthenticationMarginMs?: number

@@ -69,8 +69,8 @@ export class ClosedError extends Error {
 }
 
 /**
- * The signal of a call was aborted before it completed. `cause` is the reason of the signal. A record whose `send`
- * rejects with it was not written.
+ * A call's signal was aborted before the call completed. `cause` is the signal's reason. If `send` rejects with this
+ * error, the record was not written.
  */
 export class AbortError extends Error {
   override readonly name = 'AbortError'

@@ -41,9 +41,9 @@ export interface ClientTimer {
 }
 
 export interface ClientSocket {
-  /** `written` is called when the operating system has all parts, or with an error. */
+  /** Writes the parts. `written` is called once the operating system has accepted them all, or with an error. */
   write(parts: readonly Uint8Array[], written?: (error?: Error | null) => void): void
-  /** With `reset`, the operating system also discards the bytes that it has not delivered yet. */
+  /** Closes the socket. With `reset`, the operating system also discards any undelivered bytes. */
   destroy(options?: { readonly reset: boolean }): void
 }
 

@@ -85,7 +85,7 @@ export class FakeCluster implements AsyncDisposable {
     this.tls = tls
   }
 
-  /** With `tls`, all brokers encrypt their connections. */
+  /** Starts the brokers. With `tls`, they encrypt all connections. */
   static async start(brokers = 1, tls: TlsOptions | null = null): Promise<FakeCluster> {
     const cluster = new FakeCluster(tls)
     for (let id = 1; id <= brokers; id++) await cluster.listen(id)

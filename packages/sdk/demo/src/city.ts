@@ -55,7 +55,7 @@ export interface CityOptions {
   readonly seed: number
 }
 
-/** Metres per second. */
+/** The driving speed, in metres per second. */
 export const SPEED = 10
 /** Calls of `tick` per simulated second. */
 export const TICKS = 10

@@ -164,7 +164,7 @@ export class RideCompany {
     return (await this.client.admin.describeTopic(POSITIONS)).partitions
   }
 
-  /** Sends the drivers home, waits until the groups have read what is left, and stops the services. */
+  /** Stops the simulated drivers, waits until the groups have read the remaining records, and stops the services. */
   async finish(): Promise<Totals> {
     const { tallies, deliveries, city } = this
     const signal = AbortSignal.timeout(READING_MS)

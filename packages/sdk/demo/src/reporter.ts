@@ -37,7 +37,7 @@ export class TextReporter implements Reporter {
     const lines = summaryLines(summary)
     const now = performance.now()
     if (output.isTTY) {
-      // A terminal without a window has 0 columns.
+      // Fall back to 80 columns, because a terminal without a window reports 0.
       const width = (output.columns || 80) - 1
       this.write(lines.map((line) => line.slice(0, width)))
       this.changing = lines.length

@@ -34,8 +34,8 @@ export function distance(from: Point, to: Point): number {
 }
 
 /**
- * The position after the given distance on the way to a corner: along the street, and then along the avenue. A car
- * turns only at corners.
+ * Returns a car's position after driving `metres` toward a corner, first along the street and then along the avenue.
+ * Cars turn only at corners.
  */
 export function drive(from: Point, to: Point, metres: number): Point {
   let { x, y } = from

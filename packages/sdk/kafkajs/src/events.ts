@@ -39,7 +39,7 @@ export type CommonEvents<R extends Role> = {
 
 /** The `on` overloads for the events in `CommonEvents`. */
 export interface CommonListeners<R extends Role> {
-  /** Adds a listener for one of `events`, and returns a function that removes it. Its errors are only logged. */
+  /** Adds a listener for one of `events`, and returns a function that removes it. Listener errors are only logged. */
   on(name: CommonEvents<R>['CONNECT' | 'DISCONNECT'], listener: (event: ConnectEvent) => void): () => void
   on(name: CommonEvents<R>['REQUEST'], listener: (event: RequestEvent) => void): () => void
   on(name: CommonEvents<R>['REQUEST_TIMEOUT'], listener: (event: RequestTimeoutEvent) => void): () => void
@@ -68,7 +68,7 @@ export class Emitter {
   private readonly role: Role
   private readonly names: Readonly<Record<string, string>>
   private readonly logger: Logger
-  /** The array is copied on each change, because a listener may add or remove listeners during an emit. */
+  /** The registered listeners. The array is copied on each change, because listeners can change it during an emit. */
   private subscriptions: readonly { readonly type: string; readonly listener: Listener }[] = []
 
   constructor(role: Role, names: Readonly<Record<string, string>>, logger: Logger) {

@@ -3,7 +3,7 @@ import { KafkaJSSASLAuthenticationError } from './errors.ts'
 import type { Logger } from './logger.ts'
 
 export interface OauthbearerProviderResponse {
-  /** The token. */
+  /** The OAuth bearer token. */
   value: string
   /** SASL extensions (KIP-342). */
   extensions?: object | undefined

@@ -109,7 +109,7 @@ export class AvroCompiler {
     return this.ofDefaults.type(type)
   }
 
-  /** As Avro specifies, a logical type that is unknown or does not fit its type is ignored. */
+  /** Applies a type's logical type. An unknown or mismatched logical type is ignored, as Avro specifies. */
   private withLogicalType(type: AvroType, plain: Type): Type {
     if (type.type === 'union') return plain
     const { logicalType: name, scale = 0, precision } = type.extras

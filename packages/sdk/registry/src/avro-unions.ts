@@ -69,8 +69,8 @@ export function createUnion(avsc: Library, { branches }: UnionType, types: reado
 }
 
 /**
- * Whether `type` is a better branch for a value than `other`. A `Date` matches both a date and a timestamp, so the
- * branch that round-trips it wins.
+ * Whether `type` is a better union branch for a value than `other`. If both match, as a date and a timestamp do for a
+ * `Date`, the branch that stores the value without loss wins.
  */
 function isBetter(type: InnerType, other: InnerType, value: unknown): boolean {
   const keeps = (branch: InnerType): boolean => isDeepStrictEqual(branch._copy(value), value)

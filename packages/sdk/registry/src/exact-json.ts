@@ -29,7 +29,7 @@ export function stringifyExactly(value: unknown): string {
   }
 }
 
-/** Like `stringifyExactly`, but writes the entries of a `Map`, and refuses a part whose content would be lost. */
+/** Like `stringifyExactly`, but also writes `Map` entries, and throws if any content would be silently lost. */
 export function stringifyWhole(value: unknown): string {
   // Stringify first, because that throws on a cycle, on which `isPlainJson` would recurse forever.
   const text = stringifyExactly(value)

@@ -84,8 +84,8 @@ regExp.code = 'regExp'
 const PATTERN_SKIPPED = new Error('the validation has reached a pattern')
 
 /**
- * Returns a stand-in pattern that ends the validation. Assuming a match instead would reject valid records under `not`
- * or `oneOf`.
+ * Returns a fake regular expression that aborts the validation when it is tested. Pretending to match instead would
+ * reject valid records under `not` or `oneOf`.
  */
 function skippedRegExp(_pattern: string, _flags: string): Pick<RegExp, 'test'> {
   return {
@@ -98,8 +98,8 @@ skippedRegExp.code = 'skippedRegExp'
 
 /**
  * Adds a schema's references to Ajv. Each is registered under its `$ref` name, resolved against the enclosing schema's
- * `$id`. It is also registered under its own `$id` unless that is taken, since copied or generated files often share
- * one.
+ * `$id`. It is also registered under its own `$id` if that is still free. Copied or generated files often have
+ * duplicate IDs.
  */
 function addReferences(ajv: Ajv, main: Schema, mainId: string | undefined): void {
   const others: (readonly [string, Schema])[] = []

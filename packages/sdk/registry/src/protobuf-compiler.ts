@@ -151,7 +151,7 @@ export class ProtobufCompiler {
     return this.keepCase ? name : this.protobuf.util.camelCase(name)
   }
 
-  /** A field that `extend` adds has its full name, such as `.shop.note`. */
+  /** Compiles a field that `extend` adds. Such a field uses its full name, such as `.shop.note`. */
   private extension(field: Field, scope: string): Protobuf.Field {
     const compiled = this.field(field, `.${join(scope, this.applyCase(field.name))}`, scope)
     compiled.setOption('features.field_presence', 'EXPLICIT')
@@ -193,8 +193,8 @@ export class ProtobufCompiler {
 }
 
 /**
- * Whether a type is from descriptor.proto. Custom options extend those messages, and two files may use the same
- * extension number.
+ * Whether a type is from descriptor.proto. Those messages need special care, because custom options extend them and two
+ * files may use the same extension number.
  */
 function isOptions({ file }: Declared): boolean {
   return file.package === 'google.protobuf' && file.syntax !== 'proto3'

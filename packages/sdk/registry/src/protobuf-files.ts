@@ -7,8 +7,8 @@ import { resolvedReferences } from './references.ts'
 import type { Schema } from './schemas.ts'
 
 /**
- * A message and its position in its file. Records identify the message by `index`, but producers that count differently
- * use a value from `least` to `most`.
+ * A message and its `index` in its file. Producers disagree on whether maps and groups count as messages, so a record
+ * may use any index from `least` to `most`.
  */
 interface Declaration {
   readonly name: string

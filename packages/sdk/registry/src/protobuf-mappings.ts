@@ -46,7 +46,7 @@ function integerMapping(min: number, max: number): Mapping {
   }
 }
 
-/** A 64-bit integer is a number if that is exact, otherwise a bigint. */
+/** Maps a 64-bit integer to a number if that is exact, and otherwise to a bigint. */
 function long(unsigned: boolean): Mapping {
   const fits = (value: bigint): boolean => (unsigned ? BigInt.asUintN(64, value) : BigInt.asIntN(64, value)) === value
   return {

@@ -149,7 +149,7 @@ export class MessageMappings {
   }
 }
 
-/** `google.protobuf.StringValue` and the like are unwrapped. */
+/** Maps a wrapper message, such as `google.protobuf.StringValue`, to its bare value. */
 function wrapper({ read, write }: Mapping): Mapping {
   return {
     read: (message) => read((message as { readonly value: unknown }).value),

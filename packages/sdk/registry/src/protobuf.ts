@@ -42,8 +42,8 @@ export async function loadProtobuf<T>(
       const type = file.root.lookupType(file.prefix + chosenMessage(file, message))
       const mappings = new MessageMappings(protobuf, form)
       const emptyOf = (inner: Type): unknown => mappings.of(inner).read(inner.decode(Buffer.alloc(0)))
-      // Without `message`, a stored value can be of any message. Treat it as the file's first message only if its
-      // fields fit.
+      // Without the `message` option, a stored value's message type is unknown. Assume the file's first message, but
+      // only if the value's fields match it.
       const isKnown = message !== undefined || file.messages.length === 1
       const fits = (value: unknown): boolean => Object.keys(value ?? {}).every((name) => name in type.fields)
       return (value) => (isKnown || fits(value) ? resolveProtobuf(type, value, emptyOf) : value)

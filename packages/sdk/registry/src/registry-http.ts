@@ -22,8 +22,10 @@ export class RegistryHttp {
   }
 
   /**
-   * Sends a request. `what` starts any error message, as in `cannot read schema 7`. `member` guards against replies
-   * from a proxy: if it is set, only a response with that property, or a 404 with a registry error code, is trusted.
+   * Sends a request. `what` starts any error message, as in `cannot read schema 7`.
+   *
+   * `member` names a property that a genuine registry response has, to detect replies from a proxy. If it is set, only
+   * a response with that property or a 404 with a registry error code is trusted.
    */
   async request<T>(what: string, method: string, path: string, body?: unknown, member?: 'id' | 'schema'): Promise<T> {
     const rounds = 1 + (this.options.retries ?? 3)

@@ -77,8 +77,8 @@ function registrySettings(all: Readonly<Record<string, string>>, origin: string)
 }
 
 /**
- * Chooses the registry's credentials. `url` means only those in the URL, and `default` falls back from the URL's to the
- * cluster's.
+ * Chooses the registry's credentials. The result `url` means "use only the credentials in the URL", and `default` means
+ * "use those in the URL, or else the cluster's".
  */
 function credentials({ values, invalid }: Settings, sasl: ClientConfig['sasl']): RegistryAuth | 'url' | 'default' {
   const chosen = new Map([USER_INFO, TOKEN].filter((key) => values.has(key)).map((key) => [key, key]))

@@ -43,7 +43,9 @@ export interface SchemaLanguage<T> {
   /** Returns the full name of the schema's top-level type, which subject name strategies use. */
   recordName(schema: Schema): string | null
   encoder(schema: Schema, id: number): Encoder<T>
-  /** `reader` is the schema that the application expects, if it specified one. */
+  /**
+   * Builds a decoder for the `writer` schema. `reader` is the schema that the application expects, if it specified one.
+   */
   decoder(writer: Schema, reader: Schema | null): Decoder<T>
   /** Builds `ReaderSchema.resolve`. Only schema languages with default values implement this. */
   resolver?(reader: Schema): (value: unknown) => unknown
@@ -186,7 +188,7 @@ export class SchemaFormat<T> implements Format<T> {
 
   /**
    * Returns the subject from a custom strategy function, the only strategy that can add a schema context. Returns an
-   * empty string if there is no function or it throws, since it may need a record name that only producers know.
+   * empty string if there is no such function, or if it throws. (It may need a record name that only producers know.)
    */
   private ownSubject(context: FormatContext, recordName: string | null): string {
     const strategy = this.options.subjectNameStrategy

@@ -77,8 +77,8 @@ export class Schemas {
     const context = subjectContext(subject)
     return this.byId.load(`${id} ${context || subject}`, async () => {
       const stored = await read(`ids/${id}?subject=${encodeURIComponent(subject)}`).catch((error: unknown) => {
-        // Retry without the subject. Some registries require the ID to belong to it, which fails for a dead letter
-        // topic.
+        // Retry without the subject. Some registries reject an ID that belongs to another subject, as IDs in dead
+        // letters do.
         if (context === '' && error instanceof RegistryError && error.status === 404) return read(`ids/${id}`)
         throw error
       })
@@ -192,7 +192,7 @@ function subjectContext(subject: string): string {
   return /^:\.[^:]*:/.exec(subject)?.[0] ?? ''
 }
 
-/** A reference without a context inherits the context of the referencing subject. */
+/** Prefixes a referenced subject with the schema context of `owner`, unless it already has a context. */
 function qualifySubject(owner: string, subject: string): string {
   return subjectContext(subject) === '' ? subjectContext(owner) + subject : subject
 }

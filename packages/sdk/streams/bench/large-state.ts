@@ -30,7 +30,7 @@ const [KEYS, HEAP_MB, STEP_MS] = [Number(given.keys), Number(given.heap), Number
 const TTL_MS = KEYS * STEP_MS + 86_400_000
 const BATCH = 10_000
 
-/** A phase ends when its worker has processed these records, and seen these keys expire. */
+/** A benchmark phase. It ends when the worker has processed `records` records and `expired` keys have expired. */
 interface Phase {
   readonly name: string
   readonly records: number

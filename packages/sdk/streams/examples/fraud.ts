@@ -8,7 +8,7 @@ interface Payment {
 
 export const app = streams('fraud')
 
-/** Thieves try a card with a small amount first. */
+/** Detects a typical fraud pattern: thieves test a stolen card with a small amount first. */
 app
   .stream('payments', { value: json<Payment>() })
   .keyBy((payment) => payment.card)

@@ -16,7 +16,7 @@ app
   .aggregate('hourly', { n: count(), spend: sum((order) => order.total) }, { emit: 'onClose' })
   .to('revenue-per-hour', json())
 
-// `node revenue.ts` writes orders of the last hours, and prints the results of those that are over.
+// `node revenue.ts` writes orders for the last few hours, and prints the result of each completed hour.
 if (process.argv[1] === import.meta.filename) {
   const bootstrap = [process.argv[2] ?? 'localhost:9092']
   const client = createClient({ bootstrap })

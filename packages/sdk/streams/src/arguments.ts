@@ -22,5 +22,5 @@ export function anyOr(options: argument.Validator): argument.Validator {
   return { ...any, parts: (value, at) => void (options.fits(value) && options.parts?.(value, at)) }
 }
 
-/** For functions whose only option is a key format. */
+/** The validator for functions whose only option is a key format. */
 export const KEY = optionNames<{ readonly key?: unknown }>({ key: any })

@@ -28,7 +28,7 @@ addEventListener('submit', (event) => {
   void visit(addressOf(form, submitter), 'push')
 })
 
-/** Filters apply while they are typed, and some choices apply immediately. */
+/** Applies filters as the user types, and some selections as soon as they change. */
 addEventListener('input', ({ target }) => {
   if (!(target instanceof HTMLInputElement || target instanceof HTMLSelectElement)) return
   const { form } = target

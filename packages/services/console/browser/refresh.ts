@@ -1,6 +1,6 @@
 import { visit } from './visit.ts'
 
-/** A slow page is refreshed less often, so that an open tab uses only a bounded share of the console's time. */
+/** The minimum refresh interval, as a multiple of the page's load time. It limits the load from an open tab. */
 const PAUSE = 4
 
 let timer = 0

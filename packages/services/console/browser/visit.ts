@@ -1,6 +1,6 @@
 import { Idiomorph } from 'idiomorph'
 
-/** Without a timeout, a connection that fails silently would stop all further refreshes. */
+/** The request timeout. Without it, a connection that fails silently would stop all further refreshes. */
 const TIMEOUT_MS = 60_000
 
 /** Aborts requests that have been superseded. */

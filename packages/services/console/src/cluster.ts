@@ -9,7 +9,7 @@ export interface ConsoleCluster {
   /** The HTTP endpoints of Millrace's nodes; null for clusters that have none. */
   readonly nodes: NodeEndpoints | null
   /**
-   * The schema registry with the console's own credentials, if there is one. It serves users who have no
+   * The schema registry client with the console's own credentials, if any. It is used for users without a
    * `UserRegistry`.
    */
   readonly schemas?: SchemaRegistry | null
@@ -45,13 +45,13 @@ export interface ConsoleLogin {
 export interface UserRegistry {
   readonly registry: SchemaRegistry
   /**
-   * Whether the registry is known to apply the user's ACLs. Otherwise the console hides the subjects that they deny.
+   * Whether the registry is known to enforce the user's ACLs. If not, the console hides unauthorized subjects itself.
    */
   readonly authorizesUser: boolean
 }
 
 export type LoginResult =
-  /** `client` is authenticated as the user. The console closes it. */
+  /** A successful login. `client` is authenticated as the user, and the console closes it. */
   | { readonly user: string; readonly client: Client; readonly schemas?: UserRegistry | null }
   /** Why authentication failed, in a sentence for the user. */
   | { readonly refusal: string }

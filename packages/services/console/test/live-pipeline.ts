@@ -15,7 +15,7 @@ export interface LivePipeline extends AsyncDisposable {
 }
 
 /**
- * The connector `shop-file` writes to the topic `shipments`, the application `delays` reads it and writes
+ * Starts a sample pipeline. The connector `shop-file` writes `shipments`, the application `delays` turns that into
  * `late-shipments`, and the sink `reports` fails.
  */
 export async function startPipeline({

@@ -9,7 +9,7 @@ const MINUTE_MS = 60_000
 export interface LiveShop extends AsyncDisposable {
   readonly cluster: TestCluster
   readonly nodes: NodeEndpoints
-  /** Ends the members of the group `billing`. */
+  /** Stops the members of the group `billing`. */
   stopBilling(): Promise<void>
 }
 
@@ -66,7 +66,7 @@ export async function startLiveShop({ partitions = 12, records = 100 } = {}): Pr
   }
 }
 
-/** A member that reads its partitions, but commits nothing. */
+/** Starts a member of `billing` that reads its partitions but never commits. */
 async function joinBilling({ connection }: TestCluster, clientId: string): Promise<() => Promise<void>> {
   const client = createClient({ ...connection, clientId })
   const consumer = client.consumer({ group: 'billing', topics: ['orders'], commit: 'manual' })

@@ -23,7 +23,7 @@ const request = requestFor(snapshot(), {
   visitor: new Visitor({ name: null, client: cluster.client, mayChange: true }),
 })
 
-/** The text of the page when its job has ended. */
+/** Waits for the page's job to finish, and returns the page's text. */
 function open(query = {}, visitor = request.visitor): Promise<string> {
   return vi.waitFor(async () => {
     const view = await restorePointsPage.show({ ...request, query, visitor })

@@ -51,7 +51,7 @@ export interface Finding {
   readonly severity: 'warning' | 'problem'
   /** The description, in one or more full sentences. */
   readonly message: string
-  /** A few words for a row that names the subject already, such as `one replica: lost with broker 2`. */
+  /** A short form for table rows that already name the subject, such as `one replica: lost with broker 2`. */
   readonly brief: string
   /** The suggested fix, or null if the operator can only wait. */
   readonly fix: string | null

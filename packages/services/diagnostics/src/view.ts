@@ -9,7 +9,7 @@ export interface Series {
   readonly values: Float64Array | readonly number[]
 }
 
-/** The samples of the last hour. A name or id that is not known has a series without values. */
+/** The last hour's samples. An unknown name or ID yields an empty series. */
 export interface History {
   /** Bytes per second that producers write to the cluster. */
   readonly written: Series
@@ -29,7 +29,7 @@ export interface History {
   writtenTo(topic: string): Series
 }
 
-/** A view of a cluster for pages. None of its members waits for the cluster. */
+/** The cached cluster state that pages read. Accessing it never waits for the cluster. */
 export interface ClusterView {
   /** The latest snapshot, even while the cluster is unreachable; null before the first. */
   readonly snapshot: ClusterSnapshot | null

@@ -6,8 +6,8 @@ const LIST_TIMEOUT_MS = 15_000
 const TIMEOUT_MS = 5_000
 
 /**
- * Lists ACLs, or returns null if the cluster has no authorizer and so allows everything. An error code alone does not
- * prove that: this rejects unless the settings of every responding broker confirm it.
+ * Lists ACLs, or returns null if the cluster has no authorizer and so allows everything. The error code alone is not
+ * trusted: this rejects unless every responding broker's settings confirm that there is no authorizer.
  */
 export async function listAcls(
   admin: Admin,

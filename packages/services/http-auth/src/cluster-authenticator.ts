@@ -176,7 +176,6 @@ function possibleNames(
   )
 }
 
-/** How long until a token expires. */
 function remainingMs(login: Login): number {
   const expiry = login.scheme === 'bearer' ? unverifiedClaims(login.token)['exp'] : undefined
   return typeof expiry === 'number' ? expiry * 1000 - Date.now() : Infinity

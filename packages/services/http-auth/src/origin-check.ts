@@ -3,7 +3,7 @@ import { isIP } from 'node:net'
 import type { IncomingHttpHeaders } from 'node:http'
 import topLevelDomains from 'tlds' with { type: 'json' }
 
-/** Names that the public DNS does not have, so that an attacker cannot use them for DNS rebinding. */
+/** Matches host names outside the public DNS, which an attacker cannot use for DNS rebinding. */
 const LOCAL = /^[^.]+$|\.(?:localhost|local|localdomain|internal|svc|lan|home|corp|home\.arpa|test)$/
 
 /** The host names and origins that a server accepts. */
@@ -54,8 +54,8 @@ export function originProblem(
 }
 
 /**
- * Whether a browser may have sent the request. Only other clients may use arbitrary non-public names such as
- * `connect.kafka`, because an attacker could register one if its top-level domain becomes public.
+ * Whether a browser may have sent the request. Browsers may not use arbitrary non-public names such as `connect.kafka`,
+ * because an attacker could register one if its top-level domain becomes public.
  *
  * Browsers always send `Accept-Language`. So does Node's `fetch`, but unlike a browser it sends `Sec-Fetch-Mode`
  * without `Sec-Fetch-Site`.

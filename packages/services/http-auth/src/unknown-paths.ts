@@ -15,8 +15,8 @@ export function handleUnknownPaths(server: FastifyInstance): void {
 }
 
 /**
- * Responds to requests whose URL cannot be decoded, such as `/%zz`. For Fastify's `frameworkErrors` option: they have
- * no route, and no hooks run for them.
+ * Responds to requests whose URL cannot be decoded, such as `/%zz`. Pass it as Fastify's `frameworkErrors` option,
+ * because no route or hook runs for such requests.
  */
 export function handleBadUrl({ message }: FastifyError, _: FastifyRequest, reply: FastifyReply): void {
   void reply.code(400).send({ error_code: 400, message })

@@ -4,7 +4,7 @@ import { createTestCluster } from '@millrace/testing'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { ClusterAuthenticator } from '../src/cluster-authenticator.ts'
 
-/** Longer than the time for which a check is retried. */
+/** A delay that outlasts the retries of an authentication check. */
 const AFTER_RETRIES_MS = 16_000
 
 const basic = (login: string): string => `Basic ${Buffer.from(login).toString('base64')}`

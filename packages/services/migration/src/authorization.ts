@@ -8,8 +8,8 @@ const CHUNK_SIZE = 50
 /**
  * Returns a cluster's ACLs, or null if the brokers' settings confirm that it has no authorizer.
  *
- * SECURITY_DISABLED alone is no proof. A broker also returns it before its authorizer is enabled, and a node of an
- * earlier release returns it to the clients of other nodes.
+ * SECURITY_DISABLED alone does not prove that. Brokers also return it before their authorizer is enabled, and earlier
+ * releases return it to other nodes' clients.
  */
 export async function listAcls({ admin }: Client): Promise<readonly Acl[] | null> {
   try {

@@ -8,7 +8,9 @@ export interface Clusters {
   readonly topics: ReadonlyMap<string, readonly string[]>
 }
 
-/** The result for each item of a call, even if some were rejected: one topic or group must not hold up the others. */
+/**
+ * Returns each item's result or error from a batch call, so that one rejected topic or group does not block the others.
+ */
 export async function outcomes<R>(call: Promise<readonly R[]>): Promise<readonly (R | Error)[]> {
   return call.catch((error: unknown) => {
     if (error instanceof BatchError) return error.outcomes as readonly (R | Error)[]

@@ -162,7 +162,7 @@ describe('a transaction that is open in the copy', () => {
     async (type) => {
       for (const max of [1, 10]) {
         const local = compacted(copied(0, 7), copied(1, 8))
-        // Kafka keeps the header of a producer's last batch, and with it the marker.
+        // Keep producer 8's emptied batch and its marker, as Kafka's cleaner does for a producer's last batch.
         const left = [keeping(inTransaction(1, 8)), marker(3, 8, type), inTransaction(4, 7), marker(5, 7, 'commit')]
         await from(local, left, max).time.pass(3_000)
         expect(describeBatches(local).slice(2)).toEqual([

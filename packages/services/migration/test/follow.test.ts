@@ -22,7 +22,7 @@ test('mirrors inherit the retention of the source brokers, and a failing mirror 
   await target.client.admin.createTopics([{ name: 'a' }, { name: 'b' }])
   const { configs } = target.client.admin
   const alter = configs.alter.bind(configs)
-  // This cluster refuses a setting of the first topic.
+  // Make this cluster reject a setting of the first topic.
   configs.alter = (all) =>
     alter(all.map((resource) => (resource.name === 'a' ? { ...resource, changes: { 'segment.ms': '0' } } : resource)))
   const topics = new Map([

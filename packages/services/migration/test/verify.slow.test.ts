@@ -104,7 +104,7 @@ test.for([
 
 test('a value that the source replaces and removes during the comparison is no difference', async () => {
   await using sites = await Sites.create(COMPACTED)
-  // The reader has passed a=1 when compaction removes both it and a=2.
+  // Simulate compaction removing both a=1 and a=2 after the reader has passed a=1.
   await sites.write('source', 'a=1', 'z=0', 'z=1')
   await sites.write('target', 'a=1', 'a=2', 'z=1')
   await sites.link('copied')

@@ -35,7 +35,7 @@ export function balanceLeaders(layout: Layout): Steps {
 function* balanceCounts(brokers: readonly BrokerSlot[], quantity: Quantity): Steps {
   for (let isEven = false; !isEven;) {
     isEven = true
-    // Brokers that can give nothing are tried again only when the others are done.
+    // Skip the brokers that have no possible transfer until all others are done.
     const tried = new Set<BrokerSlot>()
     for (let path = nextPath(brokers, quantity, tried); path !== null; path = nextPath(brokers, quantity, tried)) {
       transferAlong(path, quantity)
@@ -85,8 +85,8 @@ interface Search {
   readonly poorer: readonly BrokerSlot[]
   readonly quantity: Quantity
   /**
-   * Brokers that an earlier, failed search visited. They are no more loaded than its starting broker, so a search from
-   * them would fail too.
+   * The brokers visited by earlier failed searches. Searching from them would fail too, because they are no more loaded
+   * than the broker where that search began.
    */
   readonly tried: Set<BrokerSlot>
 }

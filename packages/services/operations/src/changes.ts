@@ -28,7 +28,7 @@ export interface Change {
 export interface ChangeRecord {
   /** The time of the change, in ISO 8601. */
   readonly time: string
-  /** Null if the user did not authenticate. */
+  /** The user who made the change, or null if unauthenticated. */
   readonly user: string | null
   readonly host: string
   readonly clientId: string | null

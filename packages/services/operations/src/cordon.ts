@@ -24,7 +24,7 @@ export async function cordon(client: AdminClient, id: number): Promise<boolean> 
 }
 
 /**
- * Lets a broker get new replicas again, on the disks that are not cordoned by path. Returns false if the cluster cannot
+ * Lets a broker receive new replicas again, except on individually cordoned disks. Returns false if the cluster cannot
  * do that now.
  */
 export async function uncordon(client: AdminClient, id: number): Promise<boolean> {

@@ -46,7 +46,10 @@ export class PartitionSlot {
 
 /** Partitions by topic. */
 export class PartitionSet {
-  /** Uses arrays, which are much faster to create than sets, because most topics have few partitions on a broker. */
+  /**
+   * The partitions of each topic. Most topics have few on a broker, so these are arrays, which are much faster to
+   * create than sets.
+   */
   readonly byTopic = new Map<string, PartitionSlot[]>()
   size = 0
 

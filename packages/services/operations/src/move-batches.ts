@@ -6,7 +6,7 @@ const GROUP_BYTES = 1e9
 /** The batch size for partitions that only change their preferred leader. */
 const GROUP_LEADERS = 200
 
-/** Divides moves into groups that are made one after the other. Each group uses as many brokers as possible. */
+/** Splits moves into batches that run one after another. Each batch involves as many brokers as possible. */
 export function* batchMoves(moves: readonly PlannedMove[]): Iterable<readonly PlannedMove[]> {
   for (let left = moves; left.length > 0;) {
     const group = new MoveBatch()

@@ -168,7 +168,7 @@ export class Mover {
         .catch((error: unknown) => {
           if (!(error instanceof KafkaError)) throw error
           if (error.code === ErrorCode.INVALID_REPLICA_ASSIGNMENT) this.warn(`A move was refused: ${error.message}`)
-          // The topic may have been deleted after it was planned.
+          // Ignore an unknown topic, which may have been deleted since planning.
           else if (error.code !== ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) throw error
         }),
     )

@@ -4,7 +4,9 @@ import type { Admin, NewOffset, StartPosition, TopicPartition } from '@millrace/
 export interface PlannedOffset extends NewOffset {
   readonly start: number
   readonly end: number
-  /** The offset that was asked for, which may be out of range; null if no record has the timestamp or a later one. */
+  /**
+   * The requested offset, which may be out of range. Null if there is no record at or after the requested timestamp.
+   */
   readonly wanted: number | null
 }
 
@@ -19,8 +21,8 @@ export async function planOffsets(
 ): Promise<readonly (PlannedOffset | null)[]> {
   const atTime = async (): Promise<readonly (number | null)[]> =>
     typeof to === 'object' && 'timestamp' in to ? admin.partitionOffsets(partitions, to) : []
-  // A timestamp lookup returns null both for "no such record" and for "no leader". Trust null only if it is returned
-  // before and after a response from the leader.
+  // A timestamp lookup returns null both for "no such record" and for "no leader". So look up twice, with a request in
+  // between that confirms the leader, and trust null only if both lookups return it.
   const found = await atTime()
   const [starts, ends] = await Promise.all([
     admin.partitionOffsets(partitions, 'earliest'),

@@ -45,7 +45,7 @@ export function planBalance(brokers: readonly PlannedBroker[], partitions: reado
   return runSteps(balanceSteps(brokers, partitions))
 }
 
-/** `planBalance` in small steps. */
+/** Like `planBalance`, but yields between small steps. */
 export function* balanceSteps(brokers: readonly PlannedBroker[], partitions: readonly PlannedPartition[]): Steps<Plan> {
   const layout = new Layout(brokers, partitions)
   const before = layout.loads()
@@ -74,7 +74,7 @@ export function planDrain(
   return runSteps(drainSteps(drained, brokers, partitions))
 }
 
-/** `planDrain` in small steps. */
+/** Like `planDrain`, but yields between small steps. */
 export function* drainSteps(
   drained: number,
   brokers: readonly PlannedBroker[],

@@ -4,8 +4,9 @@ import { LONG_TIMEOUT, runningBrokers } from './cluster-view.ts'
 const RATES = ['leader.replication.throttled.rate', 'follower.replication.throttled.rate'] as const
 
 /**
- * Matches the marker setting that a command writes in the same request as a rate. Any later command can restore the
- * operator's rate from it. The data is in the setting's name, because brokers hide the values of unknown settings.
+ * Matches the marker setting that a command writes together with a throttle rate, so that any later command can restore
+ * the operator's rate. The rates are encoded in the setting's name, because brokers hide the values of unknown
+ * settings.
  */
 const MARKER = /^millrace\.moves\.(.+)\.is\.(\d+)\.was\.(\d+|unset)$/
 

@@ -25,8 +25,9 @@ export async function filterUnchanged(
 }
 
 /**
- * Checks the moves against the current assignment. A move may replace a running reassignment only if that reassignment
- * waits for a stopped broker, in which case its old replicas count.
+ * Returns the moves whose partitions still have the replicas that the plan assumed. A partition that is being
+ * reassigned qualifies only if that reassignment is waiting for a stopped broker, and is then compared by its old
+ * replicas.
  */
 async function unchangedNow({ admin }: AdminClient, moves: readonly PlannedMove[]): Promise<readonly PlannedMove[]> {
   const [partitions, reassignments, running] = await Promise.all([

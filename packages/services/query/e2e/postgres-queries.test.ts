@@ -87,7 +87,8 @@ it.skipIf(!HAS_SERVERS)('a query gives the rows that PostgreSQL gives, and fails
           ? (await runQuery(cluster.client, query.ours, { decode: new RecordDecoder() })).rows
           : runInProcess(db, query.ours),
       )
-      // SQL does not define which operands of `and` and `or` are evaluated, so only one side may hit an error.
+      // Tolerate an error in just one database, because SQL does not define which operands of `and` and `or` are
+      // evaluated.
       if ([actual, expected].includes('error') && / (?:and|or) /.test(query.ours)) continue
       expect(actual, `seed ${SEED}: ${query.ours}\n${values.join('\n')}\n`).toEqual(expected)
       if (actual === 'error') continue

@@ -133,7 +133,10 @@ function isCompound(value: RecordValue): boolean {
   return Array.isArray(value) || hasFields(value)
 }
 
-/** Only own properties are fields, not inherited ones. Protobuf fields are also found by their declared names. */
+/**
+ * Looks up one step of a field path, ignoring inherited properties. Protobuf fields are also found by their declared
+ * names.
+ */
 function getField(value: RecordValue, step: string | number): RecordValue {
   if (value instanceof Uint8Array) return step === 'base64' ? Buffer.from(value).toString('base64') : null
   if (Array.isArray(value) && typeof step === 'number') return (value as readonly RecordValue[]).at(step) ?? null

@@ -6,7 +6,7 @@ export interface Sample {
   readonly offset: number
   readonly format: 'cents' | 'fine' | 'json' | 'escaped' | 'text' | 'broken' | 'bytes' | 'deletion'
   readonly time: bigint
-  /** Null for a record without fields. */
+  /** The record's fields, or null if it has none. */
   readonly fields:
     | (Readonly<Record<'amount' | 'price' | 'id' | 'at', bigint | null>> & { readonly name: string })
     | null

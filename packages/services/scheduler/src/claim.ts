@@ -62,7 +62,7 @@ export class ClaimProducer {
     }
   }
 
-  /** Aborts a transaction that is still open. */
+  /** Closes the producer, aborting any open transaction. */
   async [Symbol.asyncDispose](): Promise<void> {
     await this.producer.close({ timeoutMs: 0 })
   }

@@ -29,7 +29,7 @@ const REJECTIONS: ReadonlySet<number> = new Set([
   ErrorCode.INVALID_RECORD,
 ])
 
-/** The target has rejected a record of the transaction. */
+/** Thrown when the target topic rejects a record of the transaction. */
 class RejectionError extends Error {
   override readonly name = 'RejectionError'
 }
@@ -86,7 +86,7 @@ export class Dispatcher {
     this.payloads.clear()
   }
 
-  /** Aborts a transaction that is still open. */
+  /** Closes the dispatcher, aborting any open transaction. */
   async close(): Promise<void> {
     this.payloads.close()
     await this.producer[Symbol.asyncDispose]()

@@ -86,7 +86,7 @@ export class Payloads {
     const { bytes, highWatermark } = await this.reader
       .read({ topic, topicId: metadata.topicId, partition: 0, offset })
       .catch(rethrowIfMissing)
-    // A new leader may not know yet that the record is committed.
+    // Throw a retriable error, because a new leader's high watermark may not cover the record yet.
     if (highWatermark <= offset || wholeBatchBytes(bytes, 0) <= 0)
       throw new KafkaError(ErrorCode.OFFSET_NOT_AVAILABLE, `topic ${topic} offset ${offset}`)
     const records = decode(bytes, offset)

@@ -14,8 +14,8 @@ const MAX_FAILURES = 1_000
 /** A failure still counts for this long after its retry was due, so that short delays do not hide an outage. */
 const KEPT_MS = 60_000
 /**
- * An outage is reported if, among the `newest` failures, at least the fraction `share` and the count `min` are adjacent
- * to another failure.
+ * The thresholds for reporting an outage. Of the last `newest` failures, at least `min`, and at least the fraction
+ * `share`, must have an offset adjacent to another failure.
  */
 const OUTAGE = { newest: 50, min: 10, share: 0.8 }
 /** The offset distances that count as adjacent. A transaction marker can lie between consecutive records. */

@@ -18,7 +18,7 @@ export interface TargetLimits extends DeliveryLimits {
 
 export interface RoutingContext {
   readonly target: string
-  /** Null if the target does not exist. */
+  /** The target topic's limits, or null if it does not exist. */
   readonly limits: TargetLimits | null
   readonly nowMs: number
   /** The partition for records that specify neither a key nor a partition. */
@@ -78,8 +78,8 @@ export function route(waiting: BatchRecord, context: RoutingContext, rejection: 
 }
 
 /**
- * Picks a codec with which the record fits, or null. Prefers gzip, which every client can read, but its small window
- * may compress worse than the producer's codec.
+ * Picks a codec with which the record fits, or returns null. It prefers gzip, which every client can read, although
+ * gzip's small window may compress worse than the producer's codec.
  */
 function fittingCodec(record: ScheduledRecord, maxBytes: number): Routed['codec'] | null {
   const { key, value, headers } = record

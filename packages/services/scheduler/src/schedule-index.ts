@@ -202,7 +202,7 @@ class Shard {
     return (byTime || (times[2 * one + 1] as number) - (times[2 * other + 1] as number)) < 0
   }
 
-  /** Returns the new position. */
+  /** Moves an entry up the heap, and returns its new position. */
   private siftUp(from: number): number {
     let at = from
     for (; at > 0 && this.precedes(at, (at - 1) >> 1); at = (at - 1) >> 1) this.swap(at, (at - 1) >> 1)

@@ -62,7 +62,7 @@ export function isOverdue(dueMs: number, nowMs: number): boolean {
   return nowMs - dueMs > OVERDUE_MS
 }
 
-/** The targets of the schedule topics in the result of `admin.listTopics`. */
+/** Returns the target topics of the schedule topics in a topic listing. */
 export function scheduledTargets(topics: readonly Pick<TopicMetadata, 'name'>[]): readonly string[] {
   return topics.flatMap(({ name }) => scheduleTarget(name) ?? [])
 }
@@ -101,7 +101,7 @@ export class ScheduleReader implements Disposable {
     }
   }
 
-  /** Null if the whole schedule was read. */
+  /** The part of the schedule that was not read, or null if all of it was. */
   get unread(): UnreadPart | null {
     return this.unreadPart
   }

@@ -14,7 +14,7 @@ import { scheduleAclProblem } from './schedule-acls.ts'
 import { type SchedulerDeps, TopicScheduler } from './topic-scheduler.ts'
 import { ensureCompanion } from './topics.ts'
 
-/** What a scheduler outside of the nodes needs. */
+/** The dependencies of the standalone scheduler. */
 export interface StandaloneDeps extends SchedulerDeps {
   /** Resolves with the ACLs of all topics, or with null if the cluster has no authorizer. */
   readonly readAcls: () => Promise<readonly Acl[] | null>
@@ -165,8 +165,8 @@ export class StandaloneScheduler {
   }
 
   /**
-   * Starts a target's scheduler if it is not running. While the ACLs are unsafe, the schedule topic is not created, so
-   * attempts to schedule fail.
+   * Starts a target's scheduler if it is not running. While the ACLs would allow privilege escalation, the schedule
+   * topic is not created, so attempts to schedule fail.
    */
   private async serve(target: string, topics: ReadonlyMap<string, TopicMetadata>): Promise<void> {
     const { client, clock } = this.deps
@@ -229,7 +229,7 @@ export class StandaloneScheduler {
   }
 }
 
-/** Throws on a Millrace cluster, which is recognized by listing schedule topics as internal. */
+/** Throws on a Millrace cluster, which is recognizable because it lists schedule topics as internal. */
 function refuseIfHosted({ name, internal }: TopicMetadata): void {
   if (internal && scheduleTarget(name) !== null) throw new HostedError()
 }

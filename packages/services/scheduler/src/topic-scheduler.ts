@@ -117,7 +117,7 @@ export class TopicScheduler {
     this.log.changes.notify()
   }
 
-  /** Lets an open transaction commit, for up to two seconds. Never rejects. */
+  /** Stops the scheduler, giving an open transaction up to two seconds to commit. Never rejects. */
   async close(): Promise<void> {
     this.setActive(false)
     await this.closing.until(() => this.dispatcher === null, CLOSE_TIMEOUT_MS)
@@ -127,7 +127,7 @@ export class TopicScheduler {
     await this.closeDispatcher()
   }
 
-  /** Never rejects. */
+  /** Runs until the scheduler is closed. Never rejects. */
   private async run(): Promise<void> {
     while (!this.isClosed) {
       const { log } = this
@@ -137,7 +137,7 @@ export class TopicScheduler {
     }
   }
 
-  /** Never rejects. */
+  /** Delivers the due records of this log while the scheduler is active. Never rejects. */
   private async serve(log: ScheduleLog): Promise<void> {
     const { changes } = log
     await changes.until(() => log.isLoaded || log.hasEnded)

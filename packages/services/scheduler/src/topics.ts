@@ -11,7 +11,7 @@ export interface Target {
   readonly unwritable: ReadonlySet<number>
 }
 
-/** Null if the topic does not exist. */
+/** Describes a target topic, or returns null if it does not exist. */
 export async function describeTarget(client: Client, topic: string): Promise<Target | null> {
   // This call retries for three seconds, because a broker may not know a new topic yet.
   const metadata = await unlessCode(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, client.metadata(topic, { refresh: true }))

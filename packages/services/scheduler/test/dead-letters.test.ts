@@ -39,6 +39,6 @@ test('a deleted dead letter topic is created again, without aborted copies of ot
   await admin.deleteTopic(DEAD_LETTERS)
   await cluster.advance('1m')
   await cluster.records('mail', { count: 1 })
-  // The target has one record and one transaction marker, and so no aborted copies.
+  // An end offset of 2 means one record and one transaction marker, so there are no aborted duplicates.
   expect(await admin.partitionOffsets([{ topic: 'mail', partition: 0 }], 'latest')).toEqual([2])
 })

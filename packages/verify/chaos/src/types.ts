@@ -93,7 +93,9 @@ export interface Workload {
   start(): Promise<void>
   /** Stops starting operations, and resolves when those in flight have completed. */
   quiesce(): Promise<void>
-  /** New clients read everything from the log start. Their polls and lookups are added to the history with `final`. */
+  /**
+   * Reads everything from the log start with new clients. Their polls and lookups are marked `final` in the history.
+   */
   readAll(timeoutMs: number): Promise<void>
   close(): Promise<void>
 }

@@ -91,9 +91,9 @@ function checkOwner(
 }
 
 /**
- * Checks that OffsetFetch never returns less than an offset committed earlier. Offsets only increase, because a new
- * owner resumes at the committed offset and the old owner stops committing. `cameLate` and `followsReset` are the
- * exceptions.
+ * Checks that OffsetFetch never returns less than an offset that was committed earlier. Committed offsets should only
+ * increase, because a partition's new owner resumes at the committed offset and its old owner stops committing. See
+ * `cameLate` and `followsReset` for the two exceptions.
  */
 function checkCommitted(partition: GroupPartition, findings: Findings): void {
   const { name, commits, committed } = partition
@@ -158,7 +158,7 @@ function checkEnds(index: HistoryIndex, { name, commits, committed }: GroupParti
   }
 }
 
-/** OffsetFetch must not return an offset that nobody committed before. */
+/** Checks that OffsetFetch returns only offsets that a client has committed. */
 function checkPhantoms({ name, commits, committed }: GroupPartition, findings: Findings): void {
   const firstUs = new Map<number, number>()
   for (const commit of commits) {
@@ -177,16 +177,16 @@ function checkPhantoms({ name, commits, committed }: GroupPartition, findings: F
 }
 
 /**
- * Whether a request may still be in flight after the client has completed the operation: it got no response, or it
- * retried.
+ * Whether the request may still reach the broker after the operation has ended. This is possible if the client received
+ * no response, or sent the request more than once.
  */
 function mayComeLate({ outcome, error, copies = 1 }: Operation): boolean {
   return outcome === 'info' ? error === undefined : outcome === 'ok' && copies > 1
 }
 
 /**
- * Whether a delayed commit explains the fetched offset. A commit without a response can arrive on an old connection
- * after a newer commit, and is valid within its generation.
+ * Whether a delayed commit explains the fetched offset. A commit that received no response can still arrive on an old
+ * connection, and overwrite a newer commit of the same generation.
  */
 function cameLate(late: Operation, last: Operation, fetched: Operation): boolean {
   const stood = (late.generation ?? -1) >= (last.generation ?? -1)
@@ -196,9 +196,11 @@ function cameLate(late: Operation, last: Operation, fetched: Operation): boolean
 }
 
 /**
- * Whether an offset reset explains a decreasing commit. As in Kafka, a leader can fail before its followers learn of a
- * deletion. The next leader then has a lower log start, so a consumer that resets moves backward. This excuses its
- * commits up to the first that succeeds.
+ * Whether a committed offset decreased because a consumer reset its position.
+ *
+ * As in Kafka, a leader can delete records and fail before its followers do the same. The next leader then has a lower
+ * log start offset, so a reset can move a consumer backward. Lower commits are tolerated from the reset until the first
+ * successful commit.
  */
 function followsReset({ commits, resets }: GroupPartition, last: Operation, next: Operation): boolean {
   return resets.some(({ client, from, to, atUs }) => {
@@ -218,7 +220,10 @@ function offsetOf({ from = -1, answer = from }: Operation): number {
   return answer
 }
 
-/** The largest offset of all operations that ended before a time. The times must be queried in ascending order. */
+/**
+ * Finds the operation with the highest offset among those that ended before a given time. Queries must be made in time
+ * order.
+ */
 class Floor {
   private readonly ended: readonly Operation[]
   private at = 0

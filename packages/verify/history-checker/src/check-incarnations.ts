@@ -66,8 +66,9 @@ interface Decision {
 }
 
 /**
- * Checks that every decision has a distinct request, and every acknowledged request a distinct decision. The two can be
- * checked separately: if both matchings exist, so does a combined matching.
+ * Checks that each creation or deletion can be paired with a separate request, and that each acknowledged request can
+ * be paired with a separate creation or deletion. Checking each direction alone is enough: if both matchings exist, so
+ * does a combined matching.
  */
 function match(decisions: readonly Decision[], requests: readonly Operation[], findings: Findings): void {
   const canMatch = ({ id, atUs, mark }: Decision, request: Operation): boolean =>
@@ -86,10 +87,7 @@ function match(decisions: readonly Decision[], requests: readonly Operation[], f
   if (idle !== undefined) findings.add('idle-request', 'a request was acknowledged, but it has changed nothing', idle)
 }
 
-/**
- * Bipartite matching: gives each of `ones` a distinct partner, reassigning earlier ones if necessary. Returns the first
- * that stays unmatched.
- */
+/** Computes a bipartite matching, and returns the first element of `ones` that is left without a partner. */
 function findUnmatched<A, B>(
   ones: readonly A[],
   partners: readonly B[],
@@ -117,7 +115,7 @@ function deadlineUs({ outcome, endedUs }: Pick<Operation, 'outcome' | 'endedUs'>
 
 // Records.
 
-/** A topic contains only records that were sent to it, and none that were acknowledged before it was created. */
+/** Checks that each record was sent to its topic, and was not acknowledged before the topic was created. */
 function checkRecords(
   history: readonly Operation[],
   incarnations: ReadonlyMap<string, TopicIncarnation>,
@@ -155,8 +153,8 @@ function describeForeign(
 }
 
 /**
- * Whether a late duplicate can explain this record. A request that identifies its topic by name may reach the recreated
- * topic, which accepts it while the transaction is open.
+ * Whether the record may be a delayed duplicate of a send to the deleted topic. If the request had no topic ID and its
+ * transaction is still open, the recreated topic accepts the duplicate.
  */
 function mayBeRepeated(send: Operation | undefined, incarnation: TopicIncarnation | undefined): boolean {
   const { copies = 1, topicId, settledUs = 0 } = send ?? {}
@@ -191,8 +189,8 @@ function checkOffsets(
 }
 
 /**
- * Finds the incarnation whose offsets were fetched. Without a topic ID, this is known only for the final read, or if
- * the name was used only once.
+ * Finds the topic incarnation that an OffsetFetch refers to. If the request has no topic ID, the incarnation is known
+ * only in the final read, or if the topic was never recreated.
  */
 function findIncarnation(
   { topicId, final, endedUs }: Operation,
@@ -230,7 +228,7 @@ function checkCommitted(
     )
   if (source !== undefined && (source.invokedUs > endedUs || isAborted(source)))
     return findings.add('phantom-offset', `${assign}, but that was not committed`, source, fetched)
-  // Committed offsets are deleted with their topic.
+  // Skip a deleted topic, because its committed offsets were deleted with it.
   if (incarnation.deletedUs <= endedUs) return
   const newer = commits.find(
     (commit, index) =>

@@ -17,9 +17,12 @@ export function checkLookups(index: HistoryIndex, partition: PartitionHistory, f
 }
 
 /**
- * Checks that later responses agree with what a client has read: the end offset never decreases, the position stays in
- * range, and the last batch's epoch does not end before it. Only requests with a leader epoch count, because an
- * isolated former leader may be stale.
+ * Checks that later responses agree with what a client has already read:
+ * - The end offset never decreases.
+ * - The client's position stays in range.
+ * - The leader epoch of the last batch read does not end before that position.
+ *
+ * Requests without a leader epoch are skipped, because they may have reached a stale leader.
  */
 function checkPositions(partition: PartitionHistory, findings: Findings): void {
   const progress = new Map<string, Progress>()
@@ -60,7 +63,8 @@ function checkPositions(partition: PartitionHistory, findings: Findings): void {
 }
 
 /**
- * Checks that a timestamp lookup returns the first record at or after the timestamp, if all records up to it are known.
+ * Checks that a timestamp lookup returns the first record at or after the timestamp. The check applies only if the
+ * history contains all earlier records.
  */
 function checkTimestamps({ senders }: HistoryIndex, partition: PartitionHistory, findings: Findings): void {
   const lookups = partition.lookups.filter(({ asked, answer = -1 }) => asked === 'timestamp' && answer >= 0)

@@ -3,7 +3,7 @@ import { logName, type Operation, type ProducerSequence } from './operation.ts'
 import type { Findings } from './findings.ts'
 import type { HistoryIndex, PartitionHistory } from './history-index.ts'
 
-/** A producer id is assigned to one producer only. */
+/** Checks that no two producers were assigned the same producer ID. */
 export function checkProducerIds({ producers }: HistoryIndex, findings: Findings): void {
   const given = new Map<number, Operation>()
   for (const operation of producers) {

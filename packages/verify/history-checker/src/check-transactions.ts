@@ -28,8 +28,8 @@ export function checkLedger(ledger: Ledger): readonly Violation[] {
 }
 
 /**
- * A partition's committed records, for looking up a transaction's writes. Values are not globally unique: they occur in
- * two topics, and a copy is written again after an abort.
+ * Indexes one partition's committed records by value. A value can occur more than once in a run: it is copied to a
+ * second topic, and copied again if that transaction aborts.
  */
 class CommittedLog {
   readonly final: FinalLog

@@ -38,8 +38,8 @@ function checkAcknowledged(partition: PartitionHistory, findings: Findings): voi
 }
 
 /**
- * Checks that a value is in the log no more often than it may have been sent. An idempotent batch may be written again
- * after its deletion, because a replica whose log starts later has no state for it.
+ * Checks that the log has no more copies of a value than its producer may have sent. For idempotent sends, copies that
+ * may have been deleted are ignored, because a replica cannot deduplicate against a batch below its log start offset.
  */
 function checkDuplicates(partition: PartitionHistory, findings: Findings): void {
   for (const send of partition.sends) {

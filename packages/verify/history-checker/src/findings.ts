@@ -4,7 +4,6 @@ import { logName, type Operation } from './operation.ts'
 /** The maximum number of reported violations of one invariant. */
 const MAX_OF_A_KIND = 5
 
-/** Collects the violations in a history. */
 export class Findings {
   readonly violations: Violation[] = []
   private readonly counts = new Map<string, number>()
@@ -26,7 +25,6 @@ function describeOperation(operation: Operation): string {
   return `${seconds(invokedUs)} to ${seconds(endedUs)} ${client} ${kind}${asked} ${logName(operation)}: ${outcome}, ${describeDetails(operation)}`
 }
 
-/** Describes what an operation has sent and received. */
 export function describeDetails(operation: Operation): string {
   const { values, acks, from, error, transaction } = operation
   const details = [

@@ -95,7 +95,7 @@ export class HistoryIndex {
   private readonly byName = new Map<string, PartitionHistory>()
   /** Topics that had a retention limit at any time. */
   private readonly retained = new Set<string>()
-  /** The transactions of which a `read_committed` consumer has seen something. */
+  /** The transactions from which a `read_committed` consumer has read at least one record. */
   private readonly seen = new Set<string>()
 
   constructor(history: readonly Operation[]) {
@@ -114,8 +114,8 @@ export class HistoryIndex {
   }
 
   /**
-   * Whether a write is visible to `read_committed` consumers. A transaction that they saw counts as committed, even if
-   * its producer got no response.
+   * Whether a write is visible to `read_committed` consumers. Once such a consumer has read from a transaction, the
+   * transaction counts as committed, even if its producer never learned the outcome.
    */
   isVisible({ transaction }: Operation): boolean {
     if (transaction === undefined || transaction.outcome === 'committed') return true

@@ -7,7 +7,7 @@ import type { TopicPartition, TransactionOutcome, LedgerTransaction } from './op
 export const TRANSFERS_TOPIC = '__transfers'
 export const COPIES_TOPIC = '__copies'
 
-/** What a `read_committed` consumer got from `from` up to `next`. */
+/** The records that a `read_committed` consumer read in the offset range [from, next). */
 export interface CommittedRead extends TopicPartition {
   readonly client: string
   readonly from: number

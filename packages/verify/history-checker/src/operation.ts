@@ -15,7 +15,7 @@ export interface TransactionalWrite extends TopicPartition {
 
 export interface LedgerTransaction {
   readonly transactionalId: string
-  /** The client's name and the number of its earlier transactions. */
+  /** A unique name, made of the client's name and a transaction counter. */
   readonly name: string
   readonly invokedUs: number
   outcome: TransactionOutcome
@@ -73,7 +73,7 @@ export interface Operation {
   /** The result. `info` means that it is unknown whether the request was executed. */
   outcome: 'ok' | 'fail' | 'info'
   readonly topic: string
-  /** -1 if the operation is for a whole topic. */
+  /** The partition index, or -1 if the operation applies to a whole topic. */
   readonly partition: number
   /** The values that were sent or read, with their offsets; -1 if the offset is unknown. */
   readonly values: { readonly value: string; offset: number }[]
@@ -85,13 +85,14 @@ export interface Operation {
   readonly from?: number
   error?: number
   /**
-   * How many times a send may have been appended, or a commit sent. For sends, it exceeds 1 only after non-idempotent
-   * retries. `Infinity` if the client may have retried silently.
+   * For a send, how many times it may have been appended, which exceeds 1 only after non-idempotent retries. For a
+   * commit, how many times it may have been sent. `Infinity` means that the client may have retried without reporting
+   * it.
    */
   copies?: number
   /**
-   * The connection of a send, used to check the append order. -1 for a retried send, which has no defined order. If
-   * absent, the values may span several batches.
+   * The ID of the connection that carried a send, used to check the append order. It is -1 for a retried send, whose
+   * order is undefined. If it is absent, the client may have split the values into several batches.
    */
   connection?: number
   /**
@@ -130,7 +131,10 @@ export interface Operation {
   readonly owner?: string
   /** The topic ID in the request. Absent if the request used the topic's name. */
   readonly topicId?: string
-  /** A unique setting value in a request to create a topic. It reveals which request created the topic. */
+  /**
+   * A unique config value that tags a CreateTopics request, so that a topic can be traced to the request that created
+   * it.
+   */
   readonly mark?: string
   /**
    * When the EndTxn response arrived, for a transactional send or commit. A committed offset is in effect from then on.

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest'
 import { checkIncarnations, type TopicIncarnation } from '../src/check-incarnations.ts'
 import type { Operation } from '../src/operation.ts'
 
-// One topic was deleted at 500, and the other one was created at 600 with the same name.
+// The topic is deleted at time 500, and recreated under the same name at time 600.
 const INCARNATIONS: readonly TopicIncarnation[] = [
   { name: 't', id: 'old', createdUs: 100, deletedUs: 500 },
   { name: 't', id: 'new', createdUs: 600, deletedUs: Infinity },
@@ -65,7 +65,7 @@ describe('requests to the controller', () => {
         (violation) => violation.invariant,
       )
     expect(brokenBy(marked('3', 'info'))).toEqual([])
-    // The unanswered request cannot explain the topic, because it has a different mark.
+    // The request without a response cannot have created the topic, because their marks differ.
     expect(brokenBy(marked('3', 'fail'))).toEqual(['unasked-decision'])
   })
 

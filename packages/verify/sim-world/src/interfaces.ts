@@ -9,7 +9,7 @@ export interface Incarnation {
   readonly name: string
   readonly over: boolean
   readonly paused: boolean
-  /** Runs once, when the incarnation ends. */
+  /** Registers a callback that runs once, when the incarnation ends. */
   atEnd(run: () => void): void
 }
 
@@ -25,8 +25,8 @@ export interface Schedule {
   /** The number of events that have run. */
   readonly events: number
   /**
-   * The owner of the last event, so that invariants need to check only one node after each event. Null before the
-   * first.
+   * The process that ran the last event, or null if no event has run. Only that node's invariants need to be checked
+   * again.
    */
   readonly lastIncarnation: Incarnation | null
   post(delayUs: number, incarnation: Incarnation, run: () => void, lane?: string): Timer
@@ -49,9 +49,11 @@ export interface NetworkFaults {
   readonly delayMeanUs: number
   /** The bandwidth of each link. The default is 125, which is 1 Gbit/s. */
   readonly bytesPerUs?: number
-  /** A message is lost and never retransmitted, which breaks its stream. */
+  /** The rate of messages that are lost and never retransmitted, which breaks their stream. */
   readonly breakPer10k: number
-  /** A message is lost and retransmitted by TCP. It arrives late by `retransmitMeanUs` on average. */
+  /**
+   * The rate of messages that are lost and retransmitted by TCP, which delays them by `retransmitMeanUs` on average.
+   */
   readonly retransmitPer10k: number
   readonly retransmitMeanUs: number
   /**
@@ -145,7 +147,7 @@ export interface FaultBudget {
 /** The durable content of a Raft store. It may contain one write more than was acknowledged to the node. */
 export interface RaftMirror {
   readonly path: string
-  /** Increases with every change. */
+  /** A counter that increases with every change to the store. */
   readonly version: number
   readonly hardState: HardState | null
   readonly firstIndex: number
@@ -173,7 +175,7 @@ export interface PersistentFault {
   affects(path: string): boolean
   /** The latency added to each asynchronous call. `Infinity` makes calls hang until the fault ends. */
   readonly extraUs?: number
-  /** Each call of this kind fails with EIO. */
+  /** The kind of call that always fails with EIO. */
   readonly fails?: 'append' | 'sync'
 }
 
@@ -227,7 +229,7 @@ export interface SimStorage {
    * Returns null if the directory does not exist, or the machine already has damage or a failed disk.
    */
   unmount(path: string): (() => void) | null
-  /** Makes a backup of the whole disk. Null while something on it is damaged or has failed. */
+  /** Backs up the whole disk. Returns null if any part of the disk is damaged or has failed. */
   copy(): DiskCopy | null
   /**
    * Simulates another program that creates a small file, or copies the directory `original`. Returns false if `path`
@@ -236,7 +238,9 @@ export interface SimStorage {
   addForeign(path: string, original?: string): boolean
   /** Describes what nodes did to files from `addForeign`, other than reading and moving them. */
   readonly foreignChanges: readonly string[]
-  /** Makes the next such call on a path containing `within` fail, as soon as the fault budget allows. */
+  /**
+   * Injects an error into the next `operation` on a path that contains `within`, as soon as the fault budget allows it.
+   */
   failNext(operation: 'read' | 'append' | 'sync' | 'open', code: IoErrorCode, within?: string): void
   faults: DiskFaults
   /**

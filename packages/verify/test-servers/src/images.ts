@@ -11,8 +11,8 @@ export interface Image {
   readonly environment: Readonly<Record<string, string>>
   readonly files?: readonly { readonly source: string; readonly target: string }[]
   /**
-   * A shell command that succeeds once clients are served. It must use TCP: while a database initializes, it listens on
-   * a Unix socket.
+   * A shell command that succeeds once the server accepts clients. It must use TCP, because a database already listens
+   * on its Unix socket while it initializes.
    */
   readonly probe: string
   /** Returns the connection settings other than `HOST` and `PORT`. */

@@ -15,7 +15,7 @@ const SCRIPTS = resolve(process.env['TEST_SERVERS'] || SERVERS_DIRECTORY)
 
 const run = promisify(execFile)
 
-/** Whether the local servers are installed. If the user supplies the scripts, their servers are assumed to be. */
+/** Whether the local servers are installed. With user-supplied scripts, the servers are assumed to be installed. */
 export function hasScriptedServers(): boolean {
   if (SCRIPTS !== SERVERS_DIRECTORY) return existsSync(join(SCRIPTS, 'postgres'))
   return SERVER_NAMES.every((name) => existsSync(join(TEST_CACHE, 'servers', name, 'release')))

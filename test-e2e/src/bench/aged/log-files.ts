@@ -14,7 +14,7 @@ export function fileName(offset: number, kind: 'log' | 'index' | 'timeindex' | '
   return `${String(offset).padStart(20, '0')}.${kind}`
 }
 
-/** Kafka's text format: a version, the number of lines, and the lines. */
+/** Writes a checkpoint file in Kafka's text format: a version, the number of lines, and the lines. */
 export function writeCheckpoint(path: string, lines: readonly string[]): void {
   writeFileSync(path, `0\n${lines.length}\n${lines.map((line) => `${line}\n`).join('')}`)
 }
@@ -34,7 +34,7 @@ export class LogFiles {
     this.directory = directory
   }
 
-  /** Copies the batch, which must begin at `endOffset`. */
+  /** Appends a copy of the batch, which must begin at `endOffset`. */
   append(batch: Uint8Array): void {
     if (leaderEpoch(batch, 0) !== this.epoch) {
       this.epoch = leaderEpoch(batch, 0)

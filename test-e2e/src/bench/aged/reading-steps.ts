@@ -110,7 +110,8 @@ async function describeProducers(fixture: Fixture): Promise<void> {
     (producer) => producer.producerId < transactions && producer.currentTxnStartOffset === -1,
   )
   const distinct = new Set(old.map(({ producerId }) => producerId)).size
-  // An error message means that the list was truncated. The list may also include the benchmark's own producer.
+  // Expect fewer producers if the broker truncated the list, which it signals with an error message. One entry may be
+  // the benchmark's own producer.
   const expected = errorMessage === null ? transactions : Math.max(1, activeProducers.length - 1, old.length)
   expectSame('the number of old producers', distinct, expected)
 }

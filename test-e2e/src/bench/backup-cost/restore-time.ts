@@ -3,7 +3,10 @@ import { type Client, createClient } from '@millrace/client'
 import type { TieredCluster } from '../../harness/cluster/tiered-cluster.ts'
 import { digestWith, fill, type Filled, PARTITIONS } from '../tiered/fill.ts'
 
-/** A restore waits for the lost cluster's lease to expire, so the default lease would dominate a small run. */
+/**
+ * Shortens the bucket lease. A restore waits for the lost cluster's lease to expire, and the default would dominate a
+ * small run.
+ */
 export const SHORT_LEASE = 'remote.log.owner.lease.ms=10000'
 const TOPIC = 'restored'
 

@@ -102,8 +102,8 @@ export async function measureLargestRequests(
 const view = (cluster: ProcessCluster): ClusterView => new ClusterView(cluster)
 
 /**
- * Creates resources for the requests to name: a topic with many partitions, and a group with a committed offset and
- * large metadata for each. Also denies access to some names.
+ * Creates the resources that the requests refer to: a topic with many partitions, and a group with a committed offset
+ * and large metadata for each partition. Also denies access to some names.
  */
 async function prepare(cluster: ProcessCluster): Promise<Known> {
   const known = { topic: 'known', group: 'known', partitions: PARTITIONS }

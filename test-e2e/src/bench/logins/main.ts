@@ -144,7 +144,7 @@ interface Attempts {
   readonly authority: string
 }
 
-/** The client runs in a process of its own, so that it does not slow down the measurement. */
+/** A client whose logins fail. It runs in a separate process, so that it does not slow down the measurement. */
 class FailingClient {
   readonly begun: Promise<unknown>
   readonly outcomes: Promise<Outcomes>

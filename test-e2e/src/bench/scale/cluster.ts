@@ -116,8 +116,8 @@ export class Cluster {
     }
     this.controllers = controllers.map(({ id }) => new ControllerNode(id, parts))
     this.brokers = Array.from({ length: options.brokers }, (_, at) => new StubBroker(at + 1, parts))
-    // Split the pause: the shared heap holds one metadata image per controller and one for the brokers, whereas a real
-    // controller's heap holds only its own.
+    // Charge each controller only its share of a GC pause. The shared heap holds one metadata image per controller and
+    // one for the brokers, but a real controller's heap holds a single image.
     this.simulation.collected = (us) => {
       this.counts.collectionsUs.push(us)
       for (const { host } of this.controllers) host.process.pause(us / (controllers.length + 1))

@@ -45,7 +45,8 @@ const SCENES = {
 export type SceneCounts = Readonly<Record<keyof typeof SCENES, Counts>>
 
 /**
- * Returns a function that reports the code blocks executed since its last call. V8 counts only code loaded after this.
+ * Starts counting executed code blocks, and returns a function that reports the count since its last call. V8 counts
+ * only code that is loaded afterwards.
  */
 export async function countSteps(): Promise<() => Promise<number>> {
   const session = new Session()

@@ -23,8 +23,8 @@ export const EVENTS = {
 export type EventId = keyof typeof EVENTS
 
 /**
- * Sequences of events that can share a cluster. Events 2, 3b and 5 come last, because the cluster is not reusable
- * afterwards.
+ * Sequences of events that can share a cluster. Events 2, 3b and 5 each end a sequence, because they leave the cluster
+ * unusable.
  */
 export const SCENES: readonly (readonly EventId[])[] = [['8', '1', '9', '3a', '7', '2'], ['3b'], ['4', '6', '5']]
 
@@ -51,8 +51,8 @@ export function runEvents(
   const restarts = options.events.includes('4') || options.events.includes('6')
   const properties = {
     'max.partitions': String(2 * options.partitions + 10_000),
-    // Shorten the interval so that leaders are rebalanced during the rolling restart, as in a real one that takes
-    // minutes.
+    // Shorten the interval so that leaders are rebalanced during the rolling restart, as they would be during a real
+    // restart that takes minutes.
     ...(restarts && { 'leader.imbalance.check.interval.seconds': '10' }),
   }
   const cluster = new Cluster(product, { ...options, properties })

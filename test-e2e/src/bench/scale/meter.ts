@@ -4,7 +4,7 @@ import { sum } from './shared-image.ts'
 import { longestOf } from './simulation.ts'
 
 export interface Costs {
-  /** The longest time in which a partition had no leader, or a reachable broker did not know the new one. */
+  /** The longest time from a partition losing its leader until every reachable broker knew the new leader. */
   readonly leaderlessMs: number
   readonly fencedAlive: number
   readonly controllerCallbackMs: number
@@ -36,7 +36,8 @@ export class Meter {
   readonly #snapshots: number
   #longestOutageUs = 0
   /**
-   * The current period with leaderless partitions. `index` is the metadata entry that gave the last of them a leader.
+   * The current period with leaderless partitions. `index` is the metadata entry after which every partition had a
+   * leader again.
    */
   #outage: { readonly sinceUs: number; index: number | null } | null = null
   #busySinceUs: number

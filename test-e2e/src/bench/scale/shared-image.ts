@@ -20,7 +20,9 @@ export interface LoadCost {
   readonly bytes: number
   /** The CPU time per received chunk. */
   readonly usPerChunk: number
-  /** The CPU time of each callback from the last chunk on. */
+  /**
+   * The CPU time of each callback that finishes loading the snapshot, starting with the callback for the last chunk.
+   */
   readonly lastUs: readonly number[]
   readonly longest: Timing
 }
@@ -33,14 +35,14 @@ export class SharedImage {
   readonly applyUs = new Map<number, number>()
   loadCost: LoadCost = { bytes: 0, usPerChunk: 0, lastUs: [], longest: longestOf([]) }
   longest = longestOf([])
-  /** Undefined when measuring an older version that does not compress metadata. */
+  /** Compresses metadata. Undefined when measuring an older version that has no compression. */
   readonly #compress: Product['compressMetadata'] | undefined
   readonly #membership: Membership
   readonly #turns: (() => void)[] = []
   readonly #applied: { readonly index: number; readonly changes: ImageChanges }[] = []
   /**
-   * The leader of each partition, by topic, and how many partitions each broker leads; -1 counts those without a
-   * leader.
+   * `#leaders` has each partition's leader, by topic. `leaderships` counts the partitions that each broker leads, with
+   * leaderless partitions under the key -1.
    */
   readonly #leaders = new Map<Uuid, number[]>()
   readonly leaderships = new Map<number, number>()

@@ -6,7 +6,7 @@ import { EventQueue, type Queued } from '@millrace/sim-world'
 
 /** How long the CPU clock is interpolated between readings, because reading it takes longer than most callbacks. */
 const INTERPOLATED_US = 100
-/** The same limit as in a real node's timers. */
+/** The maximum rounds of end-of-turn callbacks per turn, as in a real node. */
 const ROUNDS_PER_TURN = 16
 /**
  * A heap drop of this size indicates a full collection, because a node's young generation is too small to free that
@@ -36,11 +36,11 @@ let heapAtMs = Number.NEGATIVE_INFINITY
 let heapBytes = 0
 
 /**
- * Whether a full garbage collection has finished since the last call. These take longer than in a real node, because
- * all nodes share one heap.
+ * Whether a full garbage collection has finished since the last call. Full collections take longer here than in a real
+ * node, because all nodes share one heap.
  *
- * A `GCProfiler` per callback would give more detail, but a stopped profiler slows every collection until it is itself
- * collected.
+ * A `GCProfiler` per callback would give more detail, but stopped profilers slow down every collection until they are
+ * freed.
  */
 function hasCollected(): boolean {
   if (performance.now() - heapAtMs < HEAP_CHECK_MS) return false
@@ -87,10 +87,7 @@ export class Simulation {
   #queue = new EventQueue<Event>()
   #order = 0
   #eventUs = 0
-  /**
-   * The CPU clock at the start of the running callback, adjusted for time that was added to or exempted from its
-   * charge.
-   */
+  /** The CPU clock at the start of the running callback. `charge` and `free` shift it to add or exclude time. */
   #beganUs: number | null = null
   #chargedUs = 0
 

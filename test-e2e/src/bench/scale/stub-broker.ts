@@ -163,7 +163,7 @@ export class StubBroker {
 
   heartbeat(): Heartbeat {
     const generations = this.#stamp === 0 ? [] : [{ directoryId: this.directoryId, generation: this.#stamp }]
-    // With `--before`, the codec can be that of Millrace 0.1, which has other names for these fields.
+    // Also set the field names of Millrace 0.1, whose codec may be in use with `--before`.
     const released = { stamps: generations.map(({ directoryId, generation }) => ({ directoryId, stamp: generation })) }
     return {
       ...this.#deps.product.Heartbeat.fallback,
@@ -263,7 +263,9 @@ export class StubBroker {
     }
   }
 
-  /** Requests ISR expansions. A broker whose metadata is behind waits, because it would not know about them yet. */
+  /**
+   * Requests ISR expansions. A broker whose metadata is behind waits, because it could not know yet that they are due.
+   */
   #expandIsrs(): void {
     const { expansions, network } = this.#deps
     if (this.isAltering || !this.isServing || this.#backlog.length > 0 || !expansions.has(this.id)) return

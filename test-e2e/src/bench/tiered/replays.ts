@@ -17,7 +17,7 @@ interface Replay {
 /** Replays a topic. A client that is slow to start calls `started` when it is ready. */
 type Reader = (bootstrap: string[], filled: Filled, started: () => void) => Promise<Replay>
 
-/** Each client reads from the beginning of the partitions up to the last record of `filled`. */
+/** The replay function for each client. All read from the start of the partitions to the last record of `filled`. */
 export const READERS: Readonly<Record<string, Reader>> = {
   Java: withJava,
   librdkafka: withKcat,

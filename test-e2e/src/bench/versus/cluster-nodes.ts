@@ -8,7 +8,7 @@ import type { Link } from './link.ts'
 import { type Deployment, linesOf, probedProgram, type Setup, type Sources, type SystemName } from './systems.ts'
 import { askProbe, sum } from './usage.ts'
 
-/** Nodes are slow to start on a busy machine. */
+/** A long startup timeout, because nodes start slowly on a busy machine. */
 const START_MS = 300_000
 
 /** Settings that remove deleted topics from disk immediately, and keep clients from recreating them. */

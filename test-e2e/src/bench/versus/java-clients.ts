@@ -71,7 +71,7 @@ export class JavaClients {
     this.classes = classes
   }
 
-  /** Throws if the command fails or takes longer than `timeoutMs`. */
+  /** Sends a command to the JVM. Throws if it fails or takes longer than `timeoutMs`. */
   async run<T = void>(command: string, fields: Fields, timeoutMs: number): Promise<T> {
     const { child, pending } = (this.jvm ??= this.start())
     const id = `${++this.commands}`

@@ -35,8 +35,8 @@ const NETEM = [
 ].join(' && ')
 
 /**
- * Restarts this program in a new network namespace with netem. Returns only if it is already in one, or if that is not
- * possible. `tc` runs only under `unshare`, so it never touches the machine's real interfaces.
+ * Restarts this program in a new network namespace with netem. Returns only if the program is already in that
+ * namespace, or cannot create it. `tc` runs only under `unshare`, so it never touches the machine's real interfaces.
  */
 export function restartWithNetem(): void {
   if (IN_NAMESPACE in process.env) return

@@ -101,8 +101,8 @@ export const LOADS: readonly Load[] = [
 ]
 
 /**
- * Whether a load writes at full speed. Such a load needs a long window, because the page cache would absorb a short
- * one.
+ * Whether a load writes at full speed. Such a load needs a long measurement window, because the page cache would absorb
+ * a short burst.
  */
 export function isByteBound({ step, rate }: Load): boolean {
   return step === 'send' && rate === 0

@@ -211,14 +211,17 @@ export class MeasuredCluster {
     await completeAll(loads.map((load) => this.open(load)))
   }
 
-  /** The idle topic stays when a load's full topic is replaced, so that its creation does not slow a timed window. */
+  /**
+   * Resizes the topic of idle partitions. That topic is kept when a load's own topic is replaced, because recreating it
+   * would slow down a measurement.
+   */
   private async setIdlePartitions(partitions: number): Promise<void> {
     const previous = this.idlePartitions
     if (partitions === previous) return
     if (previous > 0) await this.run('delete', { topic: IDLE_TOPIC })
     if (partitions > 0) await this.run('create', { topic: IDLE_TOPIC, partitions })
     this.idlePartitions = partitions
-    // The brokers create and delete the logs after the controller has responded.
+    // Wait for the brokers, which create and delete the logs only after the controller has responded.
     await sleep((previous + partitions) * PARTITION_MS)
   }
 

@@ -17,7 +17,7 @@ export interface Plan {
   readonly longRounds: number
   /** Whether each load gets a window that counts system calls and allocations. */
   readonly hasCounts: boolean
-  /** In how many of the rounds the entrants of the other columns run. */
+  /** The maximum number of rounds for variants outside the first selected flush-mode comparison. */
   readonly sideRounds: number
   /** How often a leader is killed in each system. */
   readonly failovers: number
@@ -49,7 +49,10 @@ export const shortSeconds = ({ seconds }: Plan): number => Math.min(seconds, SHO
 
 export const windowSeconds = (load: Load, plan: Plan): number => (isByteBound(load) ? plan.longSeconds : plan.seconds)
 
-/** The version before appears only in the first of the chosen columns. */
+/**
+ * Lists the combinations of system and flush mode to measure. The earlier Millrace version takes part only in the first
+ * selected comparison.
+ */
 export function listVariants({ systems, columns }: Pick<Plan, 'systems' | 'columns'>): readonly Variant[] {
   return systems.flatMap((system) => {
     const own = system === 'Kafka' || system === 'Millrace' ? columns : columns.slice(0, 1)
@@ -58,7 +61,10 @@ export function listVariants({ systems, columns }: Pick<Plan, 'systems' | 'colum
   })
 }
 
-/** Whether a variant belongs to the first selected comparison. Only those get system call counts and failover tests. */
+/**
+ * Whether a variant belongs to the first selected comparison. System calls and failovers are measured only for those
+ * variants.
+ */
 export function isFirst({ system, flush }: Variant, { columns: [first = COLUMNS[0]] }: Plan): boolean {
   return flush === first[system === 'Kafka' ? 'Kafka' : 'Millrace']
 }
@@ -74,7 +80,8 @@ export function roundsOf(variant: Variant, load: Load, plan: Plan): number {
 }
 
 /**
- * A plan for each deployment. The ramp runs in the first. Leaders are killed in the last, because that ends a warm JVM.
+ * Returns a plan for each deployment. The ramp load runs only in the first deployment. Failovers run only in the last,
+ * because killing a leader discards a warmed-up JVM.
  */
 export function splitByDeployment(plan: Omit<Plan, 'deployment'>, deployments: readonly Deployment[]): readonly Plan[] {
   return deployments.map((deployment, at) => ({

@@ -24,7 +24,7 @@ export async function* climb(
     let last = await offer(rate)
     for (let windows = 1; ; windows++) {
       if (isValid(last)) valid.push(last)
-      // If the cluster sustains the rate even while it is not warm, repeat the measurement at most once.
+      // Accept a window within the latency limit. If the cluster was not warmed up yet, retry once first.
       const isKept = isWithinLimit(last) && (isValid(last) || windows > 1)
       if (isKept || valid.length === 2 || windows === MAX_WINDOWS) break
       last = await offer(rate)
@@ -49,8 +49,8 @@ export function rampSteps(result: Result | undefined): readonly Step[] {
 }
 
 /**
- * Returns the highest rate within the latency limit. Returns null if the last step was not valid, because a cold Kafka
- * may have hit the limit too early.
+ * Returns the highest rate that stayed within the latency limit. Returns null if the ramp never exceeded the limit, or
+ * if Kafka exceeded it before its JVM had warmed up, which would understate its rate.
  */
 export function highestRate(result: Result | undefined): number | null {
   const steps = rampSteps(result)

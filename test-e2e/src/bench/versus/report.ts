@@ -23,8 +23,8 @@ const FAILURE_CHARACTERS = 160
 type Row = readonly string[]
 
 /**
- * Multiples of Kafka's figures, the figures themselves, the ramp, the counts, memory, start and failover. A table
- * without rows is left out.
+ * Formats all result tables: ratios to Kafka, absolute figures, the ramp, counts, memory, startup and failover. Empty
+ * tables are omitted.
  */
 export function tables(all: readonly Result[]): string {
   return byCluster(all)

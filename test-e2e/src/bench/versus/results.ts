@@ -94,8 +94,8 @@ export function isResting(window: Window): boolean {
 }
 
 /**
- * Whether a window is a valid measurement. Kafka must have been warm. Millrace's windows are always valid, and include
- * its JIT time.
+ * Whether a window is a valid measurement. Kafka's windows count only if its JVM had warmed up. Millrace's windows
+ * always count, and include its JIT time.
  */
 export function isComparable({ system }: Pick<Result, 'system'>, window: Window): boolean {
   return system !== 'Kafka' || isResting(window)

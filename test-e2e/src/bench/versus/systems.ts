@@ -5,7 +5,7 @@ import { apacheKafka, MAIN, MILLRACE, type NodeProgram } from '../../harness/clu
 import { releasedMain } from '../../harness/cluster/released-program.ts'
 import { compilerTrace, probeSocket } from './usage.ts'
 
-/** Saved results have these names. */
+/** The system names, as they appear in saved results. */
 export const SYSTEMS = ['Kafka', 'before', 'Millrace'] as const
 export type SystemName = (typeof SYSTEMS)[number]
 

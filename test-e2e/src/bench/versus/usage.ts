@@ -38,8 +38,8 @@ export function meter(nodes: readonly NodeProcess[]): () => Usage {
       sum(after.map((totals, at) => totals[name] - (before[at]?.[name] ?? 0)))
     return {
       cpuMs: used('cpuMs') - used('javaCompilerMs'),
-      // Take the lower of two overestimates for V8: its worker threads also collect garbage, and its trace includes
-      // time spent waiting for a CPU.
+      // V8's compile time has two upper bounds, so take the lower. Worker thread time includes garbage collection, and
+      // traced time includes waiting for a CPU.
       compilerMs: used('javaCompilerMs') + Math.min(used('v8WorkerMs'), used('tracedMs')),
       contextSwitches: used('sleeps'),
     }

@@ -9,8 +9,8 @@ import { compilerShare, isResting } from './results.ts'
 
 const MIXED_SECONDS = 5
 /**
- * The mixed warm-up ends when the JIT compilers' CPU share falls to this level. The JVM's is higher because its
- * compiler threads are prioritized.
+ * The mixed warm-up ends when the JIT compilers' CPU share falls to this level. The JVM's threshold is higher because
+ * its compiler threads have a raised priority.
  */
 const CALM_SHARE = { jvm: 0.15, v8: 0.05 }
 const CALM_WINDOWS = 3

@@ -13,7 +13,7 @@ const USAGE = `npm run e2e -- access [--record]
 Sends each request under each set of ACLs to Apache Kafka and Millrace, and prints where their responses differ. Needs Linux, Java, and KAFKA_LIBS=<directory of Apache Kafka's jars>. --record writes the responses of Apache Kafka for the quick test of packages/node/testing.`
 const RECORDED = fileURLToPath(new URL('../../../../packages/node/testing/test/access/kafka.txt', import.meta.url))
 
-/** Java is slow to start on a busy machine. */
+/** A long startup timeout, because Java starts slowly on a busy machine. */
 const START_MS = 300_000
 
 const ALL = REQUESTS.length * RULE_SETS.length

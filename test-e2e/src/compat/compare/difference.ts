@@ -21,7 +21,7 @@ export interface Comparison {
 
 /**
  * Increasing timeouts after which a request counts as blocked. A difference is reported only if it persists with the
- * longer ones.
+ * longer timeouts.
  */
 const SETTLE_MS = [20, 100, 300] as const
 

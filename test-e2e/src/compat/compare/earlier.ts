@@ -7,8 +7,8 @@ export interface Answered extends Step {
 }
 
 /**
- * Whether the last write to the partition was a duplicate. Kafka remembers its sequence number, and rejects a higher
- * one at the start of a transaction.
+ * Whether the last write to the partition was a duplicate batch. Kafka then remembers that batch's sequence number, and
+ * rejects a higher sequence number at the start of a transaction.
  */
 export function followsRepeatedBatch(earlier: readonly Answered[], partition: Choice | undefined): boolean {
   const written = earlier.filter(

@@ -13,7 +13,7 @@ const IGNORED: ReadonlySet<string> = new Set([
 /** Matches the random suffix of a member ID, which has no label until the member's first response. */
 const UUID = /[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}/g
 const TIME = /Ms$|Timestamp$/
-/** Values from this one on (the year 2001) are treated as timestamps, and smaller ones as timeouts. */
+/** Numbers at or above this value (the year 2001) are treated as timestamps, and smaller numbers as timeouts. */
 const FIRST_TIME = 1e12
 
 /**

@@ -11,8 +11,8 @@ export interface PlayOptions {
 }
 
 /**
- * A busy machine can delay any request beyond `settleMs`, so a request counts as blocked only after
- * `settleMs / SETTLE_MS_PER_PROBE` later probe requests have also completed.
+ * One probe request is sent per this many milliseconds of `settleMs`. A request counts as blocked only after all probes
+ * have completed, because a busy machine can delay any request beyond `settleMs`.
  */
 const SETTLE_MS_PER_PROBE = 5
 

@@ -3,7 +3,7 @@ import { ProcessCluster } from '../../harness/cluster/process-cluster.ts'
 import { coordinatorsReady } from './coordinators.ts'
 import { PROPERTIES } from './settings.ts'
 
-/** Java is slow to start on a busy machine. */
+/** A long startup timeout, because Java starts slowly on a busy machine. */
 const START_MS = 300_000
 
 /** A running cluster. */

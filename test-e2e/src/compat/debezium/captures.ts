@@ -12,7 +12,7 @@ export interface Capture {
 /** A table of marker rows that show how far the connectors have read. */
 export const PROGRESS_TABLE = 'progress'
 
-/** The connectors write random ids into this table. */
+/** The signal table, into which the connectors write random IDs. */
 export const SIGNALS_TABLE = 'signals'
 
 /**

@@ -62,7 +62,8 @@ async function record(name: DatabaseName, kinds: readonly WorkerKind[]): Promise
   }
   say('the changes are complete')
   await database.run(script.signals)
-  // Allow two rounds per table: its rows are read after one round, and arrive by the end of the next.
+  // Wait for the connectors to catch up twice per table: once before they read its rows, and once for the rows to
+  // arrive.
   for (let round = 0; round < 2 * SIGNALLED_TABLES + 2; round++) await reached(database, started)
   say('the incremental snapshot is complete')
   return await Promise.all(started.map((reader) => reader.recordings()))

@@ -174,8 +174,8 @@ function transactionOf(value: string | null): Transaction {
 }
 
 /**
- * Returns the BEGIN and END records of empty transactions and of progress markers, whose number depends on timing. A
- * BEGIN is paired with the next record, because their IDs may differ.
+ * Returns the BEGIN and END records to ignore because their number depends on timing: those of empty transactions and
+ * of progress markers. BEGIN and END are paired by position, because their IDs may differ.
  */
 function ignoredTransactions(records: readonly ChangeRecord[]): ReadonlySet<ChangeRecord> {
   const transactions = records.filter(({ topic }) => topic.endsWith(TRANSACTIONS))

@@ -62,8 +62,8 @@ async function main(): Promise<boolean> {
     FEW_INTERNAL_PARTITIONS,
     values.against === 'kafka' ? apacheKafka() : MILLRACE,
   )
-  // Use kafkajs's default. kafkajs retries a dead coordinator until its consumer restarts, and meanwhile reads
-  // partitions that it has lost.
+  // Keep kafkajs's low default for retries. While it retries a dead coordinator, it keeps reading partitions that it
+  // has lost.
   const retries = 5
   const scenario = new GroupScenario(cluster, { client: 'kafkajs', retries, ...size })
   let good = false

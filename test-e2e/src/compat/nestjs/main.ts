@@ -30,7 +30,10 @@ interface Setup {
 const TOPICS = ['created', 'total', 'total.reply', 'pay', 'pay.reply', 'audit']
 const TIMEOUT_MS = 120_000
 const INSTRUMENTATION = '@opentelemetry/instrumentation-kafkajs'
-/** NestJS 12 loads kafkajs with `import()`, which OpenTelemetry sees only through its loader hook. */
+/**
+ * The tested setups. NestJS 12 loads kafkajs with `import()`, which OpenTelemetry can instrument only through its
+ * loader hook.
+ */
 const SETUPS: readonly Setup[] = [
   { version: '11', hasLoaderHook: false, tracer: INSTRUMENTATION },
   { version: '12', hasLoaderHook: true, tracer: INSTRUMENTATION },
@@ -52,7 +55,7 @@ function chosen<T extends string>(option: 'versions' | 'against', known: readonl
   throw new Error(`--${option} ${values[option]}: use some of ${known.join(',')}`)
 }
 
-/** Returns the checks that have failed. */
+/** Runs the application, and returns the checks that failed. */
 async function runApplication(setup: Setup, directory: string, bootstrap: readonly string[]): Promise<string[]> {
   const prefix = `nestjs-${SETUPS.indexOf(setup)}`
   await using client = createClient({ bootstrap })

@@ -4,7 +4,7 @@ import type { RandomCase } from '../../../../packages/services/query/test/decodi
 import { cached, runProgram, step } from '../../../conformance/core/install.ts'
 import { type FormatName, python } from '../serializers/programs.ts'
 
-/** Pinned, because later versions of the client need a newer Go. */
+/** The version of Confluent's Go client. It is pinned, because later versions need a newer Go. */
 const GO = 'github.com/confluentinc/confluent-kafka-go/v2@v2.12.0'
 const LONGEST_MS = 1_800_000
 

@@ -25,9 +25,11 @@ const { values, say } = program(USAGE, {
 
 const PARTITIONS = 12
 const CUSTOMERS = 100
-/** The number of new invoices that shows that the service has recovered from a fault. */
+/** How many new invoices the service must write to count as recovered from a fault. */
 const PROGRESS = 300
-/** Must exceed each client's session timeout, because a killed service keeps its partitions for that long. */
+/**
+ * This timeout must exceed each client's session timeout, because a killed service keeps its partitions for that long.
+ */
 const TIMEOUT_MS = 180_000
 
 interface Result {

@@ -18,7 +18,7 @@ const producer = new Producer({ ...options, serializers: { key: stringSerializer
 const consumer = new Consumer({
   ...options,
   groupId: 'billing',
-  // Auto-commit would also commit orders that have not been handled yet.
+  // Disable auto-commit, which would also commit orders that have not been handled yet.
   autocommit: false,
   deserializers: { key: stringDeserializer, value: jsonDeserializer<Order> },
 })

@@ -37,8 +37,8 @@ const BUGS: readonly Provoked[] = [
     mixes: () => again((fault) => [fault('power-cut', NODES, { fromMs: 3 * S, forMs: 1 * S })]),
   },
   {
-    // Large appends bypass the journal and exist only in segments. That begins after a restart, once the journal no
-    // longer contains the log's creation.
+    // Large appends bypass the journal, so they exist only in segments. They do so only after a first restart has
+    // removed the log's creation from the journal.
     bug: 'a large append is not synced',
     mixes: () => again((fault) => [fault('power-cut', NODES, { fromMs: 8 * S, forMs: 1 * S })]),
   },
@@ -56,9 +56,9 @@ const BUGS: readonly Provoked[] = [
       }),
   },
   {
-    // This takes two failovers. The first leader acknowledges records but dies before its followers learn the high
-    // watermark. The second dies before a follower has refetched what it truncated, and that follower then leads.
-    // Delayed packets make both likely.
+    // This bug needs two failovers. The first leader acknowledges records, and dies before its followers learn the high
+    // watermark. A follower then truncates those records, and becomes leader when the second leader dies before it has
+    // resent them. Delayed packets make this timing likely.
     bug: 'a follower cuts its log at the watermark',
     mixes: () =>
       again((fault, round) => {

@@ -30,8 +30,8 @@ interface RowState {
 }
 
 /**
- * A table whose rows change in transactions. Each change also inserts a row into a journal table in the same
- * transaction, which shows what was really committed before the database was killed.
+ * A table whose rows are changed in transactions. Each change is also recorded in a journal table in the same
+ * transaction, so the journal shows what was committed before the database was killed.
  */
 export class ChangingTable {
   readonly name: string
@@ -75,7 +75,7 @@ export class ChangingTable {
           await sleep(changing.pauseMs * Math.max(1, (performance.now() - begunMs) / FULL_RATE_MS))
         }
       } catch {
-        // The database was killed. The journal table shows what it committed.
+        // Ignore the error from a killed database. The journal table shows what was committed.
       }
       await sql.close().catch(() => undefined)
     }

@@ -54,7 +54,7 @@ export function judge(committed: readonly CommittedChange[], seen: readonly Seen
   }
 }
 
-/** Returns the number of changes before the first streamed one, which only the snapshot covers. */
+/** Returns how many changes were committed before streaming began. Only the snapshot covers those changes. */
 function startOfStream(committed: readonly CommittedChange[], seen: readonly SeenChange[]): number {
   if (!seen.some(({ isSnapshot }) => isSnapshot)) return 0
   const nameOf = ({ id, version }: Change): string => `${id}:${version}`
@@ -91,8 +91,8 @@ function judgeRow({ id, last, atStart, isDeletedLater }: CommittedRow, seen: rea
 }
 
 /**
- * Whether the snapshot rows match the row's state when streaming began. A deleted row must not linger from an earlier
- * snapshot.
+ * Whether the snapshot shows a row as it was when streaming began, or newer. If the row had been deleted by then, no
+ * older version may appear.
  */
 function isRight(atStart: CommittedChange | null, seen: readonly SeenChange[]): boolean {
   if (atStart === null) return true

@@ -21,8 +21,8 @@ const POLL_INTERVAL_MS = 100
 const AFTERWARDS_MS = 500
 
 /**
- * Kills processes while one set of pipelines is streaming and another is taking its snapshot. Each set goes through two
- * kills, first during its snapshot and then while streaming, before it is checked.
+ * Kills processes while one set of pipelines is streaming and another is taking its snapshot. Each set is checked after
+ * two kills: one during its snapshot, and one while it is streaming.
  */
 export class KillSeries {
   private readonly fixture: Fixture

@@ -88,7 +88,7 @@ function isDone(tally: Tally, rounds: number): boolean {
 }
 
 interface Killing {
-  /** The number of kills that must interrupt each phase. The run gives up after twice as many in total. */
+  /** How many kills must interrupt each phase. The run gives up after twice this number of kills in total. */
   readonly enough: number
   readonly isExact: boolean
   readonly seed: number

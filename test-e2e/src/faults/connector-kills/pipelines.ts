@@ -64,7 +64,7 @@ export class Pipelines {
   private readonly number = ++count
   private readonly connectors: string[] = []
   private readonly tables: readonly ChangingTable[]
-  /** Stops the table changes, or null if they are not running. */
+  /** The controller that stops the table changes, or null if they are not running. */
   private ending: AbortController | null = null
   private changing: readonly Promise<void>[] = []
   private all: readonly Pipeline[] = []
@@ -111,7 +111,8 @@ export class Pipelines {
   }
 
   /**
-   * Ends the changes, waits until the topics, files and copies have all of them, compares them, and removes everything.
+   * Stops the changes and waits until they have reached the topics, files and target tables. Then compares the results
+   * and cleans up.
    */
   async finish(): Promise<Outcome> {
     await this.stop()

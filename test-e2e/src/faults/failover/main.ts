@@ -26,9 +26,9 @@ type ClientName = 'kafkajs' | 'librdkafka'
 const CLIENTS: readonly ClientName[] = ['kafkajs', 'librdkafka']
 
 /**
- * The time between the restart of a node and the next kill. librdkafka waits up to ten seconds
- * (`reconnect.backoff.max.ms`) before it reconnects to an unreachable broker, and the next leader is often the node
- * that was killed last. An earlier kill would measure this delay.
+ * The wait between restarting a node and the next kill, so that the measurement excludes librdkafka's reconnect
+ * backoff. That backoff is up to ten seconds (`reconnect.backoff.max.ms`), and the restarted node is often the next
+ * leader.
  */
 const REST_MS: Readonly<Record<ClientName, number>> = { kafkajs: 0, librdkafka: 10_000 }
 const NO_KCAT = 'librdkafka is tested with kcat, which is not installed (apt install kcat, brew install kcat)'

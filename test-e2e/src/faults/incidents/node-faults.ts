@@ -27,7 +27,8 @@ function blockEachTurn(): void {
 }
 
 delayCalls(fs, ['writev', 'fdatasync'], 'disk')
-// A follower opens the streams to its leaders, so this delays its acknowledgments.
+// Delay writes on the streams that this node opens. Followers open the replication streams, so this delays the node's
+// acknowledgements.
 subscribe('http2.client.stream.created', (message) =>
   delayCalls((message as { readonly stream: Duplex }).stream, ['_write', '_writev'], 'network'),
 )

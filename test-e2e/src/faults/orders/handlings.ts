@@ -1,5 +1,4 @@
-// The orders that a worker has handled, written to a file before the client can commit them, so that a kill does not
-// lose them.
+// Logs each handled order to a file before the client can commit it, so that the log is complete even after a kill.
 import { existsSync, openSync, readFileSync, writeSync } from 'node:fs'
 
 /**

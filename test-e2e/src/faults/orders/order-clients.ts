@@ -63,10 +63,7 @@ const consumeByKafkaJs: Consume = async ({ bootstrap, group, topic, sessionMs },
   await crashed
 }
 
-/**
- * Commits each order by itself, because automatic commits may include orders that are still in the buffer of the
- * stream.
- */
+/** Commits each order manually, because auto-commit may include orders that are still buffered in the stream. */
 const consumeByPlatformatic: Consume = async ({ bootstrap, group, topic }, ends) => {
   const { Consumer, jsonDeserializer, stringDeserializer } = await import('@platformatic/kafka')
   const consumer = new Consumer({

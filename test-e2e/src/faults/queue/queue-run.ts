@@ -21,7 +21,7 @@ export const SETTINGS = [
   `group.share.record.lock.duration.ms=${LOCK_MS}`,
   `group.share.session.timeout.ms=${LOCK_MS}`,
   'group.share.heartbeat.interval.ms=1000',
-  // Raise the limit, because each kill costs the process's jobs one delivery attempt.
+  // Raise the delivery limit, because each kill uses up one delivery attempt of the jobs in progress.
   'group.share.delivery.count.limit=10',
 ]
 

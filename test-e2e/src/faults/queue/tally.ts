@@ -7,7 +7,7 @@ export interface Verdict {
    * The number of confirmed acknowledgements. For the other jobs, the response was lost or the worker was killed first.
    */
   readonly confirmed: number
-  /** How often a job was done once more, which is allowed until its acknowledgement is confirmed. */
+  /** The number of repeated jobs. A job may be repeated until its acknowledgement is confirmed. */
   readonly repeated: number
   readonly activeWorkers: number
   readonly neverDone: readonly number[]
@@ -32,7 +32,7 @@ export class Tally {
     this.completions++
   }
 
-  /** `written` are the numbers of the jobs that the brokers have acknowledged. */
+  /** Checks the journals against `written`, the numbers of the jobs that the brokers acknowledged to the producer. */
   verdict(written: readonly number[]): Verdict {
     const tails = [...this.byPosition.values()].map(fromConfirmation).filter(({ length }) => length > 0)
     return {

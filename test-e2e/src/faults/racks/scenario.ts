@@ -93,7 +93,8 @@ export class RackScenario {
     await cluster.costs()
     await this.event('the topics are created: all replicas in sync', [], () => this.create())
     const load = (this.load = new Load(client, this.writtenPartitions(), options.rate))
-    // New replicas count as in sync before the brokers have created their logs, and writes wait for that.
+    // Wait until writes are fast. New replicas count as in sync before their logs exist, and writes block until the
+    // logs are created.
     await this.event('the load starts: the brokers have created their logs', [], () =>
       this.until(1_000, async () => {
         const slowestMs = Math.round(await load.slowest())
@@ -134,7 +135,7 @@ export class RackScenario {
     const costs = await cluster.costs()
     const running = cluster.nodes.filter((node) => node.running)
     const clusterBytes = hasProc ? running.reduce((sum, { pid }) => sum + residentBytes(pid), 0) : null
-    // Each killed broker is expected to be fenced once. Any further fencing hit a live broker.
+    // Each killed broker should be fenced once, so any other fencing must have hit a running broker.
     const livingFenced = costs.fenced.filter((id, at) => !killed.includes(id) || costs.fenced.indexOf(id) < at)
     this.events.push({ name, tookMs, slowestWriteMs, livingFenced, costs, clusterBytes })
     options.say(`${name} after ${(tookMs / 1000).toFixed(1)} s`)

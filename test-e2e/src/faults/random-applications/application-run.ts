@@ -125,7 +125,7 @@ export class ApplicationRun {
 
   /**
    * Waits until the topics and the target match the source. Returns any differences that stay unchanged for `stableMs`.
-   * That time is counted in polls of a worker, so it stretches on a busy machine.
+   * This time is measured by counting polls, so a busy machine gets longer.
    */
   async judge(stableMs: number): Promise<readonly string[]> {
     const { replay, sessions } = this

@@ -42,7 +42,7 @@ export interface ApplicationOptions {
   readonly journal: Journal
   readonly connectors: ConnectorStatus
   readonly draw: Draw
-  /** Multiplies the sizes of tables and large transactions; at most 1. */
+  /** A factor of at most 1 that scales the sizes of tables and large transactions. */
   readonly scale: number
 }
 

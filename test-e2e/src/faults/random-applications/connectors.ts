@@ -59,8 +59,8 @@ export class Connectors implements ConnectorStatus {
   /** The number of ticks per thousand in which an admin request is sent. */
   private readonly orderShare: number
   /**
-   * Settings that are drawn once per run. If they list no tables, the source also reads the shadow tables of online
-   * schema changes.
+   * Connector settings that stay fixed for the run. Without a table list, the source also reads the shadow tables of
+   * online schema changes.
    */
   private readonly lasting: Settings
   private creation: Promise<unknown> | null = null

@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto'
 import { SeededRandom } from '@millrace/runtime'
 import type { Sql } from '../../harness/databases/connection.ts'
 
-/** Returns integers from 0 up to, but not including, a limit. */
+/** Returns a random integer in [0, limit). */
 export type Draw = (limit: number) => number
 
 /**
@@ -78,7 +78,8 @@ export interface Migration {
   /** The migration's name in the statistics. */
   readonly kind: string
   /**
-   * Statements that prepare the target for the new schema. A migration that has them is never rolled back or abandoned.
+   * Statements that prepare the target for the new schema. If they are present, the migration is never rolled back or
+   * abandoned.
    */
   readonly target?: readonly string[]
   readonly statements: readonly string[]
@@ -109,7 +110,7 @@ export interface Dialect {
   createLike(copy: string, table: string): string
   /** Creates triggers that replicate a table's changes to its shadow table, as pt-online-schema-change does. */
   mirror(table: Table, copy: string): readonly string[]
-  /** Keeps others from writing the tables until the session ends. */
+  /** Returns SQL that blocks other sessions from writing to the tables until this session ends. */
   lock(tables: readonly string[]): string
   /** Replaces a table with its shadow table, and drops the original. */
   cutOver(table: string, copy: string): readonly string[]

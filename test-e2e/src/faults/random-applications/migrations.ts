@@ -11,10 +11,10 @@ const MAX_COLUMNS = 9
 type Change = (table: Table, epoch: number) => Migration | null
 
 /**
- * Draws new tables and column changes. A target table is only ever extended, and always before its source, so it
- * accepts both old and new records however far the sink lags.
+ * Draws new tables and column changes. Target tables are only ever extended, and always before their source tables, so
+ * they accept both old and new records however far the sink lags.
  *
- * ALTER TABLE emits no records, so a migration that changes values also updates the rows.
+ * ALTER TABLE emits no change records, so a migration that changes values also runs an UPDATE on the rows.
  */
 export class Migrations {
   private readonly dialect: Dialect

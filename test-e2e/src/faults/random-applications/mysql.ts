@@ -120,7 +120,8 @@ export function drawServerSettings(flavour: Flavour, draw: Draw): string {
 }
 
 /**
- * Delays one commit: the server waits for a nonexistent semi-synchronous replica, and stops doing so after the timeout.
+ * SQL that delays one commit. The server waits for a semi-synchronous replica that does not exist, and falls back to
+ * asynchronous replication after the timeout.
  */
 const DELAY_COMMIT = `SET GLOBAL rpl_semi_sync_master_enabled = OFF;
   SET GLOBAL rpl_semi_sync_master_wait_point = AFTER_SYNC, GLOBAL rpl_semi_sync_master_timeout = 4000;

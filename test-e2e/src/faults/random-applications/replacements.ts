@@ -2,7 +2,8 @@ import { type Dialect, type Draw, type Migration, pick, type Table } from './dia
 import { expansion, type Migrations } from './migrations.ts'
 
 /**
- * Draws migrations that replace a table with another, so that its rows change without any logged change under its name.
+ * Draws migrations that swap a table for another table. The table's contents then change, although the database logs no
+ * row changes under its name.
  */
 export class Replacements {
   private readonly dialect: Dialect

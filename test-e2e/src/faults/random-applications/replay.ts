@@ -29,13 +29,18 @@ export class Replay {
   /** Whether the last record was a non-final row of the initial snapshot. */
   isInSnapshot = false
   hasChanges = false
-  /** The transactional logical messages that were received, and those that streamed rows have announced. */
+  /**
+   * `messages` holds the transactional logical messages received. `announced` holds those that must arrive, according
+   * to the streamed rows.
+   */
   readonly messages = new Set<string>()
   readonly announced = new Set<string>()
   /** The records as lines of JSON, by topic. */
   readonly lines = new Map<string, string[]>()
   private readonly rows = new Map<string, Map<string, Row>>()
-  /** The table of each topic's previous record, to which a following tombstone applies. */
+  /**
+   * For each topic, the rows of the table that its last record changed. A tombstone that follows applies to that table.
+   */
   private readonly lastRows = new Map<string, Map<string, Row>>()
   private readonly consumer: Consumer<string, string>
   private readonly reading: Promise<void>

@@ -5,7 +5,7 @@ const PAUSE_MS = 500
 /** An overall time limit, in case every attempt runs into a timeout. */
 const LONGEST_MS = 900_000
 
-/** Retries until `attempt` succeeds. The limit counts attempts rather than time, so it stretches on a busy machine. */
+/** Retries until `attempt` succeeds. The limit is a number of attempts, so a busy machine gets more time. */
 export async function persist<T>(
   attempt: () => Promise<T>,
   isRetriable: (error: Error) => boolean = () => true,

@@ -26,7 +26,7 @@ export interface Plan {
   readonly disturbances: readonly Disturbance[]
   /** The minimum number of application steps between two comparisons. */
   readonly steps: number
-  /** Multiplies the sizes of tables and transactions, and the pauses; at most 1. */
+  /** A factor of at most 1 that scales the table sizes, transaction sizes and pauses. */
   readonly scale: number
   /** How long a difference must stay unchanged before it is reported. */
   readonly stableMs: number
@@ -120,7 +120,7 @@ export class Round {
     return this.runs.length === 0
   }
 
-  /** Runs the applications under faults, then checks that topics and targets converge to their sources. */
+  /** Runs the applications under faults, then checks that the topics and target tables converge to their sources. */
   async act(): Promise<readonly Outcome[]> {
     const { runs } = this
     let isCalm = false

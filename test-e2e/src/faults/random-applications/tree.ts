@@ -4,7 +4,10 @@ import { type Dialect, type Draw, pick, type Side, type Table, type ValueKind } 
 
 export const DIRECTORIES = 'folders'
 export const FILES = 'files'
-/** To rule out cycles, a parent's ID is always lower than its children's, modulo this number. */
+/**
+ * The number of distinct IDs to draw from. Modulo this number, a parent's ID is always lower than its children's, which
+ * rules out cycles.
+ */
 const IDS = 30
 
 export function treeTables({ kinds }: Dialect): readonly Table[] {

@@ -1,6 +1,6 @@
 import type { SentSchema } from './drawn-schemas.ts'
 
-/** Which schema has which id, as the registries have reported to the writers. */
+/** The schema IDs that the registries have returned to the writers. */
 export class KnownIds {
   /** Ids that belong to several schemas. */
   readonly faults: string[] = []

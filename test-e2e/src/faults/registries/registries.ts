@@ -6,7 +6,10 @@ import { CLI } from '../../harness/cluster/node-program.ts'
 import { SupervisedProcess } from '../../harness/cluster/supervised-process.ts'
 
 const READY_MS = 90_000
-/** The response timeout. It exceeds both a registry's pause and its own timeout for the cluster. */
+/**
+ * The response timeout. It is longer than any pause of a registry, and longer than a registry's timeout for cluster
+ * requests.
+ */
 const RESPONSE_MS = 60_000
 
 export interface Answer {

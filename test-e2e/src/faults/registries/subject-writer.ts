@@ -1,4 +1,4 @@
-// Each subject has a single writer, which therefore knows what it must contain after any registry failure.
+// Each subject has a single writer, so the writer knows what the subject must contain after any registry failure.
 import {
   type Reference,
   type SchemaType,

@@ -2,7 +2,10 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { createInterface } from 'node:readline'
 
-/** kcat reads its input in blocks of this size, so a shorter line would wait for the next ones. */
+/**
+ * The line length. kcat reads its input in blocks of this size, so a shorter line would be delayed until more input
+ * arrives.
+ */
 const LINE_BYTES = 1024
 const WRITE_EVERY_MS = 200
 
@@ -61,7 +64,7 @@ export class KcatTraffic {
     await Promise.all(running.map((process) => (process.kill('SIGKILL'), once(process, 'exit'))))
   }
 
-  /** Without -E, kcat exits when it has no connection to any broker for a moment. */
+  /** Starts kcat with -E, which keeps it from exiting when all broker connections are briefly down. */
   private kcat(args: readonly string[]): ChildProcess {
     const process = spawn('kcat', ['-E', '-b', this.options.bootstrap.join(','), ...args], {
       stdio: ['pipe', 'pipe', 'ignore'],

@@ -35,7 +35,8 @@ export interface Observation {
 export const whyNoSlowDisk = (): string | null => whyNoDisk() ?? whyNoThrottle()
 
 /**
- * Three nodes, a producer, and a partition whose leader has a disk of its own. Its metadata log is on this disk, too.
+ * Three nodes, a producer and one partition. The partition's leader has a separate disk, which also holds its metadata
+ * log.
  */
 export class SlowLeader {
   private readonly cluster: ProcessCluster
@@ -108,7 +109,7 @@ export class SlowLeader {
   }
 
   /**
-   * Stops the producer when all replicas are in sync, and returns how many records were acknowledged, and those that
+   * Stops the producer once all replicas are in sync. Returns the number of acknowledged records, and lists any that
    * cannot be read.
    */
   async check(): Promise<{ readonly acknowledged: number; readonly lost: readonly string[] }> {

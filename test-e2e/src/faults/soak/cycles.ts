@@ -47,7 +47,7 @@ export const KINDS: Readonly<Record<string, Kind>> = {
 const VALUE = 'a record that nobody needs for long; '.repeat(30)
 const SESSION_MS = 20_000
 
-/** A topic is written, changed, and deleted while a group has an offset for it. */
+/** Creates a topic, writes to it, alters it, and deletes it while a group still has an offset for it. */
 async function topic({ operator, cluster, name }: CycleContext): Promise<void> {
   const { admin } = operator
   await admin.createTopic({ name, partitions: 2 }).catch(unless('TOPIC_ALREADY_EXISTS'))
@@ -58,7 +58,7 @@ async function topic({ operator, cluster, name }: CycleContext): Promise<void> {
   await admin.deleteTopic(name)
 }
 
-/** A member reads, commits and leaves. Every other group is deleted; the others expire. */
+/** Lets a member read, commit and leave. Half of the groups are then deleted, and the rest are left to expire. */
 async function group({ operator, cluster, name, turn }: CycleContext, protocol: 'classic' | 'consumer'): Promise<void> {
   await using client = cluster.client({ clientId: name })
   await client.producer().send({ topic: STEADY_TOPIC, value: VALUE })
@@ -74,7 +74,7 @@ async function group({ operator, cluster, name, turn }: CycleContext, protocol: 
   if (turn % 2 === 0) await operator.admin.groups.delete(name).catch(unless('GROUP_ID_NOT_FOUND'))
 }
 
-/** A member of either protocol joins, and sends no further heartbeat. */
+/** Joins a group with either protocol, and then sends no more heartbeats. */
 async function vanishedMember({ cluster, name: groupId, turn }: CycleContext): Promise<void> {
   const { port } = await onWire(cluster.nodeAt(turn).process.port, async (wire) =>
     expectSuccess(await wire.ask(FindCoordinatorApi, 2, { key: groupId, keyType: 0, coordinatorKeys: [] })),
@@ -125,7 +125,7 @@ async function schema({ cluster, name, turn }: CycleContext): Promise<void> {
   await cluster.http(node, 'registry', { path: `${path}?permanent=true`, method: 'DELETE' })
 }
 
-/** A user with a password, an ACL and a quota authenticates and writes. */
+/** Creates a user with a password, an ACL and a quota, then authenticates and writes as that user. */
 async function user({ operator: { admin }, cluster, name }: CycleContext): Promise<void> {
   const credential = { user: name, mechanism: 'SCRAM-SHA-256' } as const
   const entity = { user: name }
@@ -145,9 +145,7 @@ async function user({ operator: { admin }, cluster, name }: CycleContext): Promi
   await admin.scram.delete([credential]).catch(unless('RESOURCE_NOT_FOUND'))
 }
 
-/**
- * A client requests an unknown topic and opens a fetch session, then disconnects mid-request or while the fetch waits.
- */
+/** Requests an unknown topic and opens a fetch session, then disconnects mid-request or while the fetch is waiting. */
 function connection({ cluster, name, turn }: CycleContext): Promise<void> {
   const start = {
     partition: turn % 3,
@@ -177,7 +175,7 @@ function connection({ cluster, name, turn }: CycleContext): Promise<void> {
   })
 }
 
-/** A console session logs in, opens pages and logs out, and the metrics are scraped. */
+/** Logs in to the console, opens pages and logs out. Also scrapes the metrics. */
 async function consoleVisit({ cluster, name, turn }: CycleContext): Promise<void> {
   const node = cluster.nodeAt(turn)
   const body = new URLSearchParams(OPERATOR)

@@ -17,7 +17,7 @@ export interface Memory {
 
 const KIB = 1024
 
-// Shrink the caches, because one that is still filling would look like a leak.
+// Shrink the caches, because a cache that is still filling would look like a leak.
 overrideLimits({
   tailCacheBytes: 1024 * KIB,
   raftTailBytes: 64 * KIB,
@@ -34,7 +34,7 @@ overrideLimits({
 const CODE_SPACES = /code|trusted/
 
 async function measure({ snapshot }: ProbeRequest): Promise<Memory> {
-  // Collect twice, because buffer memory may not be freed until the collection after the one that finds it.
+  // Collect twice, because an unreachable buffer's memory may be freed only by the second collection.
   globalThis.gc?.()
   await nextTurn()
   globalThis.gc?.({ type: 'minor' })

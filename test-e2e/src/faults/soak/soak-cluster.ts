@@ -103,7 +103,7 @@ export class SoakCluster {
     return createClient({ bootstrap: ports.map((port) => `127.0.0.1:${port}`), retryTimeoutMs: TIMEOUT_MS, ...options })
   }
 
-  /** An administrative request, on a connection of its own. Rejects if the response is an error. */
+  /** Sends an admin HTTP request on a new connection. Rejects if the response is an error. */
   async http(
     { ports }: SoakNode,
     service: Service,

@@ -8,9 +8,12 @@ export interface Trend {
    */
   readonly first: number
   readonly last: number
-  /** The median of the slopes between all pairs of points, so that single peaks do not count (Theil-Sen). */
+  /** The slope per minute. It is the median over all pairs of points (Theil-Sen), so single peaks do not affect it. */
   readonly perMinute: number
-  /** `settles` means that the baseline rose mostly in the first half of the run, and `steps` mostly in the second. */
+  /**
+   * The shape of the trend. `settles` means that the baseline rose mostly in the first half of the run, and `steps`
+   * that it rose mostly in the second half.
+   */
   readonly verdict: 'flat' | 'settles' | 'steps' | 'grows' | 'too short'
 }
 
@@ -18,8 +21,8 @@ export interface Trend {
 const MIN_POINTS = 12
 
 /**
- * Distinguishes a leak from noise and sawtooth patterns. Those fluctuate above a constant baseline, whereas a leak
- * raises the baseline in both halves of the run. A rise below `noise` is ignored.
+ * Distinguishes a leak from noise and sawtooth patterns. Only a leak raises the baseline in both halves of the run. A
+ * rise below `noise` is ignored.
  */
 export function computeTrend(points: readonly Point[], noise: number): Trend {
   const floorOf = (from: number, to: number): number => {

@@ -31,7 +31,8 @@ export interface Outcome {
 }
 
 /**
- * Writes during the faults, then checks the records and the bucket. In a `Fault`, the worker stands for the S3 server.
+ * Writes records during the faults, then checks the records and the bucket. Faults that target a worker are applied to
+ * the S3 server.
  */
 export async function runFaults(
   site: TieredCluster,

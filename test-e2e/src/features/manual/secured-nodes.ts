@@ -7,7 +7,7 @@ import { freePort } from '../../../../packages/cli/test/dev-ports.ts'
 import { CLI } from '../../harness/cluster/node-program.ts'
 import type { NodeProcess, ProcessCluster } from '../../harness/cluster/process-cluster.ts'
 
-/** With `optional`, the nodes get one more listener, without security, on which everything is allowed. */
+/** With `optional`, the nodes have an additional plaintext listener that allows every request. */
 export type Security = 'optional' | 'required'
 
 /**

@@ -68,7 +68,7 @@ export interface SiteOptions {
   readonly cut: boolean
 }
 
-/** Half of each command's measured duration, which is when it is interrupted next time. */
+/** When to interrupt each command the next time it runs: after half of its measured duration. */
 const middles = new Map<string, number>()
 
 function commandWith(page: Page, words: string, changes: Readonly<Record<string, string>>): string {
@@ -178,7 +178,7 @@ export class Site {
     await this.load.more()
   }
 
-  /** Resolves when all partitions of a topic, by default of all topics of the load, have all their replicas in sync. */
+  /** Waits until every partition of the topic has a full ISR. By default, checks all topics of the load. */
   async whole(topic?: string): Promise<void> {
     for (const name of topic === undefined ? await this.load.topics() : [topic])
       await waitFor(`all replicas of ${name} in sync`, 120_000, async () => {
@@ -210,7 +210,7 @@ export class Site {
       return out + err
     }
     const printed = await check(await this.begun(page, words, changes))
-    // Run it once more, to cover the case in which the command completed before it was interrupted.
+    // Run the command again, to test that repeating it is safe after it has completed.
     if (this.cut) await check(this.shell(commandWith(page, words, changes)))
     return printed
   }
@@ -244,7 +244,7 @@ export class Site {
     return { printed: () => out, ended, kill: () => void child.kill('SIGKILL') }
   }
 
-  /** Waits until all controllers are voters again. One with a new disk must replicate the metadata first. */
+  /** Waits until all controllers are voters again. A controller with a new disk must replicate the metadata first. */
   async allVote(): Promise<void> {
     await waitFor('three voters', 60_000, async () => {
       const { voters, observers } = await this.client.admin.quorum.describe()

@@ -5,8 +5,8 @@ import { RecordLoad } from './record-load.ts'
 import { Site } from './site.ts'
 
 /**
- * Postpones the coordinator's timeout check. That check rewrites open transactions to the log, which would restore one
- * that a procedure removed to make it hang.
+ * Postpones the coordinator's transaction timeout check. The check rewrites open transactions to the log, which would
+ * undo a procedure's attempt to create a hanging transaction.
  */
 const SETTINGS = ['transaction.abort.timed.out.transaction.cleanup.interval.ms=3600000']
 

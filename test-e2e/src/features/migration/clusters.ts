@@ -4,7 +4,7 @@ import { MILLRACE, type NodeProgram } from '../../harness/cluster/node-program.t
 import { ProcessCluster } from '../../harness/cluster/process-cluster.ts'
 import { cleanAtSignal } from '../../harness/program.ts'
 
-/** Java is slow to start on a busy machine. */
+/** A long startup timeout, because Java starts slowly on a busy machine. */
 export const START_MS = 300_000
 
 export interface Clusters extends AsyncDisposable {

@@ -18,8 +18,8 @@ const COMPACTED = {
   'min.cleanable.dirty.ratio': '0.001',
 }
 /**
- * Expires tombstones and markers quickly. Safe only with one replica: a mirror that switches to a replica that has
- * already dropped a tombstone would keep the key.
+ * Settings that expire tombstones and transaction markers quickly. They are safe only with one replica. Otherwise the
+ * mirror could switch to a replica that has already dropped a tombstone, and keep the deleted key.
  */
 const WITHOUT_MARKERS = { 'delete.retention.ms': '1000' }
 const MARKER_ROUNDS = 10
@@ -102,12 +102,13 @@ export class Contents {
     let left: Stored = written
     let added = 0
     await until('the source has compacted the prices', async () => {
-      // The cleaner needs a closed segment with new records.
+      // Write more records, because the cleaner runs only if a closed segment has new records.
       await this.touchPrices(producer)
       added += PRICE_PARTITIONS.length
       await sleep(SEGMENT_MS)
       left = await countStored(client, 'prices')
-      // Kafka before 3.1 may keep markers for ever (KIP-534).
+      // Wait only a limited number of rounds for markers to expire, because Kafka before 3.1 may keep them forever
+      // (KIP-534).
       const waitsForMarkers = written.losesMarkers && added < MARKER_ROUNDS * PRICE_PARTITIONS.length
       const hasLostMarkers = left.markers < written.markers + added - PRICE_PARTITIONS.length
       return left.records < Math.min(written.records + added, 2 * KEYS) && (hasLostMarkers || !waitsForMarkers)

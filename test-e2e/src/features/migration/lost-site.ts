@@ -97,7 +97,7 @@ async function writeDuring({ bootstrap }: ProcessCluster, work: () => Promise<vo
     return acked
   } finally {
     clearInterval(timer)
-    // The close fails because of the records that the lost cluster never acknowledged.
+    // Ignore the error from close, which fails because the lost cluster never acknowledged the last records.
     await client.close({ timeoutMs: 0 }).catch(() => undefined)
   }
 }

@@ -149,8 +149,8 @@ export class Reader extends Program {
   }
 
   /**
-   * Rewinds the commit of a record that kcat received during shutdown but never printed. This happens in the cluster
-   * that kcat just left, so the group must still read the record in the next one.
+   * Rewinds the committed offset if kcat committed a record during shutdown without printing it. The offset is changed
+   * in the cluster that kcat just left, so the group must still read that record after it switches clusters.
    */
   private async takeBackUnprinted(bootstrap: readonly string[]): Promise<void> {
     await using client = createClient({ bootstrap: [...bootstrap] })

@@ -34,8 +34,8 @@ interface Copied extends Waits {
 }
 
 /**
- * Copies a topic of Apache Kafka into Millrace, by Millrace itself with and without a throttle, and by MirrorMaker 2,
- * while a producer writes to another topic.
+ * Measures three ways to copy a topic from Apache Kafka into Millrace: built-in mirroring with and without a throttle,
+ * and MirrorMaker 2. A producer writes to another topic meanwhile.
  */
 export async function compareSpeed(
   { records, nodes }: { readonly records: number; readonly nodes: number },

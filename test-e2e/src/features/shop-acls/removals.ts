@@ -136,8 +136,8 @@ export class AclTrial {
   }
 
   /**
-   * Starts a service without any of these ACLs, since it has only one first start. Grants each ACL once the service
-   * reports it.
+   * Starts a service with all of these ACLs removed at once, because its first start cannot be repeated. Grants each
+   * ACL as soon as the service reports it missing.
    */
   async #startWithout(shop: Shop, admin: Admin, removals: readonly Removal[]): Promise<void> {
     // Delete the topic, because a source connector creates it only if it is missing.
@@ -161,8 +161,8 @@ export class AclTrial {
   }
 
   /**
-   * Sends back dead letters as the `support` user without an ACL. This runs in-process, and must name the ACL in an
-   * error or warning.
+   * Redrives dead letters in this process as the `support` user, with one ACL removed. An error or warning must name
+   * the missing ACL.
    */
   async #sendBackWithout(shop: Shop, { admin, deadLetters }: Client, removal: Removal): Promise<void> {
     const hasWaiting = async (): Promise<boolean> => (await deadLetters.list('emails.dead')).waiting > 0

@@ -16,7 +16,7 @@ import { ADMIN_CONFIG, type Load, Site } from '../manual/site.ts'
 
 const EXAMPLE = join(import.meta.dirname, '../../../../examples/shop')
 const ORDERS_PER_SECOND = 10
-/** The number of new orders and e-mails that shows that the shop is working. */
+/** How many new orders and e-mails are needed for the shop to count as working. */
 const PROGRESS = 10
 /** A timeout that only detects hangs, and is generous enough for a busy machine. */
 export const TIMEOUT_MS = 180_000

@@ -4,14 +4,14 @@ import type { Deployment } from './deployment.ts'
 export interface ShopEvent {
   readonly name: string
   /**
-   * The operations that must not overlap with another event's. The manual allows only one node outage, drain or cutover
-   * at a time.
+   * The kinds of operation that this event performs and no concurrent event may. The manual allows only one node
+   * outage, drain or cutover at a time.
    */
   readonly exclusive?: readonly ('node' | 'drain' | 'cutover')[]
   /** Whether the nodes must be running the last release when the event begins. */
   readonly beginsOnRelease?: true
   /** Whether the next event needs a new shop. */
   readonly isFinal?: true
-  /** `others` resolves when the event that runs at the same time, if any, has ended. */
+  /** Applies the event. `others` resolves when the concurrent event, if any, has ended. */
   readonly run: (deployment: Deployment, others: Promise<unknown>) => Promise<void>
 }

@@ -124,9 +124,9 @@ async function read({ client }: Site, topic: string, options = { committedOnly: 
 }
 
 /**
- * Derives each order's expected outcome from the promoted mirrors, before any service runs on them. An order that was
- * not mirrored is lost. A mirrored invoice or e-mail job remains, and is duplicated if billing's mirrored offset makes
- * it reread the order.
+ * Derives each order's expected outcome from the promoted mirror topics, before any service uses them. Orders that were
+ * not mirrored are lost. Mirrored invoices and e-mail jobs remain, and are duplicated if billing resumes at an offset
+ * before their order.
  */
 async function writeOff(deployment: Deployment, ends: Ends): Promise<(facts: Facts) => Facts> {
   const { shop, site } = deployment
@@ -158,9 +158,9 @@ async function writeOff(deployment: Deployment, ends: Ends): Promise<(facts: Fac
 }
 
 /**
- * Adjusts the expected payment reminders. An order's reminder can come from the mirrored topic, the mirrored schedule
- * or repeated billing. It is lost if none applies, and may be duplicated if several do. A reminder that is still in the
- * mirrored schedule was not cancelled by its payment.
+ * Adjusts the expected payment reminders after the failover. A reminder has three possible sources: the mirrored
+ * reminder topic, the mirrored schedule topic, and billing the order again. With no source it is lost, and with several
+ * it may be duplicated. If it is still in the mirrored schedule, its payment has not cancelled it.
  */
 async function writeOffReminders(
   { shop, site }: Deployment,

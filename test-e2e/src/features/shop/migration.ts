@@ -28,7 +28,7 @@ export const MIGRATION: ShopEvent = {
     const second = await openSecondSite(deployment)
     // Wait for any concurrent event, which still acts on the source and may create topics.
     await others
-    // Send back a dead letter now, to test that the second cluster knows that it was sent.
+    // Redrive a dead letter before the migration, to test that the second cluster knows it has been redriven.
     await until('a dead letter to send back', async () => (await deployment.shop.sendBack()) > 0)
     await copyTopics(second.site)
     await untilInStep(first, second.site)
@@ -48,7 +48,7 @@ export const MIGRATION: ShopEvent = {
 
 async function cutOver(deployment: Deployment, second: ShopSite): Promise<void> {
   const { shop, site: first } = deployment
-  // Do this early, so that overdue reminders are pending at the promotion.
+  // Stop the source's scheduler early, so that overdue reminders are still pending at the promotion.
   await first.run('from-kafka', 'millrace topic alter orders --config', { orders: 'payment-reminders' })
   for (const [service, group] of Object.entries(CONSUMERS) as [keyof typeof CONSUMERS, string][]) {
     await shop.stop(service)

@@ -110,8 +110,8 @@ function hasEnded({ hour }: RevenueRow): boolean {
 }
 
 /**
- * Whether the surviving orders outnumber those in each current revenue row. Until they do, PostgreSQL keeps the old
- * row, which includes lost orders.
+ * Whether each revenue row of the current hour is due to be overwritten. PostgreSQL keeps the old row, which includes
+ * lost orders, until the new total counts more orders.
  */
 function isOutnumbered(orders: readonly LedgerOrder[], { revenue, lost }: Loss): boolean {
   const kept = orders.filter(({ id, acknowledgement }) => acknowledgement !== null && !lost.has(id))

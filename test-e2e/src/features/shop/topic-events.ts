@@ -21,7 +21,7 @@ const WRITERS: Readonly<Record<string, Service>> = {
   emails: 'billing',
   'emails.dead': 'emails',
 }
-/** A topic with so few keys that none may map to a newly added partition. */
+/** A topic with so few keys that a newly added partition may receive no records. */
 const FEW_KEYS = 'revenue'
 
 function partitionsAdded(topic: string): ShopEvent {
@@ -75,7 +75,7 @@ const schemaEvolved: ShopEvent = {
     const file = `changed.avsc --registry ${registryUrl}`
     await site.run('../develop/schemas', 'millrace schema check orders-value', { 'changed.avsc': file })
     await site.run('../develop/schemas', 'millrace schema register orders-value', { 'order.avsc': file })
-    // `revenue` keeps the former schema, and has to fetch the new one while it runs.
+    // Do not restart `revenue`, so that it keeps the old schema and has to fetch the new schema while running.
     await deployment.restart('billing')
     await deployment.restart('checkout')
     expect(await schemaIdAt(site, await someOrder(deployment))).toBeGreaterThan(before)

@@ -10,7 +10,10 @@ export interface Fault {
   readonly afterMs: number
   /** How long the processes stay down. */
   readonly forMs: number
-  /** Whether the workers are killed or paused (SIGSTOP). Brokers are always killed. Both are listed by index. */
+  /**
+   * Whether the workers are killed or paused (SIGSTOP). Brokers are always killed. `workers` and `brokers` hold the
+   * indexes of the affected processes.
+   */
   readonly kind: 'kill' | 'pause'
   readonly workers: readonly number[]
   readonly brokers: readonly number[]
@@ -64,8 +67,8 @@ export function planFaults(options: PlanOptions): Fault[] {
 }
 
 /**
- * Injects a fault, and then brings the processes back. To pause, a worker receives a message, replies with `pauses` and
- * stops itself.
+ * Injects a fault, and then brings the processes back. A worker is paused by sending it a message, upon which it
+ * replies with `pauses` and suspends itself.
  */
 export async function inject(
   { kind, workers, brokers, forMs }: Fault,

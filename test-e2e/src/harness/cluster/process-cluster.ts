@@ -69,7 +69,7 @@ export class NodeProcess extends KillableProcess {
   start(program = this.program): void {
     this.program = program
     const flags = this.overrides().flatMap((line) => ['--override', line])
-    // The node exits when its channel is closed, so it cannot outlive this process.
+    // The node exits when its IPC channel closes, so it cannot outlive this process.
     this.spawnWithFiles([...this.program.command(this.configFile), ...flags], this.logFile, {
       errorFile: this.errorFile,
     })

@@ -103,7 +103,7 @@ async function postgres(version: 15 | 18, server: Started): Promise<Server> {
       ...connectionSettings(server),
       'database.dbname': server.settings['DATABASE'] ?? '',
       'table.include.list': 'public.every_column',
-      // Only text can represent infinite numbers.
+      // Use strings on PostgreSQL 18, because the precise mode cannot represent infinite numbers.
       'decimal.handling.mode': version === 18 ? 'string' : 'precise',
     },
     topic: 'public.every_column',

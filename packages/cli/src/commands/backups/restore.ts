@@ -116,7 +116,7 @@ async function restoreLocally(
   options: Options & { readonly data: string },
 ): Promise<void> {
   const { data, nodes = 1, port = 9092, maxReplicationFactor = nodes, json = false } = options
-  // Check the bucket before starting the cluster. If the URL is wrong, the cluster would take ownership of that prefix.
+  // Check the bucket before starting the cluster, so that the cluster does not take ownership of a mistyped bucket URL.
   const report = await readBucket(url, ({ previewRestore }, store, timers) =>
     previewRestore(store, timers, {
       maxReplicationFactor,

@@ -111,7 +111,7 @@ async function environmentOf(options: ChaosCommandOptions, directory: string): P
   const { bootstrap, containers, nodes = NODES, in: kind } = options
   if (bootstrap === undefined) return createEnvironment({ nodes, directory, ...(kind !== undefined && { kind }) })
   const connection = await connectionSettings(options)
-  // Stopped containers will be started, but any other cluster must already be running.
+  // Check that the cluster is reachable. Skip this with --containers, because we start any stopped containers later.
   if (containers === undefined)
     await withClient(options, (client) => client.admin.describeCluster(), { outlivesReader: true })
   return ownCluster({ bootstrap: connection.bootstrap, containers: splitList(containers), connection })

@@ -46,7 +46,10 @@ async function loadPrograms(file: string): Promise<Description[]> {
   return programs
 }
 
-/** The application has its own copy of the library, so `instanceof` would fail. */
+/**
+ * Whether the value is a stream application. `instanceof` would fail, because the application loads its own copy of the
+ * library.
+ */
 function isApp(value: unknown): value is App {
   const { describe, topology } = (value ?? {}) as Partial<App>
   return typeof describe === 'function' && typeof topology === 'function'

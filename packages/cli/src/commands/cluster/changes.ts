@@ -21,7 +21,8 @@ export async function listChanges(options: ChangesOptions): Promise<void> {
     const { records, unreadable } = await readChangeRecords(consumer)
     const found = records.filter((record) => isWanted(record, options))
     if (unreadable > 0) note(`${pluralize(unreadable, 'record')} of ${CHANGES_TOPIC} could not be read.`)
-    // Skip the check for a mistyped topic with --since, which may hide the only traces of a deleted topic.
+    // If no change mentions the topic, check its name for a typo. Skip this with --since, because the topic may have
+    // been deleted before that time.
     const { topic, since } = options
     if (topic !== undefined && since === undefined && !records.some((record) => isWanted(record, { topic })))
       await requireTopic(client, topic)
@@ -35,8 +36,8 @@ export async function listChanges(options: ChangesOptions): Promise<void> {
 }
 
 /**
- * Suggests a similar user name. An unknown name is not an error, because the cluster has no list of certificate and
- * token users.
+ * Suggests a similar user name. An unknown name is not an error, because the cluster cannot list users who log in with
+ * certificates or tokens.
  */
 function suggestUser(name: string, records: readonly ChangeRecord[]): void {
   const users = new Set(records.flatMap(({ user }) => user ?? []))

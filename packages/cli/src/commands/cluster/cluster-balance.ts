@@ -35,7 +35,7 @@ export async function balance(options: MoveOptions): Promise<void> {
   })
 }
 
-/** Whether the plan has no moves and every available preferred leader already leads its partition. */
+/** Whether the cluster is balanced: the plan has no moves, and every available preferred leader leads its partition. */
 function isBalanced({ topics }: ClusterView, { moves }: Plan): boolean {
   const isLed = ({
     leader,

@@ -79,7 +79,7 @@ interface Drain {
 
 interface DrainContext extends Drain {
   readonly run: MoveRun
-  /** Called when the broker has no partitions. Returns whether it may be stopped. */
+  /** Called once the broker has no partitions left. Returns whether the broker may be stopped. */
   emptied(): Promise<boolean>
 }
 

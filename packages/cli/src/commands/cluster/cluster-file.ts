@@ -69,7 +69,7 @@ export async function apply(path: string, flags: ApplyFlags): Promise<void> {
       signal: stop.signal,
       onPlan(shown) {
         printPlan(shown, flags)
-        // A reassignment must remove its throttle before the process ends.
+        // Handle signals, so that an interrupted reassignment can remove its throttle before the process exits.
         onShutdownSignal(() => interrupt(stop))
       },
       confirm: flags.yes ? undefined : (shown) => ask(shown, admin, stop.signal),

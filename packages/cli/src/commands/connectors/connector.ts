@@ -71,7 +71,8 @@ export async function createConnector(name: string, options: CreateOptions): Pro
     )
   const path = `/connectors/${encodeURIComponent(name)}/config`
   const before = await requestJson<Settings>(options, { path }).catch((error: unknown) => {
-    // Either the connector does not exist yet, or the next request will report the same error.
+    // Ignore a refusal, which usually means that the connector does not exist yet. The PUT below reports any other
+    // cause.
     if (error instanceof MillraceError && error.code === 'REQUEST_REFUSED') return null
     throw error
   })
@@ -191,7 +192,6 @@ function collectTraces({
   )
 }
 
-/** The first line of the first error. */
 function firstError(status: Pick<ConnectorStatus, 'connector' | 'tasks'>): string | null {
   const [first] = collectTraces(status)
   return first === undefined ? null : (first.trace.split('\n')[0] ?? null)

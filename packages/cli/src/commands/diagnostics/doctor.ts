@@ -112,7 +112,7 @@ function notChecked(check: CheckResult['check']): (error: Error) => readonly Che
 function formatResult({ check, severity, message, fix }: CheckResult): string {
   const start = `${MARKS[severity]} ${check.padEnd(CHECK_WIDTH)} `
   const advice = fix === null ? '' : `${' '.repeat(start.length)}${displayName(fix)}\n`
-  // The hint may contain a command to copy, which wrapping would break.
+  // Wrap only the message. The hint may contain a command that the user needs to copy.
   const lines = wrapText(displayName(message), terminalWidth() - start.length, [' '])
   return `${start}${lines.join(`\n${' '.repeat(start.length)}`)}\n${advice}`
 }

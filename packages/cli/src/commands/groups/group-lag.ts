@@ -100,8 +100,8 @@ async function findEndpoints(options: LagOptions): Promise<readonly HttpEndpoint
 }
 
 /**
- * Returns the pending retries of each group. With `--http` they have no error messages, because reading those needs a
- * broker connection.
+ * Returns each group's pending retries. With `--http`, their error messages are omitted, because reading them requires
+ * a broker connection.
  */
 async function findRetries(
   endpoints: readonly HttpEndpoint[],
@@ -172,7 +172,7 @@ function summaryCells(group: GroupSummary): readonly (string | number)[] {
   ]
 }
 
-/** Prints the lag table, followed by the pending retries, because failed records no longer count as lag. */
+/** Prints the lag table and the pending retries. Retries are listed separately, because they do not count as lag. */
 function printSummaries(groups: readonly WithRetries<GroupSummary>[]): void {
   printTable(SUMMARY, groups.map(summaryCells))
   const nowMs = Date.now()

@@ -36,7 +36,7 @@ interface PromoteOptions extends MigrateOptions, ConfirmOptions {
 }
 
 const MAX_PROBLEMS = 20
-/** A margin for the time between the source sending a response and the leader recording its arrival. */
+/** The time allowed for a response to travel from the source cluster to the mirror topic's leader. */
 const RESPONSE_MS = 1_000
 
 export async function plan(topics: readonly string[], options: StartOptions): Promise<void> {
@@ -223,8 +223,8 @@ export async function migrateBack(names: readonly string[], options: MigrateOpti
       note(
         `If you have stopped the scheduler of the source, start it again. On Millrace: ${schedulerCommand(topic, 'true')}`,
       )
-    // Active groups are expected after a promotion: the producers move back first, while the groups keep consuming
-    // here.
+    // Active groups count as a failure only if some topic has not been promoted. After a promotion they are expected,
+    // because producers move back to the source before consumers do.
     const isIncomplete = reading.length > 0 && topics.some(({ isPromoted }) => !isPromoted)
     if (problems.length > 0 || isIncomplete) commandProcess().exitCode = 1
   })

@@ -100,7 +100,7 @@ async function startCluster({ port }: DemoOptions): Promise<DemoCluster> {
   }
 }
 
-/** An existing cluster, which must be reachable. */
+/** Connects to an existing cluster. Rejects if it is unreachable. */
 async function clusterAt(options: DemoOptions): Promise<DemoCluster> {
   return withClient(options, async ({ admin }, connection) => {
     await admin.describeCluster()

@@ -83,7 +83,7 @@ export function forecast({ smallCommits, largeCommits, appends, commitsBesideApp
   return {
     verdict: reaches(2, 200e6) ? 'fast' : reaches(10, 50e6) ? 'sufficient' : 'slow',
     idleLatencyMs: smallCommits.p50Ms,
-    // Under load, a batch waits for the journal write that is in progress, and then for its own.
+    // Under load, a batch waits for two journal writes: the one in progress, and the one that contains the batch.
     loadedP99Ms: Number((commitsBesideAppends.p50Ms + commitsBesideAppends.p99Ms).toPrecision(3)),
     // Small batches are written twice: to the journal, and later to their segment.
     smallBatchBytesPerSecond: Math.round(1 / (1 / largeCommits.bytesPerSecond + 1 / appends.bytesPerSecond)),

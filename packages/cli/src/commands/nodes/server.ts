@@ -87,7 +87,7 @@ function memoryUsers({
     logDirectories: broker ? logDirs.length : 0,
     listeners: listeners.length,
     controllers: Number(controller),
-    // Count one more registry for each console, which has its own.
+    // Each console has its own registry, which counts too.
     registries: Number(registry !== null) + consoles,
     consoles,
   }

@@ -44,7 +44,7 @@ export async function listDeadLetters(topic: string, options: FilterOptions): Pr
   })
 }
 
-/** Validates the `--except` positions, because a typo would let through the record that the user meant to exclude. */
+/** Validates the `--except` positions. A typo would otherwise include the record that the user meant to exclude. */
 async function checkExclusions({ admin }: Client, topic: string, { except = [] }: FilterOptions): Promise<void> {
   for (const { partition, offset } of except) {
     const [end] = await boundaryOffsets(admin, [{ topic, partition }], 'latest')

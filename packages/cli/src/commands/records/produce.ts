@@ -195,10 +195,7 @@ function lineSplitter(
   }
 }
 
-/**
- * Detects input that is a single JSON document. `produce` splits input by line, which is probably not what the user
- * wants then.
- */
+/** Detects input that is a single JSON document, so that we can warn that `produce` splits its input by line. */
 class JsonDocument {
   private first: Buffer | null = null
   private last: Buffer | null = null

@@ -127,7 +127,7 @@ export interface DeleteOptions extends RegistryOptions, ConfirmOptions {
   readonly ifExists?: boolean
 }
 
-/** The registry's error codes for an unknown subject or version. The next set covers those that are already deleted. */
+/** The registry's error codes for an unknown subject or version. */
 const GONE: ReadonlySet<number> = new Set([40401, 40402])
 const DELETED: ReadonlySet<number> = new Set([40404, 40406])
 

@@ -60,8 +60,9 @@ const EXTERNAL_ADMIN = 'admin-external.properties'
 /**
  * Writes everything that a secured cluster needs into a directory.
  *
- * A rerun with the same options, or with none, renews the node certificates under the same CA and keeps all other
- * settings. If the nodes or the administrator have changed, it regenerates the files and keeps the old ones as backups.
+ * Running it again with the same options, or with none, renews the node certificates under the same CA and keeps all
+ * other settings. If the nodes or the administrator have changed, the files are regenerated and the old ones are kept
+ * as backups.
  */
 export function initSecurity(dir: string, options: InitOptions): void {
   watchReader({ outlivesReader: false })
@@ -83,7 +84,7 @@ export function initSecurity(dir: string, options: InitOptions): void {
   const password = known?.administrator.name === admin ? known.administrator.password : newPassword()
   const administrator = { name: admin, password }
   const mode = topology.containers === true ? ALL : OWNER_ONLY
-  // Write the key first. If this run is interrupted, the next run could not use a certificate without its key.
+  // Write the key before the certificate, so that an interrupted run never leaves a certificate without its key.
   write(join(path, CA_KEY_FILE), ca.key)
   write(join(path, CA_FILE), ca.certificate)
   const forAdmin = clientProperties(bootstrap, ca.certificate, administrator)
@@ -237,8 +238,8 @@ interface ExistingSetup {
 }
 
 /**
- * The administrator and nodes that the directory was initialized for, if any. Their files may have been edited or
- * removed.
+ * Reads the administrator and the nodes from a previously initialized directory, or returns null. The user may have
+ * edited or removed files since.
  */
 function readExistingSetup(path: string): ExistingSetup | null {
   if (!existsSync(path)) return null

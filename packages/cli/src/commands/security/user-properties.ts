@@ -46,7 +46,10 @@ export async function writeUserProperties(user: string, options: PropertiesOptio
   else note(`Wrote ${output}. It contains the password of ${displayName(user)}.`)
 }
 
-/** The CA is written inline, so that the file works on another machine and needs no truststore password. */
+/**
+ * Returns the cluster's connection settings. The CA certificate is inlined, so that the file works on another machine
+ * and needs no truststore password.
+ */
 function clusterSettings(
   { bootstrap, tls }: ConnectionSettings,
   given: Readonly<Record<string, string>>,

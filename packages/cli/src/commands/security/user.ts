@@ -40,8 +40,8 @@ export async function addUser(user: string, options: AddUserOptions): Promise<vo
   const password = await newPassword(user, options.passwordFile)
   await withClient(options, async ({ admin }, { sasl }) => {
     const known = (await admin.scram.list()).some((entry) => entry.user === user)
-    // Update the mechanism that this command logs in with first. If it is interrupted while changing its own password,
-    // it can then be rerun with the new password.
+    // Start with the mechanism of our own login. If users are interrupted while changing their own password, they can
+    // then rerun the command with the new one.
     const mechanisms = selectedMechanisms(options).toSorted(
       (a, b) => Number(b === sasl?.mechanism) - Number(a === sasl?.mechanism),
     )
@@ -76,7 +76,7 @@ export async function removeUser(user: string, options: UserOptions & ConfirmOpt
       `Clients will no longer be able to log in as ${user} with ${mechanisms.join(' or ')}. The ACLs of the user stay.`,
     ]
     if (!(await confirm(options, { question: `Remove user ${user}?`, effects }))) return
-    // Remove the mechanism that this command logs in with last, because the client may need to reconnect.
+    // Leave the mechanism of our own login until last, because the client may need to reconnect.
     mechanisms.sort((a, b) => Number(a === sasl?.mechanism) - Number(b === sasl?.mechanism))
     await forEach(mechanisms, `${user} was removed`, (mechanism) => admin.scram.delete([{ user, mechanism }]))
     printError(`Removed ${displayName(user)}${options.mechanism === undefined ? '' : ` for ${options.mechanism}`}.\n`)

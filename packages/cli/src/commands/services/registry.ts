@@ -91,8 +91,8 @@ async function start(client: Client, deps: RegistryDeps): Promise<Registry> {
 }
 
 /**
- * Whether the registry lacks read access. With read-only access it can still serve consumers, and producers whose
- * schemas are already registered.
+ * Whether the missing ACLs include read access. A registry that lacks only write access can still serve schemas that
+ * are already registered.
  */
 function deniesReading({ missing }: AuthorizationError): boolean {
   return missing.some(({ operation }) => operation === 'read')

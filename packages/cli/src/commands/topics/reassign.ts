@@ -159,7 +159,7 @@ async function warnOfSharedRacks({ admin }: Client, targets: readonly MoveTarget
     )
 }
 
-/** A planner for the brokers of `--brokers`, without the cordoned ones. */
+/** Returns a replica planner for the brokers in `--brokers`, excluding cordoned brokers. */
 async function plannerFor(client: Client, ids: readonly number[]): Promise<ReplicaPlanner> {
   const { brokers } = await client.admin.describeCluster({ includeFenced: true })
   const cordoned = await cordonStates(client, ids)

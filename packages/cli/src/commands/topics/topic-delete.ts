@@ -6,8 +6,8 @@ import { rejectProtected, requireSameTopic, topicDeletionEffects } from '../../t
 import { progressLines } from '../backups/restore.ts'
 
 /**
- * Takes a restore point and deletes the topic. If the restore point fails, an interactive user is asked again, while a
- * script proceeds.
+ * Takes a restore point, then deletes the topic. If the restore point fails, an interactive user must confirm again; a
+ * non-interactive run deletes the topic anyway.
  */
 export async function deleteTopic(name: string, options: ClusterOptions & ConfirmOptions): Promise<void> {
   await withClient(options, async (client) => {
@@ -23,7 +23,10 @@ export async function deleteTopic(name: string, options: ClusterOptions & Confir
   })
 }
 
-/** `confirmed` is the topic that the user agreed to delete, or null if there was no prompt. */
+/**
+ * Takes a restore point and deletes the topic. `confirmed` is the topic that the user agreed to delete, or null if
+ * there was no prompt.
+ */
 async function deleteWithPoint(admin: Admin, name: string, confirmed: TopicMetadata | null): Promise<void> {
   const request = { onProgress: progressLines(), ...(confirmed !== null && { topicId: confirmed.topicId }) }
   const { problem, hasBucket } = await admin.backUpAndDeleteTopic(name, request)

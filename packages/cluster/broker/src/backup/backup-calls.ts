@@ -42,13 +42,10 @@ export interface TakenPoint extends ListedPoint {
 
 /** The inter-broker calls for restore points. */
 export interface BackupCalls extends CutCalls {
-  /**
-   * Tells a broker which tiered data its sweeps must keep, and which deleted topics it may purge because no restore
-   * point refers to them.
-   */
+  /** Tells a broker which tiered data it must keep for restore points, and which deleted topics it may purge. */
   protect(request: { kept: readonly KeptHeads[]; purgeable: readonly Uuid[] }): Promise<void>
   announce(status: BackupStatus): Promise<void>
-  /** Requests a restore point from the broker that takes them, and returns the outcome of its next attempt. */
+  /** Asks the broker in charge of restore points to take one. Returns the outcome of that broker's next attempt. */
   take(request: null): Promise<TakenPoint>
   progress(request: null): Promise<string>
 }

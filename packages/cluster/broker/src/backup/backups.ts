@@ -35,8 +35,8 @@ const MAX_COLLECTION_INTERVAL_MS = 600_000
 /** How long an explicitly requested restore point is retried after its first failure. */
 const REQUEST_RETRY_MS = 30_000
 /**
- * A failed attempt that uploaded at least this much counts as progress, so pending requests keep waiting instead of
- * failing.
+ * A failed attempt still counts as progress if it uploaded this many bytes. Pending requests then keep waiting instead
+ * of failing.
  */
 const PROGRESS_BYTES = 256 * 2 ** 20
 /** Failures are logged only after this many in a row, because leader elections routinely abort an attempt. */
@@ -116,7 +116,7 @@ export class Backups {
     this.run().catch(() => undefined)
   }
 
-  /** If this broker takes the restore points, spends up to a few seconds on a final one before shutdown. */
+  /** Takes a final restore point before shutdown, if this broker is in charge of them. Gives up after a few seconds. */
   async flush(): Promise<void> {
     if (this.taker !== null)
       await Promise.race([this.enqueue(() => this.attempt()), this.bucket.sleep(SHUTDOWN_MS)]).catch(() => undefined)
@@ -265,8 +265,8 @@ export class Backups {
     if (cut?.isOverdue !== true) this.failures++
     const hasAdvanced = cut !== null && (cut.isOverdue || cut.uploadedBytes >= PROGRESS_BYTES)
     this.failureStreak = hasAdvanced ? 0 : this.failureStreak + 1
-    // Retry immediately in these cases. Waiting would make the next upload longer, and so more likely to lose records
-    // to deletion.
+    // Retry immediately if the upload made progress or its records were deleted. Waiting would lengthen the next
+    // upload, giving retention more time to delete its records.
     this.attemptedMs = hasAdvanced || code === RECORDS_GONE ? -Infinity : this.nowMs
     if (hasAdvanced) log.info({ progress: cut.progress }, 'the upload for a restore point continues with a new cut')
     if (this.failureStreak === LOGGED_STREAK)
@@ -278,7 +278,7 @@ export class Backups {
       await taker.collectGarbage()
       this.collectionFailure = null
     } catch (error) {
-      // Do not log if taking restore points is failing too, because that failure is already reported.
+      // Log this only while new restore points succeed. Otherwise a failure is already being reported.
       if (this.collectionFailure === null && this.failure === null)
         this.world.log.warn({ error }, 'cannot remove expired restore points; retrying')
       this.failures++

@@ -14,9 +14,15 @@ import { BackupError } from './backup-calls.ts'
 import { isCovered } from './coverage.ts'
 
 const NOTES_PER_CALL = 1000
-/** Metadata image parts are kept small, because a restore point stores only the parts that differ from its base. */
+/**
+ * The number of records per part of the metadata image. Parts are small, because a restore point stores only the parts
+ * that have changed since its base.
+ */
 const RECORDS_PER_IMAGE_PART = 200
-/** The time limit for one cut. A cut holds up compaction, so a longer upload continues with a new cut. */
+/**
+ * The time limit for one cut (a snapshot of all partition offsets). An open cut blocks compaction, so a longer upload
+ * continues under a new cut.
+ */
 const MAX_CUT_US = 300_000_000
 const KEEP_ALIVE_MS = 10_000
 

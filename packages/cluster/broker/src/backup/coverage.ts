@@ -4,8 +4,8 @@ import { parseBoolean, type Properties } from '@millrace/settings'
 import type { BackupStatus } from './backup-calls.ts'
 
 /**
- * Whether restore points include untiered topics that do not set `backup.enable`. An upgrade must not start uploading
- * them without an opt-in.
+ * Whether restore points include untiered topics that do not set `backup.enable`. An upgraded cluster must opt in, so
+ * that it does not start uploading these topics unexpectedly.
  */
 export function coversAllTopics(image: ClusterImage, brokerProperties: Properties): boolean {
   const value = brokerProperties.get('log.backup.enable')
@@ -69,7 +69,10 @@ export function* metadataMarks(image: ClusterImage): Steps<unknown[]> {
   return marks
 }
 
-/** The image replaces an object whenever it changes, so object identity is enough to detect a change. */
+/**
+ * Yields the metadata values to compare. Identity is enough to detect a change, because the image replaces objects
+ * instead of mutating them.
+ */
 function* eachMark(image: ClusterImage): Iterable<unknown> {
   for (const { id, partitions } of image.topics.values()) yield* [id, partitions.length]
   for (const kind of ['topic', 'group', 'broker'] as const) yield* image.configured(kind).values()

@@ -28,8 +28,8 @@ import { BackupError, RECORDS_GONE } from './backup-calls.ts'
 import { isCovered } from './coverage.ts'
 
 /**
- * How long high watermarks stay frozen, blocking producers, if the coordinating broker fails during a cut. A little is
- * added per replica.
+ * The longest time that high watermarks stay frozen for a restore point, plus a small allowance per replica. It limits
+ * how long producers are blocked if the coordinating broker fails.
  */
 const HOLD_US = 500_000
 const HOLD_US_PER_REPLICA = 10
@@ -40,8 +40,8 @@ const IDLE_US = 30_000_000
 const READ_TIMEOUT_US = 30_000_000
 const REPLICAS_PER_TURN = 5000
 /**
- * How many recent leader epochs are recorded per log. If more pass between two restore points, the log is uploaded
- * again.
+ * How many recent leader epochs are recorded per log. A log with more leader changes between two restore points is
+ * uploaded again.
  */
 const NOTED_EPOCHS = 16
 
@@ -55,7 +55,7 @@ export interface LocalCutsDeps {
 
 interface LocalCut {
   readonly id: Uuid
-  /** Shared by all pinned replicas, so that clearing one flag unfreezes all high watermarks. */
+  /** Whether the high watermarks are frozen. All pinned replicas share this object, so they can be unfrozen at once. */
   readonly hold: { isActive: boolean }
   readonly pinned: BrokerReplica[]
   readonly notes: LogSummary[]
@@ -276,8 +276,8 @@ export class LocalCuts {
   }
 
   /**
-   * Visits each backed-up partition that this broker leads. Rejects if a high watermark may still be below what a
-   * previous leader acknowledged.
+   * Visits each backed-up partition that this broker leads. Rejects if a partition's high watermark may not yet cover
+   * all records that a previous leader acknowledged.
    */
   private forEachLeader(coverage: { coversAll: boolean }, visit: (replica: BrokerReplica) => void): Promise<void> {
     const { slots, image, brokerId } = this.deps

@@ -27,7 +27,7 @@ import { countUncovered, coversAllTopics, isCovered, metadataMarks, unfencedBrok
 const RETENTION = ['retention.ms', 'retention.bytes', 'cleanup.policy']
 const UNFINISHED_MS = 3_600_000
 /**
- * Extra retention for restore points while a topic is being restored from one. It is bounded, because the restore may
+ * Extra retention time for restore points while a topic restore is in progress. It is finite, because the restore may
  * have been abandoned.
  */
 const COPY_GRACE_MS = 86_400_000
@@ -59,7 +59,9 @@ export class PointTaker {
   private readonly deps: PointTakerDeps
   /** A fingerprint of the cluster's state just before the newest restore point, used to detect changes. */
   private marks: readonly unknown[] = []
-  /** When the object store began refusing every restore point, as it does when full. Null if it accepts them. */
+  /**
+   * The time since which the object store has refused every restore point (for example, because it is full), or null.
+   */
   private refusedSinceUs: number | null = null
 
   constructor(world: Pick<World, 'clock' | 'random' | 'log'>, deps: PointTakerDeps) {

@@ -73,7 +73,7 @@ export class ClockCheckpoints {
     const write = replaceSmallFile(world.disk, path, NAME, content)
     write((error) => {
       writing.delete(directory)
-      // A full disk is logged elsewhere.
+      // Do not log ENOSPC, because a full disk is reported elsewhere.
       if (error !== null && error.code !== 'ENOSPC')
         world.log.warn({ directory: path, error }, `cannot write ${NAME}; retrying`)
       if (writing.size === 0) this.ended?.()

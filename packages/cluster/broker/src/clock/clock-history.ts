@@ -9,7 +9,7 @@ export interface LatePeriod {
   readonly byMs: number
 }
 
-/** A range of timestamps that wall clocks produced while they were `offsetMs` from the monotonic clock. */
+/** A range of timestamps from wall clocks whose offset from the monotonic clock was `offsetMs`. */
 interface Period {
   readonly fromMs: number
   toMs: number
@@ -50,8 +50,8 @@ export class ClockHistory {
   }
 
   /**
-   * Drops restored periods whose corrected end lies in the future. They only seemed late because the reference clock
-   * was ahead.
+   * Drops the periods loaded from a checkpoint whose corrected end is after `latestMs`. Their clocks were not really
+   * behind: the reference clock was ahead.
    */
   discardAfter(latestMs: number): void {
     this.restored = this.restored.filter((period) => hasEnded(period, latestMs))
@@ -64,8 +64,8 @@ export class ClockHistory {
   }
 
   /**
-   * Corrects a timestamp to the latest reference time at which any clock showed it. The reference clock has the offset
-   * `referenceMs` and now shows `nowMs`.
+   * Converts a timestamp from a possibly wrong clock to the reference clock's time. If several clocks could have
+   * produced it, the latest result is used. The reference clock has the offset `referenceMs` and now shows `nowMs`.
    */
   correct(timestampMs: number, referenceMs: number, nowMs: number): number {
     // Only future timestamps are ever moved back, because a past timestamp could have come from a correct clock.

@@ -33,7 +33,7 @@ export interface ClockCheckpoint {
   readonly establishedMs: number
   readonly step: ClockStep | null
   readonly late: readonly LatePeriod[]
-  /** The established time at which a broker first started with empty disks. */
+  /** The established time (see `ClockTrust`) at which the broker first started with empty disks. */
   readonly firstMs?: number | undefined
 }
 
@@ -136,8 +136,8 @@ export class ClockTrust {
     const { observedMs, earliestMs, latestMs } = this.observe(sample)
     this.history.discardAfter(monotonicMs + latestMs)
     const hasHistory = this.establishedMs !== null
-    // A broker without clock history adopts its peers' established time. Otherwise it could confirm a time that they
-    // distrust.
+    // A broker without clock history adopts its peers' established time. Otherwise it could help to confirm a clock
+    // jump that the peers do not trust yet.
     this.establishedMs ??= Math.min(earliestMs, ...this.peers.flatMap(({ establishedMs }) => establishedMs ?? []))
     if (observedMs === null || isWithinTolerance(observedMs, this.establishedMs)) this.step = null
     else if (observedMs === sample.wallMs - monotonicMs && this.isConfirmed(observedMs)) this.establish(observedMs)
@@ -172,8 +172,8 @@ function majorityTime(times: readonly number[]): number | null {
 }
 
 /**
- * Extends the duration of a pending clock jump. If the gap has grown, as it does on each restart, the smaller size is
- * kept: the increase must last its own hour before it is trusted.
+ * Adds `elapsedMs` to the duration of a clock jump that is not trusted yet. If the jump has grown, as it does on each
+ * restart, we keep the smaller size, because the increase has not been observed for as long.
  */
 function extendStep(step: ClockStep | null, byMs: number, elapsedMs: number): ClockStep {
   if (step === null || Math.sign(step.byMs) !== Math.sign(byMs)) return { byMs, lastedMs: 0 }

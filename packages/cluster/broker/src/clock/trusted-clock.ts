@@ -6,13 +6,18 @@ import { type ClockCheckpoint, type ClockSample, ClockTrust, type NodeClock, typ
  * clock jumps by this much.
  */
 const BOUNDS_CACHE_MS = 1000
-/** Clock readings from a slower response are ignored, because the delay would make them appear to be behind. */
+/**
+ * The maximum round trip for a usable clock reading. A longer delay would make the other clocks appear to be behind.
+ */
 const MAX_ROUND_TRIP_US = 10_000_000
 const LOG_AGAIN_MS = 3_600_000
 
 /** How far a broker trusts its wall clock. */
 export interface ClockStatus {
-  /** How far the wall clock is ahead of the majority's; 0 if it agrees, or there is no majority. */
+  /**
+   * How far our wall clock is ahead of the majority of the cluster's clocks. It is 0 if they agree or there is no
+   * majority.
+   */
   readonly offsetMs: number
   /** How much the uncertainty about the time may delay expiry. */
   readonly uncertaintyMs: number
@@ -63,7 +68,7 @@ export class TrustedClock implements Clock {
   /**
    * The time that more than half of the cluster's clocks have reached, or 0 before the first comparison.
    *
-   * Unlike `earliestMs`, it corrects even a small local skew, and it does not treat downtime as a clock jump. That
+   * Unlike `earliestMs`, it corrects even a small local skew. It also does not treat downtime as a clock jump, which
    * would delay scheduled records by an hour.
    */
   reachedMs(): number {

@@ -79,7 +79,7 @@ export class AlterPartitionRequests {
     if (this.unsent.size > 0) this.deps.schedule()
   }
 
-  /** The session ended: the controller may or may not have applied the requests that were sent. */
+  /** Called when the session ends. The controller may or may not have applied the in-flight requests. */
   sessionLost(): void {
     for (const [key, { replica, alter }] of this.sent) {
       this.sent.delete(key)

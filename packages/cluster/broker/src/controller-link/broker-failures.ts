@@ -9,7 +9,9 @@ import type { MetadataDelta } from './metadata-delta.ts'
 const ELECTION_US = 1_000_000
 /** While there is no controller, a suspected broker is treated as lost for this long. See `liveness`. */
 const WITHOUT_CONTROLLER_US = 5_000_000
-/** How long after a broker is fenced its clients are expected to be looking for the new leaders. */
+/**
+ * How long a broker counts as recently fenced. During this time, its clients are probably looking for the new leaders.
+ */
 const RECENTLY_FENCED_US = 3_000_000
 
 export interface BrokerFailuresDeps {
@@ -21,7 +23,9 @@ export interface BrokerFailuresDeps {
 }
 
 /**
- * - `suspect`: a connection to the broker broke less than a second ago, and the controller may be electing new leaders.
+ * Whether another broker appears to be running.
+ *
+ * - `suspect`: a connection to it broke less than a second ago, and the controller may be electing new leaders.
  * - `lost`: that second has passed, and the broker has neither been fenced nor reconnected.
  */
 export type Liveness = 'alive' | 'suspect' | 'lost'
@@ -83,7 +87,7 @@ export class BrokerFailures {
     this.lostByController = new Set()
   }
 
-  /** A broker that was fenced, or registered again, is no longer suspected. */
+  /** Stops suspecting brokers that have been fenced or have registered again. */
   imageChanged(changes: MetadataDelta): void {
     const ids = changes.all ? [...this.deps.image.brokers.keys(), ...this.unfenced] : [...changes.brokers]
     const now = this.deps.clock.monotonicUs()
@@ -96,8 +100,9 @@ export class BrokerFailures {
   }
 
   /**
-   * Whether clients may be directed to a broker. Without a controller, a suspect counts as lost for only a few seconds:
-   * we may be the ones cut off, and must not keep clients from leaders that they can reach.
+   * Returns a broker's liveness, which decides whether clients are directed to it. Without a controller, a broker
+   * counts as lost for only a few seconds, because we may be the isolated node while clients can still reach that
+   * broker.
    */
   liveness(brokerId: number): Liveness {
     const since = this.suspects.get(brokerId)

@@ -316,8 +316,8 @@ export class ControllerSession {
   }
 
   /**
-   * Sends a heartbeat, or abandons an unresponsive controller before this broker would be fenced. It counts heartbeats
-   * and ticks rather than time, so that a late timer counts only once.
+   * Sends a heartbeat, or gives up on an unresponsive controller in time to avoid being fenced. Silence is measured in
+   * heartbeats and ticks instead of elapsed time, so that a late timer counts only once.
    */
   private heartbeatDue(): void {
     const heartbeatMs = this.handler.heartbeatMs()

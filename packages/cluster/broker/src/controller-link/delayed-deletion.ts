@@ -13,8 +13,8 @@ type Topics = Pick<ClusterImage, 'topicByName'>
 type Result = DeleteTopicsResponse['responses'][number]
 
 /**
- * A delayed or retried DeleteTopics request, which must not delete a topic that was recreated in the meantime. It is
- * sent with the topic IDs from when it arrived, and the response is mapped back to names.
+ * A delayed or retried DeleteTopics request. To avoid deleting a recreated topic, the names are replaced with the IDs
+ * that the topics had when the request arrived. The response is mapped back to names.
  */
 export class DelayedDeletion {
   readonly request: ForwardRequest
@@ -39,8 +39,8 @@ export class DelayedDeletion {
       timeoutMs,
     })
     this.request = { ...original, apiVersion: VERSION, body }
-    // Upgrading the request version would expose an old client to quota errors. Clearing the principal exempts the
-    // request from the quota.
+    // Clear an old client's principal to exempt it from the quota. We have raised the request version, so the
+    // controller could otherwise return a quota error that this client does not understand.
     if (original.apiVersion < QUOTA_SINCE) this.request = { ...this.request, principal: '' }
     this.version = original.apiVersion
     this.names = names

@@ -5,9 +5,9 @@ interface Heartbeat {
 }
 
 /**
- * Tracks which heartbeats the controller has confirmed. A response can overtake a backlog of metadata that takes
- * leaderships away from this broker. It therefore counts only once the broker has applied every entry committed before
- * it.
+ * Tracks which heartbeats the controller has confirmed. A heartbeat response can overtake queued metadata that revokes
+ * this broker's leaderships. A response therefore counts only after the broker has applied all metadata committed
+ * before it was sent.
  */
 export class HeartbeatConfirmations {
   /** The monotonic send time of this session's last confirmed heartbeat. */
@@ -29,7 +29,7 @@ export class HeartbeatConfirmations {
     return heartbeat?.sentUs ?? null
   }
 
-  /** The process was paused: only a heartbeat that is sent from now on confirms the broker epoch. */
+  /** Called after a process pause. Only heartbeats sent from now on can confirm the broker epoch. */
   processPaused(): void {
     this.pauses++
   }
@@ -41,8 +41,9 @@ export class HeartbeatConfirmations {
   }
 
   /**
-   * Returns what is newly confirmed now that metadata up to `index` is applied. `epoch` means that, besides the
-   * metadata, the broker epoch was confirmed after the last pause.
+   * Called when metadata up to `index` has been applied. Returns `metadata` if this confirms a heartbeat. The first
+   * confirmation of a heartbeat sent after the last pause returns `epoch` instead, because it also confirms the broker
+   * epoch.
    */
   reached(index: number): 'nothing' | 'metadata' | 'epoch' {
     let last: Heartbeat | undefined

@@ -26,7 +26,10 @@ export interface IsolationDetectorDeps {
   readonly membership: { hello(): Hello; readonly failures: { isolation: Isolation } }
 }
 
-/** A node to probe. The stream purpose `requests` reaches its broker, and `broker` reaches its controller. */
+/**
+ * A node to probe. `purpose` selects the role to contact: `requests` for the node's broker, `broker` for its
+ * controller.
+ */
 interface ProbeTarget {
   readonly purpose: 'requests' | 'broker'
   readonly id: number
@@ -47,8 +50,8 @@ export class IsolationDetector {
   /** The number of ticks during which a controller may have been active without hearing from this broker. */
   private suspectTicks = 0
   /**
-   * The number of ticks during which another broker had a controller and we did not. After a session timeout, we are
-   * certainly fenced.
+   * The number of ticks during which another broker could reach a controller and we could not. Once they add up to a
+   * session timeout, we have certainly been fenced.
    */
   private excludedTicks = 0
   /** Whether each probed node has a controller, keyed by `toKey`. Unresponsive nodes have no entry. */

@@ -32,12 +32,16 @@ export class KnownControllers {
   private readonly disk: Disk
   private readonly log: Logger
   private readonly config: KnownControllersConfig
-  /** The configured addresses. They are kept for current controllers, whose advertised names may not resolve here. */
+  /**
+   * The configured controller addresses. We keep using them after learning the advertised ones, which may not resolve
+   * here.
+   */
   private configured: readonly KnownController[]
   /** The addresses that the active controller sent. */
   private learned: readonly KnownController[] = []
   /**
-   * The addresses from whichever controller responded last. Its list may be stale, so it only supplements the others.
+   * The addresses from the last controller that responded. They may be stale, so they only supplement `configured` and
+   * `learned`.
    */
   private named: readonly KnownController[] = []
   /** The most recent content of the saved controller list. */

@@ -18,8 +18,8 @@ export function findPeerAddress(image: ClusterImage, brokerId: number): Address 
 }
 
 /**
- * Returns the broker's HTTP endpoint. It is looked up after the inter-node endpoint, because a client listener earlier
- * in the list may have the same name.
+ * Returns the broker's HTTP endpoint. The search starts after the inter-node endpoint, to skip any client listener that
+ * is also named HTTP.
  */
 export function findHttpEndpoint({ endpoints }: BrokerImage): BrokerImage['endpoints'][number] | undefined {
   const peer = endpoints.findLastIndex(({ name }) => name === PEER_LISTENER)

@@ -9,9 +9,12 @@ export interface MembershipEvents {
    * set.
    */
   imageChanged(changes: MetadataDelta): Steps
-  /** The broker epoch is no longer valid: this broker was registered again, or replaced by another incarnation. */
+  /**
+   * Called when the broker epoch becomes invalid, because this broker registered again or was replaced by another
+   * incarnation.
+   */
   epochLost(): void
   registrationFailed(error: MillraceError): void
-  /** The controller has moved all leaderships away from this broker. */
+  /** Called when the controller has moved all leaderships away from this broker. */
   mayShutDown(): void
 }

@@ -124,7 +124,7 @@ export class Membership implements ControllerSessionHandler, ControllerLink {
     this.isolationDetector.start()
   }
 
-  /** The replicas are ready: the controller may let this broker lead partitions. */
+  /** Reports that the replicas are ready, so that the controller may let this broker lead partitions. */
   ready(): void {
     this.state = 'running'
     this.session.heartbeatSoon()
@@ -157,7 +157,7 @@ export class Membership implements ControllerSessionHandler, ControllerLink {
     return this.session.controllerId
   }
 
-  /** The image contains the current registration of this broker. */
+  /** Whether the metadata image contains this broker's current registration. */
   get applied(): boolean {
     return this.isApplied
   }

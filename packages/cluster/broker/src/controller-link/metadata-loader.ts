@@ -8,7 +8,7 @@ type RecordsFrame = Extract<ControllerFrame, { kind: 'records' }>
 type SnapshotFrame = Extract<ControllerFrame, { kind: 'snapshot' }>
 type MetadataFrame = RecordsFrame | SnapshotFrame
 
-/** No valid snapshot is this large. */
+/** The size limit for a snapshot, which is larger than any valid one. */
 const MAX_SNAPSHOT_BYTES = 2 ** 30
 /** The estimated memory overhead of a queued frame or entry, in addition to its payload. */
 const OVERHEAD_BYTES = 128
@@ -65,7 +65,7 @@ export class MetadataLoader {
   /** The term of the last entry in the image. */
   private term: number | null = null
   private checksum: number | null = null
-  /** An entry could not be applied: the image needs a snapshot. */
+  /** Whether an entry failed to apply, so that the image must be reloaded from a snapshot. */
   private broken = false
   private ended = false
 
@@ -163,7 +163,7 @@ export class MetadataLoader {
     if (frame.lost !== null && this.used === 0) this.listener.lostBrokers(frame.lost.brokers)
     const entry = frame.entries[this.used++]
     if (this.used >= frame.entries.length) this.remove(frame)
-    // After a reconnect the controller may resend entries.
+    // Skip entries that are already applied, which the controller may resend after a reconnect.
     if (entry === undefined || entry.index <= this.image.index) return 0
     const payload = decompressMetadata(entry.payload, entry)
     const applied = this.image.apply(entry.index, payload)

@@ -13,11 +13,11 @@ interface RefreshedBroker {
 }
 
 /**
- * Brings this broker's metadata up to date. Use it before reporting that something does not exist: it may have just
- * been created through another broker, and clients do not retry.
+ * Brings this broker's metadata up to date. Use it before telling a client that a resource does not exist: the resource
+ * may have just been created through another broker, and clients do not retry.
  *
- * It forwards a trivial request to the controller, which completes only once this broker has applied all earlier
- * metadata. One request is in flight at a time, and calls made meanwhile share the next one.
+ * A refresh forwards a trivial request to the controller. That request completes only once this broker has applied all
+ * earlier metadata. One request is in flight at a time, and calls made meanwhile share the next one.
  */
 export class MetadataRefresh {
   private readonly broker: RefreshedBroker

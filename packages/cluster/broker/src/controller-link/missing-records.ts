@@ -27,7 +27,7 @@ export class MissingRecords {
     this.heartbeatSoon = heartbeatSoon
   }
 
-  /** A follower may detect the same loss repeatedly: each leader epoch is reported once. */
+  /** Records a loss once per leader epoch, even if the follower detects it repeatedly. */
   add({ topicId, topic, partition, image }: ReportingReplica, missing: Missing): void {
     const key = `${topicId}/${partition}`
     if (this.reports.get(key)?.leaderEpoch === missing.leaderEpoch) return

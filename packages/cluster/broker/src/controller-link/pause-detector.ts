@@ -48,7 +48,7 @@ export class PauseDetector {
     return !this.unconfirmed
   }
 
-  /** The controller confirmed the broker epoch in an exchange that began after the pause. */
+  /** Called when the controller confirms the broker epoch in response to a message sent after the pause. */
   epochConfirmed(): void {
     if (!this.unconfirmed) return
     this.unconfirmed = false

@@ -12,8 +12,9 @@ interface BlockSource {
 }
 
 /**
- * Returns a random producer ID for a cluster that is waiting to be restored. An ID from a regular block might occur in
- * the restored logs, which would treat the new producer's batches as duplicates. These 2^50 IDs lie above all blocks.
+ * Returns a random producer ID for a cluster that is waiting to be restored. A regular ID might already occur in the
+ * restored logs, and the new producer's batches would then look like duplicates. The random IDs come from a range of
+ * 2^50 above all regular IDs.
  */
 export function randomProducerId(random: Random): number {
   return MIRRORED_PRODUCER_ID_BASE - 1 - ((random.uint32() >>> 14) * 2 ** 32 + random.uint32())
@@ -47,7 +48,7 @@ export class ProducerIdBlocks {
     return result
   }
 
-  /** An id for a transactional producer; null until the next block arrives. */
+  /** Returns an ID for a transactional producer, or null while waiting for the next block of IDs. */
   take(): number | null {
     const id = this.ids.take(this.first())
     if (this.ids.needsBlock) this.requestBlock()

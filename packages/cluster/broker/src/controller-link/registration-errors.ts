@@ -12,8 +12,8 @@ export function refusedError(error: number, message: string): MillraceError {
 }
 
 /**
- * Stops a broker that has applied metadata that the controllers have lost. It first spends one session timeout looking
- * for another controller, because the rejection may come from a restored node that is acting outside the real quorum.
+ * Stops this broker if the controllers have lost metadata that it has already applied. The broker first looks for
+ * another controller for one session timeout, in case it was rejected by a restored node outside the real quorum.
  */
 export class MetadataDivergence {
   private readonly world: Pick<World, 'clock' | 'fatal'>

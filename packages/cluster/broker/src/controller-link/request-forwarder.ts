@@ -75,7 +75,7 @@ export class RequestForwarder {
     this.send(pending)
   }
 
-  /** A session became active: sends the requests that were waiting. */
+  /** Sends the waiting requests. Called when a controller session becomes active. */
   sessionOpened(): void {
     let areNamed = false
     for (const pending of this.pending.values()) {

@@ -20,11 +20,13 @@ export interface ControllerSessionHandler {
   registrationRefused(refused: ControllerFrameOf<'registrationRefused'>): void
   /** Called when the session becomes active and frames can be sent. */
   active(): void
-  /** The session ended: requests without a response are lost. */
+  /** Called when the session ends. Unanswered requests are lost. */
   lost(): void
-  /** The connection to the active controller broke. Called after `lost`. */
+  /** Called after `lost` if the connection to the active controller broke. */
   connectionLost(controllerId: number): void
-  /** The controller confirmed the broker epoch in an exchange that began after the last pause of this process. */
+  /**
+   * Called when the controller confirms the broker epoch in response to a message sent after the last process pause.
+   */
   epochConfirmed(): void
   /** Called when the controller has confirmed a newer heartbeat (see `confirmedUs`). */
   metadataConfirmed(): void

@@ -4,7 +4,7 @@ import type { LogDirectory } from './log-directory.ts'
 import { readNumber, writeNumber } from './number-file.ts'
 
 const NAME = 'directory-stamp'
-/** The minimum interval between two advances of the generations. */
+/** The minimum interval between updates of the directory generations. */
 const MIN_INTERVAL_US = 1_000_000
 /** How often generations are advanced while records are being appended. */
 const DEFAULT_INTERVAL_US = 60_000_000
@@ -56,7 +56,7 @@ export class DirectoryGenerations {
     return this.directories.filter(({ failure }) => failure === null)
   }
 
-  /** Reads the generations. A directory whose generation can't be read has none. */
+  /** Reads each directory's generation. An unreadable generation is treated as missing. */
   read(done: () => void): void {
     const readOne = ({ path, directoryId }: LogDirectory, next: () => void): void =>
       readNumber(this.deps.world.disk, `${path}/${NAME}`, (generation) => {
@@ -102,8 +102,7 @@ export class DirectoryGenerations {
   }
 
   /**
-   * Advances the generations for the last time. `done` is called when they are on disk, so that the next heartbeat has
-   * them.
+   * Advances the generations one last time. Calls `done` once they are on disk and can be sent in the next heartbeat.
    */
   end(done: () => void): void {
     this.running = false
@@ -138,7 +137,7 @@ export class DirectoryGenerations {
     })
   }
 
-  /** Runs for all usable directories in parallel. */
+  /** Calls `run` for all usable directories in parallel. */
   private forEachDirectory(run: (directory: LogDirectory, next: () => void) => void, done: () => void): void {
     const { usable } = this
     let left = usable.length

@@ -1,6 +1,6 @@
 /**
- * Runs tasks on directories of the same name one after another. A topic that is recreated uses the same directory
- * names, so creating, moving and replacing them must not overlap.
+ * Serializes the tasks for each partition directory name. A recreated topic reuses its directory names, so creating,
+ * moving and replacing these directories must not overlap.
  */
 export class DirectoryQueues {
   private readonly waiting = new Map<string, (() => void)[]>()

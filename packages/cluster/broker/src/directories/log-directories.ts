@@ -35,21 +35,23 @@ const RETRY_US = 1_000_000
 interface DirectoryTask {
   readonly directory: LogDirectory
   readonly name: string
-  /** Returning false stops the retries. */
+  /** Whether the task is still needed. The retries stop when it returns false. */
   readonly wanted: () => boolean
   readonly isRetry?: boolean
 }
 
 export interface LogDirectoriesEvents {
-  /** A directory failed while it was in use. */
+  /** Called when a directory fails while in use. */
   failed(directory: LogDirectory): void
-  /** A directory became full or stalled, or accepts records again. */
+  /** Called when a directory becomes full or stalled, or becomes writable again. */
   capacityChanged(): void
   /** Called when an overloaded disk has caught up. */
   caughtUp(): void
 }
 
-/** The log directories of this broker: the logs that they hold at startup, and where new ones are created. */
+/**
+ * Manages this broker's log directories: opens their existing logs at startup, and chooses where to create new logs.
+ */
 export class LogDirectories {
   readonly list: readonly LogDirectory[]
   readonly damaged: DamagedLog[] = []
@@ -120,8 +122,8 @@ export class LogDirectories {
           this.logOpened(directory, opened.logs.length)
         }
         if (--left > 0) return
-        // If a partition has both a quarantined log and an intact one, only the metadata says which is current. Defer
-        // the report until a replica claims the quarantined log.
+        // Do not report a quarantined log as damaged yet if its partition also has an intact log. Only the metadata
+        // says which of the two is current.
         const isDecided = (log: DamagedLog): boolean => !this.unclaimed.isQuarantinedBesideAnother(log)
         this.damaged.push(...damaged.filter(isDecided))
         done(this.usable.length > 0 ? null : (this.list[0]?.failure ?? null))
@@ -221,8 +223,7 @@ export class LogDirectories {
         { directory, name: logDirectoryName(request), wanted },
         (callback: Done<PartitionLog>) => directory.logs.create({ ...request, events: NO_EVENTS }, callback),
         (log) => {
-          // Call `done` before starting the next task. It deletes the log if that is no longer wanted, which frees the
-          // path for the next task.
+          // Call `done` before `ended`, because `done` may delete an unwanted log whose path the next task needs.
           done(log === null ? null : { directory, log })
           ended()
         },
@@ -348,7 +349,7 @@ export class LogDirectories {
     const closed = ({ path, failure }: LogDirectory, error: IoError | null): void => {
       if (error !== null) clean = false
       const event = `log directory ${path} was not closed cleanly: its logs are recovered at the next start`
-      // If the directory failed earlier, that has already been logged.
+      // Log the error, unless an earlier failure of this directory was already logged.
       if (error !== null && failure === null) this.world.log.error({ directory: path, error }, event)
       if (--left === 0) done(clean)
     }

@@ -25,7 +25,7 @@ export class LogDirectory {
   lastUnwritableReason: UnwritableReason | null = null
   /** How many replicas have their log here. */
   replicas = 0
-  /** The last shutdown was clean: no log needs recovery. */
+  /** Whether the last shutdown was clean, so that no log needs recovery. */
   clean = false
   /** Whether the directory had no logs at startup, as with a newly added disk. */
   wasEmpty = false
@@ -57,8 +57,8 @@ export class LogDirectory {
   /**
    * Wraps a disk callback so that it fails with EAGAIN if the disk stalls. The late result is dropped.
    *
-   * EAGAIN warns a reader that the disk may still write into its buffer, so this code is used even if the directory has
-   * gone offline.
+   * The error is EAGAIN even if the directory has gone offline, because that code warns the caller that the disk may
+   * still write into its buffer.
    */
   failOnStall<T>(done: Done<T>): Done<T> {
     const giveUp = (): void => this.refuse(done, this.stallError())
@@ -84,7 +84,7 @@ export class LogDirectory {
     this.waiting.clear()
   }
 
-  /** The disk does not keep up, so produced batches have to wait. */
+  /** Whether the disk is falling behind, so that produced batches must wait. */
   get overloaded(): boolean {
     return this.logs.overloaded
   }

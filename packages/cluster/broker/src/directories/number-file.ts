@@ -3,7 +3,7 @@
 import { crc32 } from 'node:zlib'
 import { type Disk, type Done, readSmallFile, replaceSmallFile } from '@millrace/base'
 
-/** Returns null if the file is missing, damaged or cannot be read. */
+/** Reads the number. The result is null if the file is missing, damaged or unreadable. */
 export function readNumber(disk: Disk, path: string, done: (value: number | null) => void): void {
   readSmallFile(disk, path, (error, content) => {
     const text = error === null && content !== null ? new TextDecoder().decode(content) : ''
@@ -12,7 +12,7 @@ export function readNumber(disk: Disk, path: string, done: (value: number | null
   })
 }
 
-/** Returns the step that replaces the file. */
+/** Returns a function that replaces the file with one that holds `value`. */
 // oxlint-disable-next-line max-params -- those of `replaceSmallFile`.
 export function writeNumber(disk: Disk, path: string, name: string, value: number): (done: Done<void>) => void {
   return replaceSmallFile(disk, path, name, new TextEncoder().encode(formatNumber(value)))

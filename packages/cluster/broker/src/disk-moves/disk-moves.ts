@@ -37,8 +37,8 @@ export class DiskMoves implements LogDirMoves {
   private readonly balancer: DiskBalancer
   private readonly running = new Map<ReplicaSlot, ReplicaMove>()
   /**
-   * Replicas outside their assigned directory: an operator has moved the log, or it remains from an earlier assignment
-   * to this broker.
+   * The replicas whose log is not in its assigned directory. Either an operator moved the log, or it is left over from
+   * an earlier assignment to this broker.
    */
   private readonly corrections = new Set<ReplicaSlot>()
   private readonly retryAtUs = new WeakMap<RequestedMove, number>()
@@ -130,7 +130,8 @@ export class DiskMoves implements LogDirMoves {
     if (directories.list.length > 1) moveList.set({ topicId, partition, directoryId, isAutomatic: false })
     const move = slot && this.running.get(slot)
     if (move !== undefined && move.target !== target) move.abort({ kind: 'interrupted', reason: 'it was cancelled' })
-    // As in Kafka, the directory is remembered, and the tool repeats its request until the replica exists.
+    // If the replica does not exist yet, remember the target directory but return an error, as Kafka does. The
+    // reassignment tool then retries.
     return found === null ? ErrorCode.REPLICA_NOT_AVAILABLE : ErrorCode.NONE
   }
 
@@ -239,8 +240,8 @@ export class DiskMoves implements LogDirMoves {
   }
 
   /**
-   * Whether a replica's log is outside its assigned directory. False if that directory is offline, because it may hold
-   * a newer log.
+   * Whether a replica's log is outside its assigned directory. Returns false while the assigned directory is offline,
+   * because a newer log may be there.
    */
   private isMisplaced(slot: ReplicaSlot): slot is ReplicaSlot & { readonly found: FoundLog } {
     const assigned = assignedDirectory(slot.image, this.env.config.nodeId)

@@ -170,7 +170,7 @@ export class ReplicaMove implements SlotMove {
   }
 
   /**
-   * Whether the replica may be suspended for the switch, which requires that the controller is likely to respond
+   * Whether the replica may be suspended to switch directories. We do so only when the controller is likely to respond
    * immediately.
    */
   private get maySwitch(): boolean {
@@ -246,8 +246,8 @@ function isBelow(path: string, directory: LogDirectory): boolean {
 }
 
 /**
- * Whether the copy should be retried. On a full disk it gives up instead, freeing its space for the replicas already
- * there.
+ * Whether the copy should be retried after this error. A full disk is not retried, because the replicas already on it
+ * need the space.
  */
 function isTransient(error: IoError): boolean {
   return isResourceShortage(error) && error.code !== 'ENOSPC'

@@ -37,8 +37,8 @@ interface Search {
 }
 
 /**
- * Finds the first record that a group has not read. Transaction markers, aborted records and compaction gaps take up
- * offsets but are never delivered, so most applications do not commit past them.
+ * Finds the first record that a group has not read. The committed offset may instead point at a transaction marker, an
+ * aborted record or a compaction gap, because most applications never commit past those.
  *
  * The tail cache is read synchronously. The disk or bucket is read only if an offset is unchanged for more than one
  * scan. The result stays cached while it is in use, even after retention deletes that part of the log.
@@ -65,7 +65,7 @@ export class FirstRecords {
     this.keptUs = keptMs * 1000
   }
 
-  /** A new scan begins. */
+  /** Starts a new lag scan. */
   begin(): void {
     this.scan++
     this.reads.begin(LIMITS.lagSearchReads)
@@ -97,7 +97,8 @@ export class FirstRecords {
     // Search again after a while, because compaction may have removed the record.
     if (isOld && isLocal(search)) search.foundUs = null
     this.continueSearch(search)
-    // Do not cache a hit at the offset itself. That is the usual case for an active group, and is cheap to find again.
+    // Do not cache the search if the record is right at the committed offset. That is the usual case for an active
+    // group, and is cheap to repeat.
     const isPlain = !isKnown && search.foundUs !== null && search.next === offset
     if (isKnown || (!isPlain && this.recent.size < LIMITS.lagSearches)) this.recent.set(key, search)
     return search.next

@@ -90,7 +90,7 @@ function partitionLag({ commit, logInfo, status, member, nowMs }: CommitInfo): P
   if (logInfo === null || logInfo.history === null || last === null) return { ...known, ...nothing }
   const { logStart } = last
   const logEnd = commit.share?.logEnd ?? last.logEnd
-  // Clients commit -1 for a partition in which they have no position.
+  // Report no lag for a negative offset. Clients commit -1 when they have no position in a partition.
   if (offset < 0) return { ...known, ...nothing, logStart, logEnd }
   const { next, hasLost } = computePosition(offset, logStart, logInfo.firstRecord)
   const lag = Math.max(0, logEnd - offset - skippedOffsets(commit, next))

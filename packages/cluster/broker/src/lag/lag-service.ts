@@ -88,7 +88,7 @@ export class LagService implements GroupLags {
     this.firstRecords.end()
   }
 
-  /** Another broker opens a stream to ask about logs that this one leads. */
+  /** Accepts a stream on which another broker requests the log bounds of partitions that we lead. */
   accept(hello: Hello, stream: PeerStream): Accepted | Refusal {
     const { world, membership, slots } = this.deps
     return acceptOffsetRequests({ world, membership, slots, firstRecords: this.firstRecords }, hello, stream)
@@ -109,7 +109,7 @@ export class LagService implements GroupLags {
     return this.report(group, new Map())
   }
 
-  /** `retentions` caches the retention of each topic. */
+  /** Builds a group's lag report. `retentions` caches each topic's retention settings. */
   private report(group: GroupView, retentions: Map<string, Retention>): GroupLag {
     const logInfo = (name: string, partition: number): LogInfo | null => {
       const topic = this.findTopic(name, partition)

@@ -7,7 +7,7 @@ import type { ReplicaSlots } from '../replicas/replica-slots.ts'
 import type { FirstRecords } from './first-records.ts'
 import { leaderBounds, type LogBounds } from './log-bounds.ts'
 
-/** A leader that doesn't respond in time is asked again by the next scan. */
+/** The timeout for a leader's response. After a timeout, the next scan tries again. */
 const TIMEOUT_US = 2_000_000
 
 export interface PartitionId {
@@ -122,7 +122,7 @@ function buildResponse(
     const replica = slots.local(topicId, partition)
     const bounds = leaderBounds(replica)
     if (replica === null || bounds === null) return []
-    // Also check the log start offset, where a group resumes if its committed offset is below it.
+    // If a committed offset is below the log start, search from the log start too, because the group will resume there.
     const starts = offsets.some((offset) => offset < bounds.logStart) ? [...offsets, bounds.logStart] : offsets
     const skips = starts.map((from) => ({ from, to: firstRecords.from(replica, from) }))
     return [{ topicId, partition, ...bounds, skips: skips.filter(({ from, to }) => to > from) }]

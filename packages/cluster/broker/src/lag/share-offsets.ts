@@ -61,7 +61,8 @@ function toShareOffset(summary: Summary | ErrorCode, bounds: LogBounds | undefin
   if (typeof summary === 'number') return { error: ErrorCode.COORDINATOR_NOT_AVAILABLE, ...UNKNOWN }
   const { startOffset, deliveryCompleteCount, leaderEpoch } = summary
   if (startOffset < 0 || bounds === undefined) return { error: ErrorCode.NONE, startOffset, leaderEpoch, lag: -1 }
-  // Account for the log start, because a share group's start offset follows it only while the group has members.
+  // Exclude deleted records from the lag. While a share group has no members, its start offset can fall below the log
+  // start.
   const lag = Math.max(0, bounds.highWatermark - Math.max(startOffset + deliveryCompleteCount, bounds.logStart))
   return { error: ErrorCode.NONE, startOffset, leaderEpoch, lag }
 }

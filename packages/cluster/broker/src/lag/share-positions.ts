@@ -62,7 +62,7 @@ export class SharePositions {
     this.isEnded = true
   }
 
-  /** Records a share partition's position. Its commit time is the time at which we first saw the progress. */
+  /** Records a share partition's position, using the time at which we first saw it advance as its commit time. */
   private add(
     { groupId, topicId, topic, partition }: NamedKey,
     { startOffset: offset, deliveryCompleteCount: finished }: Summary,

@@ -19,7 +19,7 @@ export class WatchedGroup {
   /** The last scan in which the group existed. */
   scan: number
   private topics = new Map<string, WatchedTopic>()
-  /** Partitions that the current scan has seen. The others are forgotten when it ends. */
+  /** The topics and partitions seen in the current scan. Any others are dropped when the scan ends. */
   private seen = new Map<string, WatchedTopic>()
 
   constructor(nowMs: number, scan: number) {
@@ -44,7 +44,7 @@ export class WatchedGroup {
     else this.seen.set(topic, { id, windows: new Map([[partition, window]]) })
   }
 
-  /** The scan has processed all commits of the group. */
+  /** Called when the scan has processed all of the group's commits. */
   endScan(scan: number): void {
     this.scan = scan
     this.topics = this.seen

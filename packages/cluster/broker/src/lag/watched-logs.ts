@@ -3,7 +3,7 @@ import type { TopicImage } from '@millrace/metadata'
 import type { PartitionId } from './offset-streams.ts'
 import type { Position } from './types.ts'
 
-/** The log of a partition that a group of this broker has committed offsets for. */
+/** A partition log for which one of this broker's groups has committed offsets. */
 export interface WatchedLog extends PartitionId {
   readonly history: LogHistory
   /** The last scan that needed the log. */

@@ -23,8 +23,8 @@ export interface Destination {
 type CloseCause = Parameters<PeerHandler['closed']>
 
 /**
- * A stream to another broker that works despite a network partition between the two. The controller cannot see such a
- * partition, so both brokers keep their roles.
+ * A stream to another broker that keeps working if the network between the two is partitioned. The controller cannot
+ * detect such a failure, so no failover would resolve it.
  *
  * If the direct stream does not open quickly, other brokers are asked to relay it (`relay.ts`). The first route to
  * connect carries all frames, which keeps them in order. If no route connects, the stream fails with the direct route's

@@ -8,7 +8,10 @@ export interface ExpectedBatches {
   readonly lastEpoch: number
   /** The replication session's leader epoch, which no batch may exceed. */
   readonly maxEpoch: number
-  /** Whether the log is empty. If so, its start offset may lie inside the first batch, because records were deleted. */
+  /**
+   * Whether the log is empty. An empty log also accepts a batch that straddles its start offset, as happens after
+   * records are deleted.
+   */
   readonly empty: boolean
 }
 

@@ -50,8 +50,8 @@ interface StagedAppend {
 }
 
 /**
- * The batches that a replica gets from its leader: checked on arrival, and written at the end of the turn with one
- * write.
+ * Handles the batches that a follower receives from its leader. They are validated on arrival, and written together at
+ * the end of the event loop turn.
  */
 export class FollowerAppends {
   private readonly replica: FollowerReplica
@@ -112,7 +112,7 @@ export class FollowerAppends {
     })
     if (checked.problem !== null) return checked.problem
     const { endOffset, lastEpoch, bytes } = checked
-    // The leader compacts only below its high watermark.
+    // Look for compaction gaps only below the leader's high watermark, because nothing above it is compacted.
     const isCompacted = baseOffset < highWatermark && checked.batches.some(hasOffsetGaps)
     const compactedEnd = isCompacted ? highWatermark : (staged?.compactedEnd ?? 0)
     this.batchCount += checked.batches.length
@@ -254,7 +254,7 @@ export interface Truncation {
   /** The log end offset before and after the truncation. */
   readonly from: number
   readonly to: number
-  /** The whole log was deleted. */
+  /** Whether the whole log was deleted. */
   readonly restarted: boolean
   readonly wasEmpty: boolean
 }

@@ -11,8 +11,8 @@ import type { ReplicaSlots } from './replica-slots.ts'
  */
 const PROBATION_US = 10_000_000
 /**
- * The probation doubles, up to this limit, if a disk stalls again within this time of recovering. Some disks stall only
- * under load.
+ * The maximum probation time. The probation doubles each time a disk stalls again within this time of recovering,
+ * because some disks stall only under load.
  */
 const MAX_PROBATION_US = 600_000_000
 
@@ -52,7 +52,7 @@ export class FullDirectories {
     this.deps = deps
   }
 
-  /** A write failed for lack of disk space, file descriptors or memory. */
+  /** Called when a write fails for lack of disk space, file descriptors or memory. */
   writeRefused(replica: BrokerReplica, error: IoError): void {
     if (error.code !== 'ENOSPC' && !replica.directory.stalled && this.refused.size === 0) {
       const { topic, partition } = replica

@@ -5,13 +5,13 @@ const CHECKPOINT_RETRY_US = 1_000_000
 
 /** Reacts to failures of the log. */
 export interface GuardedLogOwner {
-  /** Nothing was appended, because the disk is full or the process lacks resources. */
+  /** Called when an append wrote nothing, because the disk is full or the process lacks resources. */
   full(error: IoError): void
-  /** The disk failed, and can't be trusted any more. */
+  /** Called when the disk has failed and must no longer be used. */
   failed(error: IoError): void
   /** Called when this log is damaged but the disk is healthy. */
   quarantined(reason: string): void
-  /** Appends are possible again, after `appendsBlocked` was true. */
+  /** Called when `appendsBlocked` becomes false again. */
   released(): void
 }
 
@@ -39,7 +39,7 @@ export class GuardedLog {
     this.writtenMs = log.inspection.segments.findLast(({ size }) => size > 0)?.createdMs ?? 0
   }
 
-  /** Nothing may be appended until `released` is called. */
+  /** Whether appends are blocked. The owner's `released` is called when they may resume. */
   get appendsBlocked(): boolean {
     return this.holds > 0
   }

@@ -25,8 +25,8 @@ export interface LeaderAppendsDeps {
 }
 
 /**
- * Replaces NOT_LEADER_OR_FOLLOWER for an acks=1 batch that waited for the high watermark. Clients take that error to
- * mean "not written", but this batch may have been.
+ * Wraps the callback of an acks=1 batch that waits for the high watermark, to replace NOT_LEADER_OR_FOLLOWER. Clients
+ * take that error to mean "not written", but the batch may be in the log.
  */
 function withUnknownOutcome(callback: AppendCallback): AppendCallback {
   const wrapped: AppendCallback = (error, ...result) =>
@@ -70,7 +70,8 @@ export class LeaderAppends implements ProducedBatches {
     const { replica } = this
     const error = replica.leaderError()
     if (error !== ErrorCode.NONE) return error
-    // This error is retriable, so clients retry until the mirror topic is promoted, or the topic is restored.
+    // Reject writes to a topic that is being mirrored or restored. The error is retriable, so clients keep trying until
+    // the topic becomes writable.
     if (replica.settings.mirror !== null || replica.settings.isLoading) return ErrorCode.NOT_ENOUGH_REPLICAS
     if (replica.unwritable || replica.directory.unwritableReason !== null) return ErrorCode.KAFKA_STORAGE_ERROR
     return acks === -1 && !replica.machine.enoughReplicas ? ErrorCode.NOT_ENOUGH_REPLICAS : ErrorCode.NONE
@@ -131,7 +132,7 @@ export class LeaderAppends implements ProducedBatches {
     const { logStart } = this.replica
     // Acknowledge an acks=1 duplicate now if it is safe from a crash. Otherwise it waits as with acks=all.
     if (acks === 1 && !this.log.mayLose(lastOffset + 1)) {
-      // If the first request had acks=all, the batch may still be in memory only.
+      // Write out the original batch first. If it was sent with acks=all, it may still be only in memory.
       if (!this.log.preserve(lastOffset + 1)) return responses.fail(callback, ErrorCode.KAFKA_STORAGE_ERROR)
       return responses.succeed({ callback, baseOffset, logAppendTimeMs }, logStart)
     }
@@ -165,7 +166,7 @@ export class LeaderAppends implements ProducedBatches {
       logAppendTimeMs: settings.logAppendTime ? nowMs : -1,
     }
     const written = queue.assignOffsets(assignment)
-    // Records acknowledged with acks=1 must survive a crash of the process.
+    // `writeThrough` is set for acks=1 batches, because once acknowledged they must survive a process crash.
     if (!this.log.tryAppend(written.batches, nowMs, written.writeThrough))
       return this.failStaged(ErrorCode.KAFKA_STORAGE_ERROR)
     const { endOffset } = log
@@ -193,7 +194,7 @@ export class LeaderAppends implements ProducedBatches {
     this.timer ??= this.deps.world.timers.after(MAX_WAIT_US, () => this.failStaged(ErrorCode.REQUEST_TIMED_OUT))
   }
 
-  /** The first `count` staged batches have left the queue. */
+  /** Called when the first `count` staged batches have left the queue. */
   private drained(count = Infinity): void {
     this.timer?.cancel()
     this.timer = null

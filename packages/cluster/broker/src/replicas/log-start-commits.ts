@@ -41,8 +41,8 @@ export class LogStartCommits {
 
   raise(offset: number): void {
     const { deletedEnd, machine, settings } = this.replica
-    // Mirror topics skip the commit, because each leader fetches the log start from the source. That offset can also
-    // fall inside a batch, where mirroring could not resume.
+    // Commit nothing for a mirror topic, whose leader takes the log start from the source cluster. Besides, that offset
+    // can fall inside a batch, and mirroring could not resume there.
     if (offset <= deletedEnd || settings.mirror !== null) return
     this.unsupportedEnd = 0
     const { leaderEpoch } = machine

@@ -15,8 +15,8 @@ interface MirrorAppendsDeps {
 }
 
 /**
- * The batches that a leader mirrors from a topic of another cluster, or loads from a restore point. They keep their
- * offsets, and are replicated like all others.
+ * Appends the batches that a leader mirrors from another cluster or loads from a restore point. They keep their
+ * offsets, and are replicated as usual.
  */
 export class MirrorAppends implements CopiedLog, LoadedLog {
   private readonly replica: LeaderReplica

@@ -93,8 +93,8 @@ export function assignedDirectory({ replicas, directories }: PartitionImage, nod
 }
 
 /**
- * Whether this broker's replica was restored from a disk backup. It also checks the partition's metadata, because a new
- * generation clears the directory's `outdated` flag.
+ * Whether this broker's replica was restored from a disk backup. The directory's `outdated` flag is cleared when its
+ * generation advances, so we check the partition's metadata too.
  */
 export function isStaleCopy(image: PartitionImage, nodeId: number, { brokers }: ClusterImage): boolean {
   const isOutdated = brokers.get(nodeId)?.outdated.includes(assignedDirectory(image, nodeId) ?? '') === true

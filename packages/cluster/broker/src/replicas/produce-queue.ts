@@ -132,7 +132,10 @@ export class ProduceQueue {
     return { batches, baseOffset: assignment.baseOffset, endOffset: next, bytes, writeThrough }
   }
 
-  /** The batches were written. Acknowledges acks=1; acks=all waits for the high watermark. */
+  /**
+   * Called after the batches are written. Acknowledges acks=1 requests, and leaves acks=all requests waiting for the
+   * high watermark.
+   */
   written(assignment: OffsetAssignment, logStart: number): void {
     const { logAppendTimeMs } = assignment
     let baseOffset = assignment.baseOffset
@@ -293,7 +296,7 @@ export class AppendResponses {
     this.add({ callback, error, baseOffset: -1, logStart: -1, logAppendTimeMs: -1 })
   }
 
-  /** The log has rejected the batch. The response includes the log start offset. */
+  /** Queues the response for a batch that the log has rejected. It includes the log start offset. */
   reject(rejection: Required<Pick<AppendResponse, 'callback' | 'error' | 'message' | 'logStart'>>): void {
     this.add({ ...rejection, baseOffset: -1, logAppendTimeMs: -1 })
   }

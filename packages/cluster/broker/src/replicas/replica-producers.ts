@@ -45,7 +45,7 @@ export class ReplicaProducers implements BatchObserver, LargeState {
   /** The offset of the loaded snapshot. A snapshot does not record which transactions ended shortly before it. */
   private loadedAt = -1
   private expiry: Steps<number> | null = null
-  /** Reused for all batches, to save allocations. */
+  /** A scratch header that is reused for every batch, to avoid allocations. */
   private readonly header = {
     producerId: -1,
     producerEpoch: -1,

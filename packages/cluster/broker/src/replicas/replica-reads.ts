@@ -215,12 +215,13 @@ export class ReplicaReads {
     const error = readError(replica, currentLeaderEpoch)
     if (error !== ErrorCode.NONE) return void this.world.timers.after(0, () => done(error, null))
     const respond: Found = (failure, hit) => {
-      // The leadership may have changed during the search.
+      // Check the leadership again, because it may have changed during the search.
       const now = failure === ErrorCode.NONE ? readError(replica, currentLeaderEpoch) : failure
       if (now !== ErrorCode.NONE) return done(now, null)
       if (hit !== null && hit.offset < replica.logStart) return done(ErrorCode.OFFSET_NOT_AVAILABLE, null)
       if (hit !== null && hit.offset < readableEnd(replica, isolation)) return done(now, hit)
-      // A new leader doesn't know yet whether the records above its high watermark are committed.
+      // No readable record matches. A new leader returns an error instead, because it does not know yet whether the
+      // records above its high watermark are committed.
       done(replica.machine.canServeLatest ? now : ErrorCode.OFFSET_NOT_AVAILABLE, null)
     }
     const found: Done<TimestampHit | null> = (failure, hit) => {
@@ -257,7 +258,7 @@ export class ReplicaReads {
     const error = readError(replica, currentLeaderEpoch, leaderOnly)
     if (error !== ErrorCode.NONE) return { error, epoch: -1, endOffset: -1 }
     const { machine, log } = replica
-    // The leader's epoch counts even before it has written anything.
+    // On a leader, the current epoch is valid even if it has no records yet.
     const newest = machine.role === 'leader' ? machine.leaderEpoch : log.lastEpoch
     if (epoch < 0 || epoch > newest) return { error, epoch: -1, endOffset: -1 }
     if (epoch === newest) return { error, epoch, endOffset: log.endOffset }
@@ -288,7 +289,7 @@ export class ReplicaReads {
   }
 
   private readFailed(replica: ReplicaState, error: IoError): void {
-    // The stall has been logged already.
+    // Do not log read errors from a stalled disk, because the stall itself is already logged.
     if (replica.directory.stalled) return
     this.world.log.error(
       { topic: replica.topic, partition: replica.partition, error },
@@ -357,8 +358,8 @@ function withAborted({ producers }: ReplicaState, offset: number, slice: LogSlic
  * Returns the preferred read replica, or -1 for this replica. A leader lets the selector pick among the followers that
  * have the offset.
  *
- * A follower redirects reads of remote records to the leader. After an error, kafkajs would rejoin its group and fetch
- * from the same follower again.
+ * A follower redirects reads of remote records to the leader. It cannot return an error instead, because kafkajs would
+ * rejoin its group and fetch from the same follower again.
  */
 function preferredReadReplica(
   replica: ReplicaState,

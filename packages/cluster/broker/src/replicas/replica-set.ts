@@ -62,7 +62,7 @@ export class ReplicaSet implements ReplicaOwner {
     this.reports = new ReplicaReports(config.nodeId, disks.directories, replicaDeps.membership.quarantines)
   }
 
-  /** Some logs are still being created. */
+  /** Whether any logs are still being created. */
   get isCreating(): boolean {
     return this.creating > 0
   }
@@ -72,14 +72,14 @@ export class ReplicaSet implements ReplicaOwner {
     return this.postponed !== null
   }
 
-  /** A quarantined replica is still in ISR or ELR: the controller has not removed it yet. */
+  /** Whether the controller has yet to remove a quarantined replica from the ISR or ELR. */
   get hasUnresolvedQuarantine(): boolean {
     for (const { quarantine, image } of this.slots.slots())
       if (quarantine !== null && isReliedOn(image, this.nodeId)) return true
     return false
   }
 
-  // Changes of the metadata.
+  // Metadata changes.
 
   /**
    * Applies a metadata change in steps. The image must contain this broker's current registration, and must not change
@@ -133,8 +133,7 @@ export class ReplicaSet implements ReplicaOwner {
       return
     }
     if (slot === undefined) return this.add(image)
-    // The controller has assigned another directory in place of an offline one: the replica starts with an empty log
-    // there.
+    // If the controller has replaced an offline directory with another one, start the replica there with an empty log.
     const isMoved = assignedDirectory(slot.image, this.nodeId) !== assignedDirectory(image, this.nodeId)
     if (slot.phase === 'offline' && isMoved && slot.move === null) return this.add(image)
     // Advance the directory generations when the ISR shrinks. Fewer replicas now hold new records, so a restored copy
@@ -216,16 +215,16 @@ export class ReplicaSet implements ReplicaOwner {
     const directory = assignedDirectory(image, this.nodeId)
     const isUnassigned = directory === UNASSIGNED
     const hiddenIn = this.started ? null : this.directories.findUnreadable(image)
-    // The assigned directory is offline or was removed. The replica stays offline until it returns or another directory
-    // is assigned.
+    // If the assigned directory is offline or was removed, keep the replica offline until that directory returns or
+    // another is assigned.
     if (directory !== null && !isUnassigned && !this.directories.has(directory)) slot.phase = 'offline'
     else if (hiddenIn !== null && image.replicas.length === 1) this.leaveOffline(slot, hiddenIn)
     else if (this.isLogMissing(image) && isStaleCopy(image, this.nodeId, this.replicaDeps.membership.image))
       this.enterQuarantine(slot, { reason: NOT_IN_BACKUP, blank: false })
     else if (this.isLogMissing(image) && image.replicas.length > 1)
       this.enterQuarantine(slot, { reason: LOG_MISSING, blank: this.directories.areAllOnline && hiddenIn === null })
-    // If the partition directory is unreadable, wait for a leader to copy from. An empty log would replace it and look
-    // as if it never had records.
+    // Create a log only if no unreadable partition directory exists. Otherwise wait for a leader to copy from, because
+    // an empty log would hide that the replica once had records.
     else if (!isUnassigned && hiddenIn === null) this.create(slot)
     else {
       slot.phase = 'quarantined'
@@ -403,8 +402,8 @@ export class ReplicaSet implements ReplicaOwner {
   }
 
   /**
-   * Replaces the log with an empty one, once the replica is in neither ISR nor ELR and the partition has a leader to
-   * copy from. A replica that never had a log may be that leader itself.
+   * Replaces a quarantined log with an empty one, once the replica has left the ISR and ELR and the partition has a
+   * leader to copy from. If the replica never had a log, it may be the leader itself.
    */
   private tryReplace(slot: ReplicaSlot): void {
     const { leader } = slot.image

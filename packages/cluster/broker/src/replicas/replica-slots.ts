@@ -32,7 +32,7 @@ export interface Quarantine {
 
 /** The running move of a replica to another log directory. */
 export interface SlotMove {
-  /** The replica is suspended, and only the move may put it back into service. */
+  /** Whether the replica is suspended for the directory switch. Only the move may put it back into service. */
   readonly isSwitching: boolean
   partitionChanged(): void
   removed(): void
@@ -41,8 +41,8 @@ export interface SlotMove {
 /** A partition that the metadata assigns to this broker, and the state of its replica. */
 export interface ReplicaSlot {
   /**
-   * When the slot was added or was suspended for a disk move. Requests wait for the replica for a limited time from
-   * then.
+   * When the slot was added or was suspended for a disk move. The time that requests may wait for the replica is
+   * measured from this point.
    */
   pendingSinceUs: number
   image: PartitionImage

@@ -6,7 +6,7 @@ import type { LogDirectory } from '../directories/log-directory.ts'
 import type { ReplicaProducers } from './replica-producers.ts'
 import type { TopicSettings } from './topic-settings.ts'
 
-/** The view of a replica that the read and append paths use. It deliberately gives them no access to each other. */
+/** The view of a replica that the read and append paths use. It deliberately hides each path from the other. */
 export interface ReplicaState {
   readonly topic: string
   readonly partition: number
@@ -34,7 +34,7 @@ export interface ReplicaState {
   leaderError(): ErrorCode
 }
 
-/** A replica as the append paths of a leader see it. */
+/** The view of a replica that the leader's append paths use. */
 export interface LeaderReplica extends ReplicaState {
   /** Reports a write up to `endOffset` to the state machine, and schedules its replication. */
   appended(endOffset: number): void

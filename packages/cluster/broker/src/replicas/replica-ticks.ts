@@ -12,7 +12,7 @@ const IDLE_TICKS_PER_LAG_TIME = 6
 const MIN_BUCKETS = 10
 
 export interface Tickable {
-  /** While this is positive, the replica receives every tick, and decrements it each time. */
+  /** The remaining number of ticks for which the replica counts as busy. A busy replica receives every tick. */
   readonly dueTicks: number
   tick(nowUs: number): void
 }

@@ -65,7 +65,7 @@ export interface FollowerSender {
   close(): void
 }
 
-/** Takes replicas out of service that cannot continue with their log. */
+/** Takes a replica out of service when its log becomes unusable. */
 export interface ReplicaOwner {
   /** Quarantines a replica with a damaged log. `hasAcked` means that its leader may still consider it intact. */
   quarantine(replica: BrokerReplica, reason: string, hasAcked?: boolean): void
@@ -78,8 +78,8 @@ export interface CutPin {
   /** While the hold is active, the high watermark does not advance. */
   readonly hold: { readonly isActive: boolean }
   /**
-   * The last stable offset at the cut. Compaction must not let a transaction that was open then replace a value,
-   * because a restore may abort it.
+   * The last stable offset when the restore point was taken. Compaction must not let later records replace earlier
+   * values, because a restore may abort their transactions.
    */
   readonly stableEnd: number
   /** The start of the offset range that may need to be uploaded. */
@@ -123,9 +123,9 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
   /** The leader's append paths, for produced batches and for batches mirrored from another cluster. */
   readonly produced: LeaderAppends
   readonly copied: MirrorAppends
-  /** Batches and markers of transactions, while this replica leads. */
+  /** The leader's append path for transactional batches and markers. */
   readonly transactions: TransactionalAppends
-  /** Batches from the leader, while this replica follows. */
+  /** The follower's append path for batches from the leader. */
   readonly replicated: FollowerAppends
   /** The followers of this leader. */
   readonly sessions: FollowerSender[] = []
@@ -204,7 +204,7 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
     return this.endError
   }
 
-  // Requests of clients.
+  // Client requests.
 
   fetchState(offset: number, limits: ReadLimits): FetchState {
     return this.deps.reads.fetchState(this, offset, limits)
@@ -259,7 +259,7 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
     const start = Math.max(target, this.logStart)
     this.logStartCommits ??= new LogStartCommits(this, this.deps, this.logStartWaiters)
     this.logStartCommits.raise(start)
-    // Only a tiered log waits for the controller to commit the new start. Other logs must free their space even if the
+    // An untiered log advances its start without waiting for the controller, so that it can free space even if the
     // controller's disk is full too.
     if (!this.settings.config.remoteStorageEnable) this.moveLogStart(start)
     this.touch()
@@ -286,7 +286,7 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
     return this.deps.membership.serving() ? this.endError : ErrorCode.NOT_LEADER_OR_FOLLOWER
   }
 
-  // Events of the broker and the log.
+  // Broker and log events.
 
   step(input: PartitionInput): void {
     if (this.endError !== ErrorCode.NONE) return
@@ -307,7 +307,7 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
     this.applyOutput(this.machine.step({ kind: 'tick', nowUs }))
   }
 
-  /** The committed metadata of the partition, the topic or a broker changed. */
+  /** Called when the committed metadata of the partition, its topic or a broker changes. */
   update(image: PartitionImage, state: PartitionState, brokers: ReadonlyMap<number, BrokerState>): void {
     assert(image.topicId === this.topicId && image.partition === this.partition, 'the image is of another partition')
     this.image = image
@@ -396,7 +396,7 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
   }
 
   handleLeaderMessage(from: number, message: FromLeader): void {
-    // Messages apply in the order in which they were sent, so earlier batches are written first.
+    // Preserve the message order: attach a progress message to the staged batches, or else write those batches first.
     if (message.kind === 'progress' && this.replicated.stageProgress(from, message)) return
     this.replicated.write()
     this.step({ kind: 'fromLeader', from, message })
@@ -450,7 +450,7 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
     this.touch()
   }
 
-  /** A follower has reported its log start. */
+  /** Called when a follower reports its log start offset. */
   followerReported(): void {
     if (!this.logStartWaiters.empty) this.touch()
   }
@@ -538,7 +538,7 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
     if (this.watchers.size > 0 || !this.logStartWaiters.empty) this.touch()
   }
 
-  /** `epoch` is -1 if this replica does not lead any more. */
+  /** Handles a leadership change. `epoch` is -1 if this replica no longer leads. */
   private leadershipChanged(epoch: number): void {
     this.knownEpoch = epoch
     const { role, highWatermark } = this.machine

@@ -9,7 +9,7 @@ import type { BrokerReplica } from './replica.ts'
 import type { ReplicaSlot, ReplicaSlots } from './replica-slots.ts'
 
 /**
- * How long a request waits for a log to be created. Beyond that, the disk is overloaded or hung, and must not block the
+ * How long a request waits for a log to be created. The limit keeps an overloaded or hung disk from blocking the
  * request's other partitions.
  */
 export const CREATION_WAIT_US = 10_000_000

@@ -132,6 +132,7 @@ function stricterLimit(limit: number, other: number): number {
 }
 
 /**
- * A mirror topic has the same records as its source: it follows the source's log start, and is not compacted locally.
+ * Disables local cleanup for a mirror topic. To keep the same records as its source, the topic only follows the
+ * source's log start.
  */
 export const NO_CLEANUP = { retentionMs: -1, retentionBytes: -1, cleanupPolicy: ['delete'] } as const

@@ -18,8 +18,8 @@ export interface TransactionalAppendsDeps {
   readonly counters: BrokerCounters
   readonly responses: AppendResponses
   /**
-   * Asks the coordinator whether a partition belongs to a transaction, and adds it if the client leaves that to the
-   * broker.
+   * Verifies with the coordinator that a partition belongs to a transaction. For clients that do not add partitions
+   * themselves, it also adds the partition.
    */
   readonly verifier: TransactionVerifier
 }
@@ -59,8 +59,8 @@ export class TransactionalAppends implements ReplicaTransactions, CoordinatedTra
   }
 
   append(batch: Uint8Array, acks: 0 | 1 | -1, callback: AppendCallback, transaction: ProducedTransaction): void {
-    // Skip verification if the topic rejects writes. It must not join the transaction, because it might reject the
-    // marker too.
+    // Skip verification if the topic rejects writes. Its partition must not be added to the transaction, because it
+    // might reject the marker too.
     if (this.replica.settings.writeRefusal !== null) return this.appends.append(batch, acks, callback)
     const producer = { producerId: producerId(batch, 0), producerEpoch: producerEpoch(batch, 0) }
     const client = transaction.isSerial === true ? 'serial' : 'client'
@@ -98,8 +98,8 @@ export class TransactionalAppends implements ReplicaTransactions, CoordinatedTra
 
   end(marker: TransactionMarker, done: (error: ErrorCode) => void): void {
     const { deps, replica } = this
-    // A topic that is being mirrored or restored accepts no markers and needs none: the transaction wrote to a deleted
-    // topic of the same name.
+    // Write no marker to a topic that is being mirrored or restored. The transaction must have written to an earlier,
+    // deleted topic of the same name.
     const isCopy = replica.settings.writeRefusal !== null && replica.settings.closure === null
     if (isCopy && !replica.producers.hasOpenTransaction(marker.producerId)) return done(replica.leaderError())
     const error = this.markerError(marker)

@@ -129,7 +129,7 @@ export class FollowerStream {
     this.wake()
   }
 
-  /** The replica doesn't follow this leader any more. */
+  /** Called when the replica stops following this leader. */
   forget(replica: BrokerReplica): void {
     const session = this.newest.get(replica)
     if (session === undefined) return
@@ -307,7 +307,7 @@ export class FollowerStream {
     stream?.close(reason)
   }
 
-  /** The stream has ended, and with it every session. */
+  /** Ends all sessions after the stream has closed. */
   private lost(): void {
     const wasOpen = this.isOpen
     this.stream = null

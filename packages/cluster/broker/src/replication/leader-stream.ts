@@ -136,7 +136,7 @@ export class LeaderStream implements PeerHandler, SessionStream {
     this.queue.end(session)
   }
 
-  /** The records that the follower needs next were deleted. It resets its log when it learns the new log start. */
+  /** Sends the new log start to a follower whose next records were deleted, so that it resets its log. */
   private belowLogStart(session: SendSession): void {
     const { replica, brokerId: to } = session
     const { topic, partition, machine, log } = replica

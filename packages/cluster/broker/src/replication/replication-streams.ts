@@ -117,7 +117,7 @@ export class ReplicationStreams {
     if (leader !== -1) this.retain(leader)
   }
 
-  /** Brokers were registered, restarted, moved or removed. */
+  /** Called when brokers register, restart, change their address or are removed. */
   brokersChanged(brokers: Iterable<number>): void {
     for (const id of brokers) {
       const epoch = this.deps.membership.image.brokers.get(id)?.epoch ?? -1

@@ -140,7 +140,10 @@ export class ReplicationThrottle {
   }
 }
 
-/** Deliberately not frozen: V8 does not optimize loops over frozen arrays, and every append runs two such loops. */
+/**
+ * A shared empty list. It is not frozen, because every append loops over it twice and V8 does not optimize loops over
+ * frozen arrays.
+ */
 const NONE: readonly TokenBucket[] = []
 /** Caps the throttle delay, so that a session still retries when the rate is near zero. */
 const MAX_WAIT_US = 1_000_000

@@ -8,8 +8,8 @@ import type { SendSession } from './send-session.ts'
 /** Catch-up traffic may use at most half of the flow control window, so that in-sync replicas do not fall behind. */
 const catchUpWindowBytes = (): number => LIMITS.replicationWindowBytes / 2
 /**
- * The bytes that one partition may send before the next partition's turn. A frame above this size is also exempt from
- * lingering.
+ * How many bytes one partition may send before the next partition's turn. After a frame larger than this, new batches
+ * are sent without lingering.
  */
 const partitionShareBytes = (): number => Math.floor(LIMITS.replicationFrameBytes / 4)
 /**
@@ -52,7 +52,7 @@ export interface SendQueueDeps {
   readonly counters: BrokerCounters
   /** Schedules `fill` for the end of the event loop turn. */
   wake(): void
-  /** The records that the session needs next were deleted. */
+  /** Called when the records that the session needs next have been deleted. */
   belowLogStart(session: SendSession): void
 }
 
@@ -78,8 +78,8 @@ export class SendQueue {
 
   constructor(deps: SendQueueDeps) {
     this.deps = deps
-    // Allow for two sets of read buffers: the reads in flight when the window filled up, and those in flight when its
-    // reserve filled up.
+    // Allow for two sets of read buffers. Reads may be in flight when the flow control window fills, and again when its
+    // reserve (`RESERVE_FACTOR`) fills.
     trackRetained('the send queue', () => {
       const views = this.catchUps.flatMap(({ slice }) => slice?.parts ?? [])
       return { views, limitBytes: catchUpWindowBytes(), spareBuffers: 2 * this.reads.size * Math.ceil(maxReads()) }
@@ -132,7 +132,7 @@ export class SendQueue {
     this.lingerTimer = null
   }
 
-  /** Whether recent batches wait until the last frame is acknowledged. */
+  /** Whether newly appended batches should wait for the previous frame's acknowledgement. */
   private shouldLinger(): boolean {
     if (this.tails.length === 0 || this.inFlight === 0 || this.sentBytes > partitionShareBytes()) return false
     const leftUs = this.sentUs + LINGER_US - this.deps.clock.monotonicUs()
@@ -244,8 +244,8 @@ export class SendQueue {
       this.reads.set(directory, this.countReads(session) - 1)
       this.wakeIfWaiting()
       if (session.ended) return
-      // Falling below the log start is routine for a tiered log. Do not back off, or the log start would move further
-      // ahead.
+      // If the follower has fallen below the log start, which is routine for a tiered log, notify it at once. During a
+      // backoff, the log start would move further ahead.
       if (session.next < log.logStart) this.deps.belowLogStart(session)
       else if (error !== null || late.bytes === 0) this.pause(session, error)
       else this.readCompleted(session, late)

@@ -26,12 +26,12 @@ export class SendSession implements FollowerSender {
   readonly session: number
   /** The offset to send next. */
   next: number
-  /** The session is in a queue of its stream. */
+  /** Whether the session is in one of its stream's send queues. */
   queued = false
   /** Whether a log read is in progress. Its result is kept in `slice` until it is sent. */
   reading = false
   slice: LogSlice | null = null
-  /** After a failed read nothing is read before this time. */
+  /** The time until which reads are paused after a failed read. */
   pausedUntilUs = 0
   ended = false
   private ackedEnd = -1
@@ -55,12 +55,12 @@ export class SendSession implements FollowerSender {
     this.stream.closeSession(this)
   }
 
-  /** Everything that was sent is acknowledged. */
+  /** Whether the follower has acknowledged everything that was sent. */
   get isIdle(): boolean {
     return this.head === this.sent.length
   }
 
-  /** Batches up to `endOffset` were sent. */
+  /** Records that batches up to `endOffset` were sent. */
   record(endOffset: number, bytes: number, catchUp: boolean): void {
     this.sent.push({ endOffset, bytes, catchUp })
   }

@@ -50,7 +50,8 @@ export class Archiver {
       this.write(records, (error, written) => {
         if (this.isEnded) return
         if (error !== ErrorCode.NONE) failure = error
-        // A retry must not repeat the dead letters that were committed before the error.
+        // Archive the records whose dead letters were committed, even after an error, so that a retry does not write
+        // them again.
         const { firstOffset } = records
         const lastOffset = error === ErrorCode.NONE ? records.lastOffset : firstOffset + written - 1
         if (lastOffset >= firstOffset) this.owner.machine.archived({ firstOffset, lastOffset })

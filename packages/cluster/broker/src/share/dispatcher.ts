@@ -10,8 +10,9 @@ import { StateWriter, type WriterOwner } from './state-writer.ts'
 import type { Acknowledgement, Acquired, AcquiredRange, AcquireLimits } from './types.ts'
 
 /**
- * A leader may deliver records for this long after starting a state write that succeeded. A new leader waits out this
- * lease after reading the state, so a stale leader never redelivers records that were finished under its successor.
+ * The lease during which a leader may deliver records, measured from the start of its last successful state write. A
+ * new leader waits this long after reading the state, so a stale leader never redelivers records that were finished
+ * under its successor.
  */
 const LEASE_US = 250_000
 const HANDOVER_US = 300_000
@@ -48,7 +49,7 @@ export class Dispatcher implements WriterOwner {
   private readonly fetches: Fetch[] = []
   private settings: ShareSettings
   private handover: Timer | null = null
-  /** The high watermark, or the last stable offset. */
+  /** The end of the readable log: the high watermark, or the last stable offset for `read_committed`. */
   private readableEnd = 0
   private replicaRevision: number | null = null
   private isServing = false

@@ -86,8 +86,8 @@ export class Reader implements ShareReader, WaitingReader {
 
   private check(): void {
     this.unchecked?.writer.commit(0, (error) => {
-      // A timeout also ends the check: no records are acquired while writes are failing, and the next successful write
-      // verifies the state anyway.
+      // Treat a timeout as success. That is safe, because no records are acquired while writes fail, and the next
+      // successful write verifies the state.
       if (error === ErrorCode.NONE || error === ErrorCode.REQUEST_TIMED_OUT) this.unchecked = null
     })
   }

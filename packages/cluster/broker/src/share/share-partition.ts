@@ -28,7 +28,7 @@ export interface WaitingReader {
  * leadership ends, and wakes the readers. Readers stay open across these changes.
  */
 export class SharePartition {
-  /** Null unless the state is loaded. */
+  /** The partition's dispatcher, or null while its state is not loaded. */
   dispatcher: Dispatcher | null = null
   private readonly deps: ShareDeps
   readonly key: SharePartitionKey

@@ -54,8 +54,8 @@ export class StateLoader {
 }
 
 /**
- * Truncates the state to the end of the leader epoch that wrote it. After an unclean election, it may describe lost
- * records whose offsets have been reused. Its writer cannot have known any record of a later epoch.
+ * Truncates the share state to the end offset of the leader epoch that wrote it. After an unclean election, the state
+ * may describe lost records whose offsets a later epoch has reused.
  */
 function fitToLog(leadership: Leadership, stored: { state: ShareState; writerEpoch: number }, done: Loaded): void {
   const { deps, replica, leaderEpoch } = leadership

@@ -19,9 +19,9 @@ interface Waiter {
 
 export interface WriterOwner {
   readonly machine: DeliveryMachine
-  /** A write has succeeded or failed. */
+  /** Called after each write, whether it succeeded or failed. */
   changed(): void
-  /** The state belongs to another leader, or was reset or deleted. */
+  /** Called when another leader has taken over the state, or the state was reset or deleted. */
   fenced(error: ErrorCode): void
 }
 
@@ -32,7 +32,7 @@ export interface WriterOwner {
  * current state until it succeeds or is fenced.
  */
 export class StateWriter {
-  /** When the last successful write began. No later leader had read the state at that time. */
+  /** When the last successful write began. Its success proves that no newer leader had read the state by then. */
   confirmedUs = -Infinity
   isFailing = false
   private readonly leadership: Leadership
@@ -42,7 +42,7 @@ export class StateWriter {
   /** The callers that are waiting for the next write. */
   private waiters: Waiter[] = []
   private storedRevision = -1
-  /** A write is scheduled, in flight, or waits for its retry. */
+  /** Whether a write is scheduled, in flight, or waiting to be retried. */
   private isBusy = false
   private retry: Timer | null = null
   private ended: ErrorCode = ErrorCode.NONE

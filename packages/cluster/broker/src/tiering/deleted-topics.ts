@@ -58,8 +58,8 @@ export class DeletedTopics {
   }
 
   /**
-   * Adds a job that purges a deleted topic. Its follow-up sweep waits for in-flight writes to time out. The wait is
-   * capped, because restarts would interrupt a full day's sweep interval.
+   * Adds a job that purges a deleted topic, and sweeps again once any in-flight writes have timed out. That delay is
+   * capped, because a restart could interrupt a day-long sweep interval.
    */
   private addPurge(topic: string, topicId: Uuid): RunningJob {
     const { world, io, counters, protection } = this.deps

@@ -159,8 +159,8 @@ function leaderPartition(replica: BrokerReplica, mode: LeaderPartition['mode'], 
         machine.highWatermark,
         clock.earliestMs(),
       ),
-    // Never correct a segment's largest timestamp backwards. If it came from a fast clock, it masks the timestamps of
-    // newer records.
+    // Only ever correct the timestamp forwards. If a segment's largest timestamp came from a fast clock, the segment
+    // may also hold records that are newer than the corrected value.
     ageMs: (timestamp) => clock.earliestMs() - Math.max(timestamp, clock.timestampCorrection()(timestamp)),
     isClockNew: () => clock.isNew,
     nowUs: () => world.clock.monotonicUs(),

@@ -3,7 +3,7 @@ import type { ReadStatus } from '@millrace/tiering'
 /** The kinds of calls to the bucket. An `upload` of a large segment is several requests to S3. */
 export type BucketCall = 'put' | 'upload' | 'get' | 'list' | 'remove' | 'abortUploads'
 
-/** Calls of one kind since the start of the broker. */
+/** Counters for one kind of bucket call since the broker started. */
 export interface BucketCallCounts {
   requests: number
   failures: number
@@ -37,7 +37,7 @@ export interface TopicUploadStatus extends UploadBacklog {
   readonly blocked: string | null
 }
 
-/** Counts since the start of the broker. */
+/** Upload counters since the broker started. */
 export interface UploadCounters {
   uploadedBytes: number
   uploadedSegments: number

@@ -21,8 +21,8 @@ interface PendingMarkers {
   /** The number of unanswered requests in the current round. */
   open: number
   /**
-   * Set after a batched request got no response. Any marker in it could be the cause, so each transaction then retries
-   * separately.
+   * Whether to send this transaction's markers in separate requests. It is set after a batched request gets no
+   * response, because any marker in it could be the cause.
    */
   sendsSeparately: boolean
 }

@@ -10,7 +10,7 @@ import type { MarkerBatch, ProducerIdentity, TransactionRequest, TransactionView
  */
 export interface TransactionCall<R> {
   readonly transactionalId: string
-  /** Waits some seconds while the coordinator loads its transactions, instead of failing at once. */
+  /** Whether to wait a few seconds for a loading coordinator, instead of failing immediately. */
   readonly waitsForLoading?: boolean
   request(reply: Reply<R>): TransactionRequest
   completed(response: R): void

@@ -399,7 +399,7 @@ describe('with slow uploads', () => {
     const { cluster } = site
     const points = await countPoints(site, async (second) => {
       if (second % 7 !== 6) return
-      // The old leader has to truncate this batch.
+      // Append a batch that cannot be replicated, so that the old leader must truncate it after the election.
       cluster.links('cut', 'b1', ['b2'])
       cluster.leader.produced.append(cluster.batch(), 1, () => undefined)
       cluster.controller.force('t', { leader: 3 - cluster.leader.image.leader })

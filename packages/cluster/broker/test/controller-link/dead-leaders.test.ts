@@ -1,7 +1,6 @@
 import { describe, expect, it, vi } from 'vitest'
 import { Cluster, eventually } from '../cluster.ts'
 
-/** What a broker knows about the failures of others. */
 const failures = (cluster: Cluster, of: number) => cluster.broker(of).running.context.failures
 
 /** Creates a topic that broker 1 leads and broker 2 follows, and waits for their stream. */

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { VirtualCluster } from '../virtual-cluster.ts'
 
-/** Three brokers with the default timeouts. */
+/** Starts three brokers with the default timeouts. */
 async function started(seed: string): Promise<VirtualCluster> {
   const cluster = new VirtualCluster(seed, 3, new Map(), {})
   await cluster.topic('t', [[1, 2, 3]])

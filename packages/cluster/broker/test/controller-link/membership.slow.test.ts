@@ -151,7 +151,7 @@ afterEach(() => {
   for (const made of members.splice(0)) made.process.die()
 })
 
-/** A broker that knows the topics `again` and `once`. */
+/** Starts a controller and a broker with the topics `again` and `once`. */
 async function withTopics(): Promise<{ readonly controller: FakeController; readonly made: Member }> {
   const network = new DirectNetwork()
   const controller = new FakeController({ name: 'c0', network })
@@ -333,7 +333,7 @@ describe('a broker that was paused', () => {
     const { membership } = paused
     await eventually(() => expect(membership.fenced).toBe(false))
     expect(membership.serving()).toBe(true)
-    // These heartbeats are answered after the pause, but were sent before it.
+    // Hold back some heartbeats, so that they are sent before the pause but answered after it.
     network.cut('b1', 'c0', 'silent')
     await sleep(100)
     expect(paused.pause()).toBe(false)

@@ -10,7 +10,7 @@ import { VirtualPartition } from '../virtual-partition.ts'
 const RATE = 'replica.alter.log.dirs.io.max.bytes.per.second'
 const MORE = { path: '/more', directoryId: 'AAAAAAAAAAAAAAAAAAAABQ' }
 
-/** Broker 1 has the only replica of `t-0` in `/data`, and the new directory `/more`. */
+/** Starts broker 1 with the only replica of `t-0` in `/data`, and a second, empty log directory `/more`. */
 async function started(seed: string, flushMode: 'fsync' | 'pagecache' = 'fsync') {
   const cluster = new VirtualCluster(seed, 2, new Map(), { ...SETTINGS, flushMode })
   const context = () => cluster.broker(1).context
@@ -315,7 +315,7 @@ it('replicas that have moved at the same time survive a power failure', async ()
 })
 
 describe('the balancer', () => {
-  /** Two replicas of about 6 kB are in `/data`, and none is in `/more`. */
+  /** Sets up unbalanced disks: two replicas of about 6 kB in `/data`, and none in `/more`. */
   async function uneven() {
     const rig = await started('balancer')
     const { cluster, configure } = rig

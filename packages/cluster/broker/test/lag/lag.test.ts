@@ -10,7 +10,7 @@ import { helloOf } from '../../../rpc/test/hello-of.ts'
 const INTERVAL_MS = 20
 const settings = { properties: new Map([['group.lag.interval.ms', String(INTERVAL_MS)]]) }
 
-/** Broker 1 coordinates all groups. `replicas` are the brokers of topic `t`. */
+/** Starts a cluster in which broker 1 coordinates all groups, with topic `t` on the brokers in `replicas`. */
 async function started(
   seed: string,
   replicas: readonly number[],

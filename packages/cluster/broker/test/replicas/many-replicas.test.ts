@@ -8,7 +8,7 @@ import { VirtualCluster } from '../virtual-cluster.ts'
 
 const PARTITIONS = 12
 
-/** Topic `a` is on brokers 1 and 2, and topic `b` on 1 and 3. */
+/** Starts a cluster with topic `a` on brokers 1 and 2, and topic `b` on brokers 1 and 3. */
 async function started(): Promise<VirtualCluster> {
   const cluster = new VirtualCluster('many replicas', 3)
   await cluster.topic(

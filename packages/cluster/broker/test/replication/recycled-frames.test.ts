@@ -11,7 +11,9 @@ beforeEach(() => {
 })
 afterEach(() => vi.restoreAllMocks())
 
-/** The follower needs a second for each sync of partition 0. The simulated network overwrites recycled frames. */
+/**
+ * Starts a cluster whose follower takes a second to sync partition 0. The simulated network overwrites recycled frames.
+ */
 async function started() {
   const cluster = new VirtualCluster('frames', 2, new Map(), { ...SETTINGS, replicaLagTimeMaxMs: 30_000 })
   const brokers = [1, 2]

@@ -4,7 +4,7 @@ import type { BrokerConfig } from '../../src/index.ts'
 import { batchOf } from '../cluster.ts'
 import { VirtualCluster } from '../virtual-cluster.ts'
 
-/** Broker 1 leads `t`, which has one committed record. */
+/** Starts a cluster in which broker 1 leads topic `t` with one committed record. */
 async function started(seed: string, minInSync = 2, settings: Partial<BrokerConfig> = {}): Promise<VirtualCluster> {
   const cluster = new VirtualCluster(seed, 3, new Map(), settings)
   await cluster.topic('other', [[1]])

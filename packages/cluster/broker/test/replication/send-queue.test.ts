@@ -367,7 +367,7 @@ describe('what a follower gets', () => {
     const [behind, inSync] = [session(lagging, 1), session(busy, 2)]
     queue.add(behind)
     let frames = 0
-    // The network is the bottleneck, so the stream blocks after each frame, and the window never fills.
+    // Simulate a slow network: only one frame is sent at a time, so the flow control window never fills.
     for (; behind.next === 0 && frames < 20; frames++) {
       busy.append(5, 200_000)
       queue.add(inSync)

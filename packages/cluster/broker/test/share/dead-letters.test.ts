@@ -15,7 +15,10 @@ const COPY = 'errors.deadletterqueue.copy.record.enable'
 const bytes = (value: string): Uint8Array => new TextEncoder().encode(value)
 const text = (value: Uint8Array | null): string | null => value && new TextDecoder().decode(value)
 
-/** One broker with four partitions of `jobs`, whose group `g` writes to two partitions of `dlq.jobs`. */
+/**
+ * Starts one broker with topic `jobs` (four partitions) and group `g`, whose dead letter topic `dlq.jobs` has two
+ * partitions.
+ */
 async function setUp(topicSettings: Readonly<Record<string, string>> = {}) {
   const cluster = new VirtualCluster('dead letters', 1)
   const { controller } = cluster

@@ -34,7 +34,7 @@ export class Scenario {
       this.lines.push(`dead letters: ${rangeText(records)} ${records.cause} in delivery ${records.deliveryCount}`)
   }
 
-  /** Commands that are separated by semicolons arrive in the same turn. */
+  /** Runs one transcript line. Commands separated by semicolons run in the same event loop turn. */
   run(line: string): string[] {
     const { time, log } = this.rig.world
     this.lines = []

@@ -22,7 +22,8 @@ describe('a transaction below the local log start', () => {
       () => (cluster.leader.log as { offsets?: { highestRecoveryPoint: number } }).offsets?.highestRecoveryPoint === 4,
     )
     await cluster.pass(1000)
-    // As on a follower: the log start moves into the active segment, which then rolls and gets a producer snapshot.
+    // Move the log start into the active segment, as happens on a follower. The segment then rolls, which writes a
+    // producer snapshot.
     cluster.leader.step({ kind: 'logStart', offset: 2 })
     cluster.leader.applyRetention(cluster.wallMs)
     cluster.kill(1)

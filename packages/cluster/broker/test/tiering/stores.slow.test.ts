@@ -8,8 +8,8 @@ const segments = (cluster: UploadingCluster): number => cluster.keys.filter((key
 
 describe.each(['segments', 'all writes'])('a full store that refuses %s', (refused) => {
   /**
-   * Creates a cluster whose store is full with ten segments. Two more have been waiting for longer than the ownership
-   * lease.
+   * Creates a cluster whose object store is full after ten segments. Two more segments have been waiting for upload for
+   * longer than the bucket ownership lease.
    */
   async function filled(): Promise<UploadingCluster> {
     const cluster = await UploadingCluster.with(TIERED, { broker: { 'remote.log.owner.lease.ms': '12000' } })

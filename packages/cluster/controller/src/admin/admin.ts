@@ -102,8 +102,8 @@ export class Admin {
       if (encoded === null || encoded.length > MAX_BODY_BYTES) refuse(ErrorCode.UNKNOWN_SERVER_ERROR)
       else respond({ error: ErrorCode.NONE, index, body: encoded })
     }
-    // Nothing has changed, so just fail the request. If the error stopped this controller, the client's retry would
-    // stop the next one too.
+    // Nothing has changed, so fail only the request. If we crashed instead, the client's retry would crash the next
+    // controller too.
     const failed = (error: unknown): void => {
       if (error instanceof BrokenInvariant) throw error
       this.deps.log.error({ api: api.name, error }, 'the controller failed to handle a request')

@@ -51,7 +51,7 @@ function describePartition(status: QuorumStatus): Topics[number]['partitions'][n
     errorMessage: null,
     leaderId: status.leader ?? -1,
     leaderEpoch: status.term,
-    // The offset after the last committed entry, like the log end offsets.
+    // Add one, because Kafka's high watermark is the offset after the last committed entry.
     highWatermark: status.commitIndex + 1,
     currentVoters: status.voters.map(replicaState),
     observers: status.learners.map(replicaState),

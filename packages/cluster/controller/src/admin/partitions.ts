@@ -34,7 +34,7 @@ export const electLeaders: AdminHandler<ElectLeadersRequest, ElectLeadersRespons
   })
 }
 
-/** The response means that the reassignment was started, not that it is complete. */
+/** Starts or cancels partition reassignments. The response does not wait for them to complete. */
 export const alterPartitionReassignments: AdminHandler<
   AlterPartitionReassignmentsRequest,
   AlterPartitionReassignmentsResponse

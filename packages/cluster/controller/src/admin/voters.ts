@@ -17,7 +17,7 @@ interface Problem {
   readonly message: string
 }
 
-/** RemoveRaftVoter has no timeout of its own. */
+/** The timeout for RemoveRaftVoter, whose request has no timeout field. */
 const REMOVAL_TIMEOUT_MS = 10_000
 
 /**

@@ -39,8 +39,8 @@ export class AddressBook {
    */
   bootstrap(): void {
     const { nodeId, voters, known = [] } = this.#config
-    // Skip initial voters that have been removed, which the settings often still list. An observer keeps them, because
-    // it may need them to find the current voters.
+    // Skip initial voters that have since been removed, since the settings often still list them. An observer keeps
+    // them, because it may need them to find the current voters.
     const isRemoved = (id: number): boolean =>
       this.#isListed(nodeId) && !this.#isListed(id) && this.#log.initialVoters().includes(id)
     for (const voter of voters) if (!isRemoved(voter.id)) this.addConfigured(voter)
@@ -109,8 +109,8 @@ export class AddressBook {
   }
 
   /**
-   * Whether the settings use a different address for this node than it advertises. If so, they probably do for the
-   * other nodes too.
+   * Whether this node's configured address differs from its advertised one. If so, the same is probably true of the
+   * other nodes.
    */
   get #usesAliases(): boolean {
     const { nodeId, address, voters } = this.#config

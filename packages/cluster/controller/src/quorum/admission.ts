@@ -15,13 +15,13 @@ export interface Host {
   readonly clusterId: Uuid | null
   /** Whether this node has its cluster's metadata log. */
   readonly isMember: boolean
-  /** The voters were changed by an operator. */
+  /** Whether an operator has changed the voters. */
   readonly voterChanges: boolean
   /** The oldest version of the inter-node protocol that can read the metadata log. */
   readonly oldestReader: number
 }
 
-/** The reason to reject a connection with the controller that responds as node `id`; null to accept it. */
+/** Returns a reason to reject the controller that we expect to be node `id`, or null to accept it. */
 export function rejectionReason(host: Host, hello: Hello, id: number): string | null {
   if (hello.nodeId !== id)
     return `node ${hello.nodeId} responded at the address of node ${id}: check controller.quorum.voters`

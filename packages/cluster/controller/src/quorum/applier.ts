@@ -109,7 +109,7 @@ export class Applier {
       this.#reading = false
       if (this.#stopped) return
       if (error !== null) return this.#deps.failed(error)
-      // A snapshot may have replaced the state in the meantime; then these entries are out of date.
+      // Discard the entries if a snapshot replaced the state while they were being read.
       if (entries[0]?.index === this.index + 1) this.#read = entries
       this.#applyNext()
     })

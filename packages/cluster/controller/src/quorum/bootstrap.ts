@@ -18,8 +18,8 @@ import type { PeerLink } from './peer-link.ts'
 import type { QuorumConfig } from './types.ts'
 
 /**
- * How many timer steps a node waits to be contacted by an existing cluster, which would dial it several times in that
- * period. One long timer would not work, because after a process pause timers fire before pending input is read.
+ * How many timer steps a new node waits for an existing cluster to contact it. That covers several dial attempts. We
+ * use short steps because after a process pause, one long timer would fire before pending input is read.
  */
 export const LISTENING_STEPS = 10
 export const LISTENING_STEP_US = 50_000

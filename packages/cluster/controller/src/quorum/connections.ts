@@ -92,7 +92,7 @@ export class Connections {
     return ids.map((id) => ({ id, addresses: this.#book.addresses(id) }))
   }
 
-  /** Also dials these controllers until this node's log is up to date. */
+  /** Adds controllers to dial until this node's log is up to date. */
   introduce(controllers: readonly ControllerAddress[]): void {
     for (const controller of nestedAddresses(controllers)) this.#book.addReported(controller)
     this.follow()
@@ -109,8 +109,8 @@ export class Connections {
   }
 
   /**
-   * Dials every controller that a peer lists if its voter set is newer. We may not know the current leader, and the
-   * leader cannot dial us if our address has changed.
+   * If a peer's voter set is newer than ours, dials every controller that it lists. We may not know the current leader,
+   * and the leader cannot dial us if our address has changed.
    */
   #learnFrom({ controllers, voters, votersAt }: Hello): void {
     const own = this.#hooks.hello()
@@ -196,8 +196,8 @@ export class Connections {
   }
 
   /**
-   * The controllers, using the advertised address of each connected one. This lets two controllers that have both moved
-   * find each other through a third.
+   * The controllers, with the advertised address of each connected one. Sharing this list lets two controllers that
+   * have both moved find each other through a third.
    */
   get controllers(): readonly VoterAddress[] {
     return this.#book.controllers.map(({ id, address }) => ({ id, address: this.#announcedBy(id) ?? address }))

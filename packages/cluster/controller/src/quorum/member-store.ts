@@ -174,8 +174,8 @@ export class MemberStore {
   }
 
   /**
-   * Decides how to start. An apparent sole voter that lost its log first waits for incoming connections, because the
-   * lost log may have been its only record that the cluster has grown.
+   * Decides how to start. If this node lost its log and seems to be the sole voter, it first waits for incoming
+   * connections, because the lost log may have listed other voters.
    */
   #decide(identity: IdentityResult, done: Outcome<Identity | null>, stepsLeft = CONTACT_STEPS): void {
     if (this.#closed) return
@@ -296,8 +296,8 @@ export class MemberStore {
   }
 
   /**
-   * Restarts the log after the snapshot if it ends before it. That happens after a crash between fetching a snapshot
-   * and resetting the log.
+   * If the log ends before the snapshot, resets it to start after the snapshot. This repairs a crash between fetching a
+   * snapshot and resetting the log.
    */
   #alignWithSnapshot(identity: Identity, done: Outcome<Identity | null>): void {
     const steps = chain(done)
@@ -346,7 +346,10 @@ function chain<F>(done: Outcome<F>): <T>(next: (value: T) => void) => Outcome<T>
   return (next) => (error, value) => (error === null ? next(value) : done(error, undefined as F))
 }
 
-/** Whether the log continues the snapshot: it begins right after it, or contains it and matches it. */
+/**
+ * Whether the log continues the snapshot: it either starts right after the snapshot's last entry, or contains that
+ * entry.
+ */
 function continuesSnapshot({ state, terms }: LogContents, snapshot: SnapshotHeader): boolean {
   if (state.lastIndex < snapshot.index) return false
   if (state.firstIndex === snapshot.index + 1) return true

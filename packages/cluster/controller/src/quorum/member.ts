@@ -142,7 +142,7 @@ export class Member {
     wait()
   }
 
-  /** Another controller probes this node, or connects. */
+  /** Called when another controller probes this node or connects to it. */
   contactedBy(hello: Hello): void {
     if (!this.#isEnding) this.#soleVoter.recordContact(hello)
   }

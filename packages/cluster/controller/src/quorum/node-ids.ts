@@ -20,7 +20,10 @@ interface ProbeRecord {
   readonly other: string
   readonly result: 'asking' | 'lives' | 'silent' | 'gone'
   readonly atUs: number
-  /** Since when the ID's owner has accepted connections without responding. Null if it responded or is gone. */
+  /**
+   * The time since which the ID's owner has been accepting connections without responding. Null if it responded or is
+   * gone.
+   */
   readonly silentSinceUs: number | null
 }
 
@@ -71,7 +74,7 @@ export class NodeIds {
     return known.result === 'gone' ? null : describeConflict(id, holder.address, hello.address)
   }
 
-  /** The node has connected, so earlier probe results no longer apply. */
+  /** Discards a node's probe results once it has connected. */
   connected(id: number): void {
     this.#probes.delete(id)
   }
@@ -138,8 +141,7 @@ function isHolder(responder: ProbeResult, other: Hello, { directoryId, processId
   if (responder === null || typeof responder === 'string') return false
   if (responder.nodeId !== other.nodeId || responder.incarnationId !== directoryId) return false
   if (responder.processId === null) return true
-  // The probe may have reached the connecting node itself, if the configuration uses a different name for it than it
-  // advertises.
+  // Make sure that the responder is not the connecting node itself, which we may have reached under another host name.
   return responder.processId !== other.processId && (processId === null || responder.processId === processId)
 }
 

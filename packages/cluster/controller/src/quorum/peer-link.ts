@@ -19,7 +19,7 @@ export interface PeerLinkHooks {
   rejectionReason(hello: Hello): string | null
   up(link: PeerLink): void
   frame(link: PeerLink, frame: RaftFrame): void
-  /** The connection to this peer closed. */
+  /** Called when the connection to this peer closes. */
   down(peer: VoterId): void
 }
 
@@ -82,7 +82,7 @@ export class PeerLink {
     return this.#hello === null ? null : toVoterId(this.#hello)
   }
 
-  /** The peer has joined the cluster since it sent its hello. */
+  /** Records that the peer has joined the cluster since it sent its hello. */
   noLongerBlank(): void {
     if (this.#hello !== null) this.#hello = { ...this.#hello, blank: false }
   }
@@ -104,7 +104,7 @@ export class PeerLink {
     else this.#retryLater()
   }
 
-  /** The peer connected, and was accepted. */
+  /** Takes over an incoming connection from the peer. */
   accept(hello: Hello, stream: PeerStream): Accepted | Refusal {
     if (this.#stopped) return { refused: STOPPING }
     this.#drop('a newer connection of this node replaces it')
@@ -229,7 +229,7 @@ export class PeerLink {
     this.#retry = this.#world.timers.after(jittered, () => this.#dial())
   }
 
-  /** Logs the same reason only once until the peer is connected. */
+  /** Logs a warning, at most once per reason until the peer connects. */
   #warnOnce(reason: string): void {
     if (this.#warnings.has(reason)) return
     if (this.#warnings.size >= MAX_WARNINGS) this.#warnings.clear()

@@ -75,7 +75,7 @@ class QuorumNode implements Quorum {
   #identity: Identity | null = null
   /** Handles creating or joining a cluster. Null if this node already had one at startup. */
   #bootstrap: Bootstrap | null = null
-  /** Null until this node belongs to a cluster. */
+  /** The running Raft member, or null until this node belongs to a cluster. */
   #member: Member | null = null
   #early: EarlyFrame[] = []
 
@@ -196,7 +196,7 @@ class QuorumNode implements Quorum {
     this.#store.close((error) => done(error as IoError | null))
   }
 
-  /** The log failed or belongs to another cluster, so the node must stop. */
+  /** Stops the node, because its log has failed or belongs to another cluster. */
   #fail(error: IoError | MillraceError): void {
     if (this.#phase === 'stopped') return
     this.#end()

@@ -42,11 +42,11 @@ export interface RaftDriverDeps extends Omit<VoterChangesDeps, 'machine'> {
   readonly files: SnapshotFiles
   /** Sends a message, which is lost if the peer is not connected. */
   send(to: VoterId, message: RaftMessage): void
-  /** See `isLogCurrent`. */
+  /** Called when `isLogCurrent` becomes true. */
   logBecameCurrent(): void
-  /** The voters or their addresses may have changed. */
+  /** Called when the voters or their addresses may have changed. */
   votersChanged(): void
-  /** The snapshot that must be fetched; null if none is needed. */
+  /** Sets the snapshot to fetch, or null if none is needed. */
   wantSnapshot(source: SnapshotSource | null): void
   /** Whether Raft ticks must be held back, so that this node does not start an election. */
   waits(): boolean
@@ -172,7 +172,10 @@ export class RaftDriver {
     this.#schedule()
   }
 
-  /** Returns null if this node is not the leader, or has too many uncommitted bytes. */
+  /**
+   * Proposes an entry and returns its position. Returns null if this node is not the leader or has too many uncommitted
+   * bytes.
+   */
   propose(payload: Uint8Array): LogPosition | null {
     assert(
       payload.length <= MAX_PROPOSAL_BYTES,
@@ -191,7 +194,7 @@ export class RaftDriver {
     this.#schedule()
   }
 
-  /** No callbacks are called after this. */
+  /** Stops the driver. No callbacks run afterwards. */
   stop(): void {
     this.#stopped = true
     this.#ticker.cancel()
@@ -316,8 +319,8 @@ export class RaftDriver {
   }
 
   /**
-   * Tells the listener that this node leads once an entry of its term is applied, which implies that all earlier
-   * entries are too.
+   * Tells the listener that this node is the leader. It waits until an entry of the new term is applied, so that all
+   * earlier entries have been applied too.
    */
   #reportLeadership(): void {
     const output = this.#output

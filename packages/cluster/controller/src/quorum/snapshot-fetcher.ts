@@ -24,7 +24,7 @@ export interface SnapshotFetchHooks {
   /** Returns a node's known addresses, some of which may be stale or unresolvable here. */
   addressesOf(id: number): readonly Address[]
   hello(): Uint8Array
-  /** The snapshot is on disk under its final name. */
+  /** Called when the snapshot is on disk under its final name. */
   arrived(snapshot: Snapshot): void
 }
 
@@ -43,7 +43,7 @@ export class SnapshotFetcher {
   readonly #files: SnapshotFiles
   readonly #hooks: SnapshotFetchHooks
   #target: SnapshotSource | null = null
-  /** Increases with every attempt. Callbacks of older attempts are ignored. */
+  /** The number of the current attempt, used to ignore callbacks from earlier attempts. */
   #attempt = 0
   /** The number of attempts that received no data. Each miss moves on to the next address. */
   #misses = 0

@@ -25,8 +25,8 @@ export class SnapshotSender implements PeerHandler {
   readonly #damaged: SnapshotDamaged
   #sending: { readonly point: SnapshotId; readonly file: File; position: number } | null = null
   /**
-   * Verifies the file while it is being sent. Null for a resumed fetch, which the receiver restarts from the beginning
-   * if the result is damaged.
+   * Verifies the file as it is sent. Null for a resumed fetch; if that turns out damaged, the receiver fetches again
+   * from the beginning.
    */
   #check: SnapshotVerifier | null = null
   #waitsForDrain = false

@@ -12,13 +12,13 @@ export interface SnapshotWriterDeps {
   readonly files: SnapshotFiles
   readonly applier: Applier
   readonly disk: DiskWatch
-  /** A snapshot is on disk, and the entries up to `trimTo` are no longer needed. */
+  /** Called when a snapshot is on disk. The entries up to `trimTo` are no longer needed. */
   saved(point: SnapshotId & { readonly trimTo: number }): void
 }
 
 /**
- * Takes snapshots of the applied state and writes them, one at a time and over many turns, while further entries are
- * applied.
+ * Writes snapshots of the applied state, one at a time. Each is spread over many event loop turns, while entries
+ * continue to be applied.
  */
 export class SnapshotWriter {
   readonly #deps: SnapshotWriterDeps

@@ -15,7 +15,7 @@ export interface SoleVoterDeps {
   readonly identity: Identity
   readonly raft: RaftView
   readonly connections: Connections
-  /** The node may start an election. */
+  /** Called when the node may start an election. */
   elect(): void
   /** Called when this node turns out to have led alone while the cluster had other voters. */
   diverged(peer: number): void
@@ -33,7 +33,8 @@ export class SoleVoter {
   waits = false
   readonly #deps: SoleVoterDeps
   /**
-   * The controllers that were asked for a pre-vote, each with its deadline in timer steps, or 0 once it has granted it.
+   * Maps each controller that was asked for a pre-vote to its deadline in timer steps, or to 0 once the pre-vote is
+   * granted.
    */
   readonly #asked = new Map<number, number>()
   #steps = 0
@@ -59,7 +60,7 @@ export class SoleVoter {
     this.#timer?.cancel()
   }
 
-  /** Another controller is probing this node or has connected. */
+  /** Called when another controller probes this node or connects to it. */
   recordContact(hello: Hello): void {
     const { identity, raft, connections, world } = this.#deps
     const { nodeId: peer, voters } = hello
@@ -81,12 +82,12 @@ export class SoleVoter {
   }
 
   /**
-   * Whether the peer's log has a later voter set with other voters. A crash cannot explain that, because a sole voter
-   * persists such an entry before sending it.
+   * Whether a peer proves that the cluster has grown: its voter set is later than ours and has other voters. We cannot
+   * have lost that set in a crash, because a sole voter persists it before sending it.
    *
-   * Without a later position, as from an older release, the set counts as later only if our log never had another
-   * voter. A set of two is then believed only from the second voter itself, because a node with a new identity may
-   * still list its old one.
+   * If the peer reports no later position (older releases report none), its set counts as later only if our log never
+   * had another voter. In that case, we accept a set of two only from the second voter itself, because a node with a
+   * new identity may still list its old one.
    */
   #provesGrowth(hello: Hello): boolean {
     const { voters, votersAt } = hello

@@ -40,7 +40,7 @@ export interface QuorumConfig {
 
 /** Receives the quorum's events, in log order. */
 export interface QuorumListener {
-  /** The cluster was created, or this node joined an existing one. The id must be written into `meta.properties`. */
+  /** Called when this node creates or joins a cluster. The listener must write the ID to `meta.properties`. */
   clusterId(id: Uuid): void
   /**
    * Applies a committed data entry. Entries arrive in order, once per process. Returns the cost as a number of changed
@@ -90,7 +90,7 @@ export interface QuorumStatus {
   readonly commitIndex: number
   readonly voters: readonly QuorumReplica[]
   readonly learners: readonly QuorumReplica[]
-  /** The disk of this node's metadata log hangs, is very slow or is full. The node leads only if no other one can. */
+  /** Whether the metadata log's disk is hung, very slow or full. If so, this node leads only if no other node can. */
   readonly diskStalled: boolean
   /** Whether this node has caught up with the leader's commit index at least once since it started. */
   readonly hasCaughtUp: boolean

@@ -40,7 +40,7 @@ interface PlannedChange {
 interface PendingChange {
   readonly request: VoterRequest
   readonly deadlineUs: number
-  /** The entry with the change; null until it is written. */
+  /** The log position of the entry with this change, or null until it is written. */
   position: LogPosition | null
   /** The response callback, or null once it has been called. */
   done: ((outcome: ChangeOutcome) => void) | null
@@ -67,8 +67,8 @@ export class VoterChanges {
   }
 
   /**
-   * `done` is called when the change is committed, or when it has failed. A new voter may first take some time to catch
-   * up.
+   * Requests a voter change, and calls `done` when it is committed or has failed. A new voter may first need time to
+   * catch up.
    */
   request(request: VoterRequest, done: (outcome: ChangeOutcome) => void): void {
     if (this.#pending !== null) return done('change-in-flight')
@@ -132,8 +132,8 @@ export class VoterChanges {
   }
 
   /**
-   * Returns the nodes that are voters or should regain their vote after a disk replacement. If the log has no list, no
-   * operator has changed the initial voters.
+   * Returns the nodes that are voters or should regain their vote after a disk replacement. If the log has no such
+   * list, the initial voters still apply.
    */
   #intendedVoters({ voters, addresses }: RaftStatus): readonly number[] {
     const listed = addresses.length > 0 ? addresses.map(({ id }) => id) : this.#deps.initialVoters
@@ -170,11 +170,11 @@ export class VoterChanges {
   }
 
   /**
-   * Plans an update if the log lacks a controller's current address. The first list must be complete, or an omitted
-   * node could not regain its vote.
+   * Plans an update of the log's controller address list if an address is missing or stale. The first list must be
+   * complete, or an omitted node could not regain its vote.
    *
-   * A node that has always been the sole voter writes no list. It dials nobody, and `SoleVoter` relies on the missing
-   * list to recognize a backup from that time.
+   * A node that has always been the sole voter writes no list. It has nobody to dial, and `SoleVoter` uses the absence
+   * of a list to recognize a backup from that time.
    */
   #move(status: RaftStatus): PlannedChange | null {
     const intendedVoters = this.#intendedVoters(status)

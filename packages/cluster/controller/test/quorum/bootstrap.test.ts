@@ -89,7 +89,7 @@ class WaitingNode {
 describe('a node without a cluster', () => {
   it('learns who contacted it during a process pause', () => {
     const node = new WaitingNode([1])
-    // A resumed process runs all due timers before it reads from its connections.
+    // Simulate resuming from a pause: all due timers run before any connection is read.
     node.run()
     expect(node.entered).toEqual([])
     for (let left = 100; node.entered.length === 0 && left > 0; left--) node.run()

@@ -241,7 +241,7 @@ describe('a voter that lost its disk', () => {
     expect(status.voters.some((voter) => voter.directoryId === former)).toBe(false)
     expect(status.learners).toEqual([])
     await three.commit('after')
-    // The new voter counts: the group still commits when another voter is down.
+    // Check that the new voter counts, by committing while another voter is down.
     const other = three.ids.find((id) => id !== victim && id !== three.leader?.id) as number
     three.kill(other)
     await three.commit('with the new voter')
@@ -282,7 +282,7 @@ describe('a voter that lost its disk', () => {
     }
     await three.until(renewed, 'the new identity')
     expect(three.member(victim).applied).toEqual(['before', 'after'])
-    // It keeps the new identity after a restart.
+    // The node must keep its new identity after a restart.
     const identity = three.leader?.quorum.status.voters.find(({ id }) => id === victim)?.directoryId
     three.kill(victim)
     three.start(victim)

@@ -4,7 +4,7 @@ import { Cluster, type ClusterOptions, type TestMember } from './cluster.ts'
 
 let group: Cluster
 
-/** Nodes 1 to 3 are configured as voters, on all nodes. */
+/** Creates a cluster whose settings all list nodes 1 to 3 as voters. */
 function cluster(options: Partial<ClusterOptions> = {}): Cluster {
   group = new Cluster({ nodes: 5, configured: () => [1, 2, 3], ...options })
   return group

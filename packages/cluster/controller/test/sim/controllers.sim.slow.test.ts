@@ -132,7 +132,7 @@ class Simulation {
     this.time.after(this.random.below(10_000), () => this.log.elect(next))
   }
 
-  /** A broker that considers itself the leader proposes a random ISR. */
+  /** Makes a broker propose a random ISR for a partition that it believes it leads. */
   propose(id: number): void {
     const node = this.nodes.get(id)
     if (node === undefined) return

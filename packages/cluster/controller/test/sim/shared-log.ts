@@ -7,7 +7,7 @@ import type { VirtualTime } from '@millrace/sim-world'
 interface Entry {
   readonly index: number
   readonly term: number
-  /** Null for the no-op entry that begins a term. */
+  /** The entry's payload, or null for the no-op entry that begins a term. */
   readonly payload: Uint8Array | null
 }
 
@@ -51,7 +51,7 @@ export class SharedLog {
     return entry
   }
 
-  /** Another member becomes the leader. Some of the uncommitted entries survive, the others are lost. */
+  /** Makes another member the leader. Only some of the uncommitted entries survive. */
   elect(id: number): void {
     const winner = this.members.get(id)
     if (winner === undefined || winner.dead) return

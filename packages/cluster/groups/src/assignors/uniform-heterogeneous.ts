@@ -122,8 +122,8 @@ class LoadTable {
   }
 
   /**
-   * Moves partitions until no member can shed one. A member that fails once is not retried, because later moves only
-   * raise the other members' load.
+   * Moves partitions until no member can give one away. A member that cannot is not tried again, because later moves
+   * only raise the other members' load.
    */
   balance(): void {
     const balanced = new Uint8Array(this.members.length)

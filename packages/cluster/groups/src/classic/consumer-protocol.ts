@@ -100,7 +100,7 @@ interface MemberBytes {
   readonly assignment: Uint8Array
 }
 
-/** Whether a consumer owned a partition when it joined that is missing from its new assignment. */
+/** Whether the consumer must revoke partitions, because its new assignment lacks one that it owned when it joined. */
 export function mustRevoke({ metadata, assignment }: MemberBytes): boolean {
   const names = (topics: PartitionsByName): string[] =>
     topics.flatMap(({ topic, partitions }) => partitions.map((partition) => `${topic}-${partition}`))
@@ -116,7 +116,7 @@ export function topicsOfMember({ metadata, assignment }: MemberBytes): readonly 
 
 /**
  * Removes the hidden topics from a member's subscription and assignment. The assignor's user data is dropped if it
- * mentions one of them, as that of sticky assignors does.
+ * mentions a hidden topic, which happens with sticky assignors.
  */
 export function withoutTopics({ metadata, assignment }: MemberBytes, hidden: ReadonlySet<string>): MemberBytes {
   const isVisible = ({ topic }: { readonly topic: string }): boolean => !hidden.has(topic)

@@ -6,7 +6,9 @@ import type { ClassicMembers } from './members.ts'
 
 /** The time allowed for a topic change to reach the broker from which the group leader fetches metadata. */
 const METADATA_DELAY_MS = 2000
-/** The time allowed for a follow-up rebalance to assign omitted partitions, as cooperative assignors do. */
+/**
+ * How long to wait for a follow-up rebalance, in which cooperative assignors assign the partitions that they left out.
+ */
 const FOLLOW_UP_MS = 30_000
 
 /** The topics that the members subscribe to; null if they are not consumers, or a subscription cannot be decoded. */
@@ -60,7 +62,7 @@ export class AssignmentCoverage {
     this.requested = requestedHash
   }
 
-  /** Call this when the members have new assignments, before they are written. */
+  /** Records that the members have new assignments. Call it before writing them. */
   assigned(subscribed: Subscribed, nowMs: number): void {
     this.last = null
     const comparison = this.compare(subscribed)
@@ -133,7 +135,10 @@ export class AssignmentCoverage {
   }
 }
 
-/** Returns the first gap in a topic that the member may describe, because a leader cannot assign other topics. */
+/**
+ * Returns the first unassigned partition in a topic that the member may describe. A group leader cannot assign topics
+ * that it cannot see.
+ */
 function firstVisible(gaps: readonly Gap[], { mayDescribe }: TopicAccess): Gap | null {
   return gaps.find(({ topic }) => mayDescribe?.(topic) ?? true) ?? null
 }

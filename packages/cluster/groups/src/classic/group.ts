@@ -51,7 +51,7 @@ export class ClassicGroup {
   readonly pending = new PendingMembers()
   state: ClassicState = 'Empty'
   generation = 0
-  /** Empty until the first member joins. */
+  /** The protocol type, which is empty until the first member joins. */
   protocolType = ''
   protocol: string | null = null
   /** The time of the last state change; -1 when an old record does not contain it. */
@@ -222,8 +222,8 @@ export class ClassicGroup {
   }
 
   /**
-   * Like `checkCoverage`, but without a delay. Called when a member restarts, because the new process does not know
-   * that the old process had to rejoin for an unowned partition.
+   * Like `checkCoverage`, but without a delay. Called when a member restarts, because its old process may have been
+   * about to rejoin to get an unowned partition assigned.
    */
   checkCoverageAfterRestart(member: TopicAccess, call: CallContext): void {
     if (this.state === 'Stable') this.closeGap(this.coverage.requestNow(this.topics, member), call)
@@ -280,7 +280,7 @@ export class ClassicGroup {
     this.protocol = null
     this.coverage.assigned(null, nowMs)
     this.needsRebalance = false
-    // Replaying the record sets the state to Empty.
+    // Writing the record also applies it, which sets the state to Empty.
     this.write(out)
     this.completeRebalance(nowMs, out)
   }
@@ -315,7 +315,7 @@ export class ClassicGroup {
     }
     this.stateMs = out.dateMs
     this.coverage.assigned(this.topics, nowMs)
-    // Replaying the record sets the state to Stable.
+    // Writing the record also applies it, which sets the state to Stable.
     this.write(out)
     for (const member of this.members)
       if (this.respondToSync(member, out, ErrorCode.NONE)) this.restartSession(member, nowMs)

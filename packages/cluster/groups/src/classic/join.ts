@@ -174,7 +174,7 @@ function replaceStatic(
     group.write(out)
     const response = request.supportsSkippingAssignment
       ? { ...joinSucceeded(group, member), skipAssignment: isLeader }
-      : // A member that sees its own id as the leader would compute a new assignment.
+      : // Report the old leader ID, so that the member does not compute a new assignment.
         { ...joinSucceeded(group, member), leader: oldLeader, members: [] }
     out.respond(group.groupId, request.reply, response)
     return

@@ -73,7 +73,7 @@ export function leaveGroup(group: ClassicGroup, request: LeaveGroup, call: CallC
 function leave(group: ClassicGroup, leaving: LeaveGroup['members'][number], call: CallContext): ErrorCode {
   const { groupInstanceId, reason } = leaving
   if (leaving.memberId !== '' && group.pending.remove(leaving.memberId)) return ErrorCode.NONE
-  // Operators remove static members by instance id only.
+  // An operator's request to remove a static member has an instance ID but no member ID.
   const byInstance = leaving.memberId === '' && groupInstanceId !== null
   const memberId = byInstance ? (group.members.staticMemberId(groupInstanceId) ?? '') : leaving.memberId
   const error = group.members.check(memberId, groupInstanceId)

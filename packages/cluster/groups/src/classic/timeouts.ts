@@ -37,7 +37,7 @@ export function expireMembers(group: TimedGroup, call: CallContext): void {
     group.remove(member, call.out)
     lost = true
   }
-  // The rebalance may have been waiting only for these members.
+  // Expired pending IDs count too, because a rebalance may have been waiting only for them.
   if (lost || (forgotten && group.joinPhase !== null)) group.membersLost(call)
 }
 

@@ -38,7 +38,7 @@ function joinOutcome(reconciler: GroupReconciler, request: JoinGroup, call: Call
   const error = validateJoin(reconciler, request)
   const subscription = readSubscription(request.protocols[0]?.metadata ?? NOTHING)
   if (error !== ErrorCode.NONE) return joinFailed('', error)
-  // The subscription would not fit into the member's record.
+  // Reject a subscription that would not fit into the member's record.
   if (!fitsRecord(request.protocols)) return joinFailed('', ErrorCode.INVALID_REQUEST)
   if (subscription === null) return joinFailed('', ErrorCode.INCONSISTENT_GROUP_PROTOCOL)
   const id = memberId === '' ? randomUuid(reconciler.context.random) : memberId
@@ -208,7 +208,7 @@ function leavingMember(
   const holder = groupInstanceId === null ? memberId : replayed.staticMembers.get(groupInstanceId)
   const member = holder === undefined ? undefined : replayed.members.get(holder)
   if (member === undefined) return ErrorCode.UNKNOWN_MEMBER_ID
-  // Operators remove static members by instance id only.
+  // Allow an empty member ID, because operators remove static members by instance ID alone.
   const isFenced = groupInstanceId !== null && memberId !== '' && memberId !== holder
   return isFenced ? ErrorCode.FENCED_INSTANCE_ID : member
 }

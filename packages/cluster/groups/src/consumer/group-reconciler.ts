@@ -29,7 +29,7 @@ type AssignorName = 'uniform' | 'range'
 
 const ASSIGNORS: Readonly<Record<AssignorName, Assignor>> = { uniform, range }
 
-/** Chosen so that a new group has epoch 2 after its first member joins, as in Kafka. Tools compare this number. */
+/** The initial group epoch. The first join raises it to 2, as in Kafka, because tools compare this number. */
 const FIRST_EPOCH = 1
 /**
  * The size limit for downgrading to a classic group, which stores all members in one record. A larger group stays a
@@ -305,7 +305,7 @@ export class GroupReconciler {
     this.topicsChanged(call)
   }
 
-  /** Checks for changed topics and assigns them. Does not expire any session. */
+  /** Updates the assignment if the subscribed topics have changed. Does not expire any sessions. */
   topicsChanged(call: CallContext): void {
     this.dueMs = Number.POSITIVE_INFINITY
     if (this.replayed.members.size === 0 || this.becomesClassic) return

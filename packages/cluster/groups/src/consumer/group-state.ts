@@ -26,7 +26,9 @@ export type ConsumerRecord = RecordNamed<
  * are new or replayed from the log.
  */
 export class ConsumerGroupState {
-  /** Increases whenever the assignment may have to change; 0 when the group does not exist. */
+  /**
+   * The group epoch, which increases whenever the assignment may have to change. It is 0 if the group does not exist.
+   */
   epoch = 0
   /** A hash of the subscribed topics at this epoch. */
   metadataHash = 0

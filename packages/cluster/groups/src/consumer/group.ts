@@ -101,7 +101,8 @@ export class ConsumerGroup {
   }
 
   /**
-   * Records the current time as the time the group became empty, if that is missing. Earlier versions did not store it.
+   * If an empty group has no record of when it became empty, stores the current time. Earlier versions did not store
+   * this time.
    */
   backfillEmptyTime(out: GroupDecisionBuilder): void {
     if (this.exists && this.size === 0 && this.emptyMs === -1) this.reconciler.recordEpoch(this.generation, out)

@@ -103,8 +103,8 @@ function update(reconciler: GroupReconciler, request: ConsumerHeartbeat, memberI
 }
 
 /**
- * Builds the heartbeat response. It includes the assignment if that has changed or if the request was a full heartbeat.
- * Unlike in Kafka, it also includes it if the member missed the response with its new epoch.
+ * Builds the heartbeat response. The assignment is included if it has changed, if the request was a full heartbeat, or
+ * (unlike in Kafka) if the member missed the response that carried its new epoch.
  */
 function toResponse(
   reconciler: GroupReconciler,

@@ -38,8 +38,8 @@ export function validateJoin(group: ConsumerGroupState, request: ConsumerHeartbe
   const holder = instanceId === null ? undefined : staticMembers.get(instanceId)
   if (holder !== undefined && holder !== memberId) {
     const held = members.get(holder)
-    // A classic member can always be replaced, because its protocol has no way to announce a temporary leave before the
-    // process is upgraded.
+    // A classic static member can always be replaced, because it cannot announce a temporary leave before restarting
+    // with the new protocol.
     if (held?.current.memberEpoch === LEAVE_TEMPORARILY || held?.isClassic === true) return null
     return rejection(ErrorCode.UNRELEASED_INSTANCE_ID, `instance id ${instanceId} is in use by member ${holder}`)
   }

@@ -21,7 +21,7 @@ export class TopicPermissions {
   private readonly known = new Map<string, MemberPermissions>()
   /** True once a request has arrived without permissions, which means that the cluster has no authorizer. */
   private isOpen = false
-  /** Increases whenever an authorization decision may have changed. */
+  /** A counter that increases whenever an authorization decision may have changed. */
   version = 0
 
   /** Takes the permissions from a request of the member. Returns true if they must be evaluated again. */
@@ -41,8 +41,8 @@ export class TopicPermissions {
   }
 
   /**
-   * Returns a predicate for the topics that the member may describe. `offered` holds the topics that its subscription
-   * matched when its hidden topics were last stored.
+   * Returns a predicate for the topics that the member may describe. If its permissions are not known yet, it is
+   * limited to the previously matched topics (`offered`) that were not hidden from it.
    */
   of({ memberId, metadata }: Member, offered: ReadonlySet<string>): (topic: string) => boolean {
     const known = this.known.get(memberId)

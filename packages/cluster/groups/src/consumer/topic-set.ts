@@ -14,7 +14,7 @@ export class TopicSet {
   constructor(names: Iterable<string> = [], view: Pick<TopicsView, 'byName'> | null = null) {
     const shapes = new Map<string, TopicShape>()
     for (const name of names) {
-      // Several regular expressions can match a topic.
+      // Skip duplicates, which occur when several regular expressions match a topic.
       if (shapes.has(name)) continue
       const topic = view?.byName(name) ?? null
       if (topic !== null) shapes.set(name, { id: topic.id, partitions: topic.partitions })

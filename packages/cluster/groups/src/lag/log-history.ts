@@ -17,7 +17,7 @@ export class LogHistory {
   private logStart = 0
   private measuredMs = Number.NEGATIVE_INFINITY
 
-  /** Measurements that arrive out of order are ignored. */
+  /** Adds a measurement, unless it arrives out of order. */
   addMeasurement({ logStart, logEnd, nowMs }: LogMeasurement): void {
     if (nowMs <= this.measuredMs) return
     this.starts.add(logStart, nowMs)

@@ -16,7 +16,7 @@ export function validateConsumerCommit(
 ): ErrorCode {
   const member = group.members.get(memberId)
   if (member === undefined) return ErrorCode.UNKNOWN_MEMBER_ID
-  // Before version 9 the field holds a generation, not a member epoch.
+  // Reject a consumer-protocol member's commit before version 9, because those versions cannot carry a member epoch.
   if (!member.isClassic && !knowsMemberEpochs) return ErrorCode.UNSUPPORTED_VERSION
   const { memberEpoch, assigned, revoking } = member.current
   if (generation === memberEpoch && generation > 0) return ErrorCode.NONE

@@ -130,8 +130,8 @@ export class OffsetExpiry {
   }
 
   /**
-   * Whether this coordinator accepted the offset, yet its timestamp predates the coordinator's start. That means that
-   * the wall clock was behind and has since been corrected.
+   * Whether this coordinator accepted the offset but gave it a timestamp from before its own start. That happens if the
+   * wall clock was behind and has since been corrected.
    */
   private isDatedTooEarly({ commitMs, unreadMs }: Commit, { nowMs, wallMs }: Clocks): boolean {
     const dateMs = Math.max(commitMs, unreadMs)

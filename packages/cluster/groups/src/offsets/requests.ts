@@ -77,7 +77,7 @@ export function commitInTransaction(
     const problem = isMember
       ? validateConsumerCommit(group.replayed, epochAwareRequest, topic.id, entry.partition)
       : ErrorCode.NONE
-    // Producers know nothing of member epochs, and treat any error here except ILLEGAL_GENERATION as fatal.
+    // Translate the error, because producers do not know STALE_MEMBER_EPOCH and would treat it as fatal.
     if (problem === ErrorCode.STALE_MEMBER_EPOCH) return ErrorCode.ILLEGAL_GENERATION
     if (problem !== ErrorCode.NONE) return problem
     const { partition, offset, leaderEpoch, metadata } = entry
@@ -112,7 +112,7 @@ function validateTxnCommit(group: OffsetGroup | null, request: TxnOffsetCommit, 
   if (group === null) return request.generation < 0 ? ErrorCode.NONE : ErrorCode.ILLEGAL_GENERATION
   if (group.type === 'consumer') return ErrorCode.NONE
   const error = checkClassicCommit(group, request, nowMs)
-  // The offsets of a transaction may still be committed while the group waits for its new assignment.
+  // Accept a transactional commit even while the group is waiting for its new assignment.
   return error === ErrorCode.REBALANCE_IN_PROGRESS ? ErrorCode.NONE : error
 }
 
@@ -216,8 +216,8 @@ export function deleteOffsets(registry: GroupRegistry, request: OffsetDelete, ou
 }
 
 /**
- * Checks that the group's offsets may be deleted. They may not if it has members that are not consumers, because their
- * topics are unknown.
+ * Checks that the group's offsets may be deleted. A group with non-consumer members is rejected, because we cannot tell
+ * which topics they use.
  */
 function validateOffsetDelete(group: OffsetGroup | null): ErrorCode {
   if (group === null) return ErrorCode.GROUP_ID_NOT_FOUND

@@ -263,7 +263,9 @@ function key<const N extends string, const F extends Parameters<typeof struct>[0
 }
 
 interface OffsetValue extends TypeOf<typeof OffsetCommitValue> {
-  /** When none of the group's members was found to subscribe to the topic. Absent if a member has subscribed since. */
+  /**
+   * The time at which the topic was found to have no subscriber in the group. Absent if a member has subscribed since.
+   */
   readonly unreadMs?: number
 }
 

@@ -20,8 +20,8 @@ export class RegexResolution {
   private checkedCount = 0
 
   /**
-   * An invalid pattern, which another broker may have accepted, matches no topic. No cost limit applies here, so a
-   * group keeps its partitions if an earlier version accepted its expensive pattern.
+   * Compiles the pattern. An invalid pattern, which another broker may have accepted, matches no topic. The cost limit
+   * is not applied, so that a group whose expensive pattern an earlier version accepted keeps its partitions.
    */
   constructor(text: string) {
     const pattern = TopicPattern.compile(text, Infinity)

@@ -31,7 +31,9 @@ const NO_SHARE: CurrentShareAssignment = { memberEpoch: 0, previousEpoch: 0, ass
 
 /** The replayed state of a share group. It changes only through records, which compaction may leave in any order. */
 export class ShareGroupState {
-  /** Increases whenever the assignment may have to change; 0 when the group does not exist. */
+  /**
+   * The group epoch, which increases whenever the assignment may have to change. It is 0 if the group does not exist.
+   */
   epoch = 0
   /** A hash of the assignable partitions at this epoch. */
   metadataHash = 0

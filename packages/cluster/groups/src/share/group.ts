@@ -21,7 +21,7 @@ export interface ShareContext {
 
 type Respond = (outcome: ShareOutcome, out: GroupDecisionBuilder) => void
 
-/** As for consumer groups: a new group has epoch 2 after its first member has joined. */
+/** The initial group epoch. As in consumer groups, the first join raises it to 2. */
 const FIRST_EPOCH = 1
 /** How long a request waits for its reset or deletion to complete. Clients time out after 30 s. */
 const MAX_WAIT_MS = 15_000
@@ -199,7 +199,8 @@ export class ShareGroup {
     const before = this.assignable
     this.refreshTopics(call)
     const { epoch, targetEpoch, metadataHash, members, targets } = this.replayed
-    // A coordinator may have stopped in the middle of an assignment that took several batches.
+    // Also reassign if the last assignment is incomplete, because a previous coordinator may have written only some of
+    // its batches.
     const isComplete = epoch === targetEpoch && members.size === targets.size
     if (members.size > 0 && (!isComplete || this.assignable.hash() !== metadataHash)) {
       const detail = this.assignable.differenceFrom(before)

@@ -107,8 +107,8 @@ export class StateChanges {
 }
 
 /**
- * Returns a topic's state after a round has applied `done`. More changes may have been requested during the round, but
- * a new reset cannot have been if `done` contained one.
+ * Returns a topic's state after a round has applied `done`, keeping any changes requested during the round. If `done`
+ * had resets, all resets are cleared, because no new one can be requested while one is pending.
  */
 function stateAfter(topic: TopicState, done: TopicState): TopicState {
   if (topic.isDeleting) return topic

@@ -7,8 +7,7 @@ import type { HeartbeatResponse, JoinGroup, JoinGroupResponse } from '../shapes.
 import { ShardHarness } from '../shard-harness.ts'
 
 /**
- * A group whose only member is static, subscribes to `t` and `u`, and never assigns more than the first partition of
- * `t`.
+ * A group with one static member, which subscribes to `t` and `u` but assigns itself only the first partition of `t`.
  */
 class Group extends ShardHarness {
   assignment = assignmentOf({ t: [0] })

@@ -1,4 +1,4 @@
-// What a new coordinator knows of a classic group.
+// Tests what a new coordinator recovers of a classic group.
 import { ErrorCode } from '@millrace/base'
 import { expect, test } from 'vitest'
 import { subscription } from '../consumer-bytes.ts'

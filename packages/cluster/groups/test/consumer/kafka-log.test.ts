@@ -79,8 +79,8 @@ describe('a consumer group written by Apache Kafka', () => {
   test('is encoded to the same bytes', () => {
     for (const [key, value] of KAFKA_LOG) {
       const record = decodeGroupRecord(Buffer.from(key, 'hex'), Buffer.from(value, 'hex'))
-      // Skip the group record, because Kafka uses a different hash. Kafka also writes an optional tag for absent
-      // classic metadata.
+      // Skip the group record, because Kafka uses a different hash. In member records, ignore the optional tag that
+      // Kafka writes for absent classic metadata.
       if (record === null || record.name === 'consumerGroup') continue
       const bytes = encodeGroupRecord(record)
       expect(hex(bytes.key)).toBe(key)

@@ -45,7 +45,7 @@ describe('when ten members join ten others with 900 partitions', () => {
     }
     settle(old, group)
     expect(old.map(({ consumer }) => consumer.partitions)).toEqual(Array.from({ length: 10 }, () => 90))
-    // By now the heartbeats are spread over the interval.
+    // Spread the existing members' heartbeats over the interval, as in a long-running group.
     old.forEach((client, at) => {
       client.dueMs = group.nowMs + 2000 + (HEARTBEAT_MS * at) / 10
     })

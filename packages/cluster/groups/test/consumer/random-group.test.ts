@@ -51,7 +51,7 @@ class SlowConsumer {
     return byRegex ? { topicRegex: topics.join('|') } : { topicNames: topics }
   }
 
-  /** The process of a static member ends and a new one takes over. */
+  /** Simulates a static member's restart. */
   restart(memberId: string): void {
     const { instanceId } = this.subscription
     if (instanceId === null) return

@@ -29,7 +29,7 @@ abstract class Consumer {
   /** Takes the next step. Every request gets a response at once, except for a JoinGroup that waits. */
   abstract act(): void
   abstract leave(): void
-  /** Another process takes over, with the same instance id if there is one. */
+  /** Simulates a restart, keeping the instance ID if there is one. */
   abstract restart(): void
   protected abstract readonly sessionMs: number
   protected abstract forget(): void
@@ -155,7 +155,7 @@ class Classic extends Consumer {
     }
     if (error !== ErrorCode.NONE) return this.judge(error)
     Object.assign(this, { memberId, generation })
-    // The response may have been sent long ago; the session timeout has been running since then.
+    // Count the timeout from when the JoinGroup response was sent, which may be long ago.
     this.askedMs = this.heardMs
     this.syncing = this.world.harness.sync({ memberId, generation }, this.world.divide(members))
     this.askedNow(this.syncing)
@@ -189,7 +189,7 @@ class Classic extends Consumer {
     } else this.giveUp()
   }
 
-  /** The coordinator changes: waiting requests fail with a retriable error. */
+  /** Simulates a coordinator change, which fails waiting requests with a retriable error. */
   lostCoordinator(): void {
     if (this.joining?.waits === true || this.syncing?.waits === true) this.generation = -1
     if (this.joining?.waits === true) this.joining = null
@@ -292,7 +292,7 @@ class World {
       }
   }
 
-  /** All live consumers send requests until silent ones are removed and each partition has an owner. */
+  /** Runs all live consumers until the silent members are removed and every partition has an owner. */
   comeToRest(): void {
     for (let round = 0; round < 80; round++) {
       this.pass(2000, -1)
@@ -328,8 +328,8 @@ const kinds = fc.oneof({ weight: 4, arbitrary: fc.constantFrom(...OFTEN) }, fc.c
 const steps = fc.array(fc.tuple(kinds, fc.nat(50)), { minLength: 10, maxLength: 100, size: 'max' })
 
 /**
- * The first consumer receives the response to its JoinGroup late, and its SyncGroup is refused. Its session has been
- * running since the response was sent.
+ * A scenario in which the first consumer receives its JoinGroup response late. Its session timeout has been running in
+ * the meantime, and its SyncGroup is refused.
  */
 const LATE_JOIN_RESPONSE: [string, number][] = [
   ['join', 1],

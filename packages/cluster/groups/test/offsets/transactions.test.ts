@@ -52,7 +52,7 @@ class Transactions {
     this.harness.shard.transactionEnded?.(producerId, commit)
   }
 
-  /** Another coordinator loads the group from the log. */
+  /** Simulates a failover, in which a new coordinator loads the group from the log. */
   failOver(): void {
     this.harness.reload()
     const { shard } = this.harness
@@ -191,7 +191,7 @@ describe('offsets that are committed in a transaction', () => {
       shard.transactionEnded?.(7, commit)
       for (const { key, value: bytes } of left.filter((record) => !first.has(record))) shard.replay(key, bytes)
       shard.loaded(harness.nowMs)
-      // Without its pattern the member would lose its partitions.
+      // The tick must write nothing. If the replay had lost the member's pattern, the tick would revoke its partitions.
       expect(shard.tick(harness.nowMs).records).toEqual([])
     },
   )

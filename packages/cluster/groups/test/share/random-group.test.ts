@@ -77,7 +77,8 @@ test.each([1, 2, 3, 4, 5, 6, 7, 8])(
     world.change('delete-group', id)
     settle(world)
     expect(compacted(harness.log).filter(({ value }) => value !== null)).toEqual([])
-    // The share coordinator removes the states of deleted topics.
+    // No state may remain for existing topics. Deleted topics are ignored, because the share coordinator cleans those
+    // up.
     expect([...world.store.keys()].filter((key) => harness.topics.byId(key.split(':')[0] ?? '') !== null)).toEqual([])
   },
 )

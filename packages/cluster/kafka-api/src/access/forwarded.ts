@@ -19,8 +19,8 @@ import { createPartitionsError, createTopicsError } from '../controller/error-re
 import { type AccessRule, CLUSTER_DENIED, splitByAccess, TOPIC_DENIED } from './access.ts'
 
 /**
- * CREATE on the cluster allows creating any topic. The settings of a new topic are returned only with DESCRIBE_CONFIGS
- * on it.
+ * Authorizes CreateTopics. CREATE on the cluster allows any topic. A new topic's settings are returned only to a client
+ * with DESCRIBE_CONFIGS on it.
  */
 export const createTopicsAccess: AccessRule<CreateTopicsRequest, CreateTopicsResponse> = ({ request, permissions }) => {
   const mayCreateAll = permissions.canCluster(Operation.CREATE)
@@ -60,7 +60,10 @@ const UNKNOWN_TOPIC = {
 
 type NamedTopic = DeleteTopicsRequest['topics'][number]
 
-/** If a denied topic was requested by id, the response reveals its name only if the client may describe it. */
+/**
+ * Authorizes DeleteTopics. If a denied topic was requested by ID, the response reveals its name only if the client may
+ * describe it.
+ */
 export const deleteTopicsAccess: AccessRule<DeleteTopicsRequest, DeleteTopicsResponse> = ({
   request,
   permissions,

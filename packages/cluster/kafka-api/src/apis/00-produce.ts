@@ -39,11 +39,14 @@ const TRANSACTION_ABORTABLE_SINCE = 11
 const BUMPS_EPOCH_SINCE = 12
 /** The first version that names topics by id (KIP-516). */
 const TOPIC_IDS_SINCE = 13
-/** The delay before a request checks what it is waiting for. Nearly all requests complete sooner and skip that work. */
+/**
+ * How long a produce request runs before we check what it is waiting for. Nearly all requests complete sooner and skip
+ * that check.
+ */
 const FAST_PATH_MS = 50
 /**
- * The minimum timeout for acks=1. Kafka ignores that timeout, so clients may send any value, but here the request can
- * have to wait for a disk.
+ * The minimum timeout for acks=1 requests. Kafka ignores their timeout, so clients may send any value, but here they
+ * may have to wait for a disk.
  */
 const MIN_ACKS_1_TIMEOUT_MS = 30_000
 /** The approximate memory that a request retains for a partition whose batch is written. */
@@ -313,7 +316,7 @@ class PendingProduce extends Deadline {
     partition.completed = true
     if (partition.error !== ErrorCode.NONE) this.deps.traffic.rejected(this.exchange, partition)
     if (partition.error === ErrorCode.NOT_LEADER_OR_FOLLOWER) this.setCurrentLeader(partition)
-    // Clients treat an error that their version does not know as fatal.
+    // Adapt the error to the request version, because clients treat unknown errors as fatal.
     if (partition.error === ErrorCode.INVALID_TXN_STATE && this.exchange.version >= TRANSACTION_ABORTABLE_SINCE)
       partition.error = ErrorCode.TRANSACTION_ABORTABLE
     if (partition.error === ErrorCode.KAFKA_STORAGE_ERROR && this.exchange.version < STORAGE_ERROR_SINCE)

@@ -100,8 +100,8 @@ function reauthorize(partitions: readonly FetchPartition[], { topicError }: Fetc
 }
 
 /**
- * Randomizes the read order of a throttled consumer's partitions. Sessions and librdkafka rotate the order by one per
- * fetch, and at the quota every second fetch is empty, so the same partitions would always starve.
+ * Shuffles a throttled consumer's partitions, so that none starves. Sessions and librdkafka rotate the order by one per
+ * fetch, but under a quota every second fetch is empty, so the same partitions would always miss their turn.
  */
 function shuffle(partitions: readonly FetchPartition[], random: Random): FetchPartition[] {
   const order: FetchPartition[] = []
@@ -113,7 +113,9 @@ function shuffle(partitions: readonly FetchPartition[], random: Random): FetchPa
   return order
 }
 
-/** A client that has exceeded its quotas gets no records and is throttled (KIP-219). */
+/**
+ * Returns the response contents. A client that has exceeded its quota is throttled and receives no records (KIP-219).
+ */
 function contentsFor(exchange: Exchange<FetchResponse>, context: FetchContext, traffic: Traffic): FetchContents {
   const { usage } = exchange
   if (usage === null) {
@@ -237,8 +239,8 @@ function failedPartition(index: number, error: ErrorCode): FetchedPartition {
 }
 
 /**
- * The partitions of a session are checked in each of its requests, and again before the response if the ACLs have
- * changed.
+ * Authorizes a fetch. A session's partitions are checked on every request, and again before the response if the ACLs
+ * have changed.
  */
 export const fetchAccess: AccessRule<FetchRequest, FetchResponse> = ({ permissions }) => ({
   topicError: (name) =>

@@ -99,12 +99,15 @@ function filterVisible(topics: readonly TopicResponse[], visibility: Visibility)
   return [...topics.flatMap((topic) => visibility.shown(topic) ?? []), ...visibility.denied]
 }
 
-/** An id takes precedence over a name, as in Kafka: Java's consumers send an empty name with the id. */
+/**
+ * Whether the topic is requested by ID. As in Kafka, an ID takes precedence, because Java consumers send an empty name
+ * along with it.
+ */
 function isById({ name, topicId }: RequestedTopic): boolean {
   return name === null || topicId !== ZERO_UUID
 }
 
-/** Kafka's response to topic ids in versions 10 and 11. */
+/** Rejects a version 10 or 11 request that uses topic IDs, as Kafka does. */
 function rejectTopicIds(topics: readonly RequestedTopic[], visibility: Visibility): MetadataResponse {
   const failed = topics.map(({ name, topicId }) => failedTopic(ErrorCode.INVALID_REQUEST, name ?? '', topicId))
   return {
@@ -172,7 +175,7 @@ class MetadataBuilder {
       if (shown?.errorCode === ErrorCode.NONE && !('errorCode' in topic)) {
         const partitions = encodedList<PartitionResponse>(MetadataResponse, version, ['topics', 'partitions'])
         for (let at = 0, count = topic.partitions.length; at < count; at++) {
-          // The topic may have been deleted since the first step.
+          // Fall back to the earlier partition state if the topic was deleted while the response was being built.
           partitions.add(this.describe(this.image.partition(topic.id, at) ?? (topic.partitions[at] as PartitionImage)))
           if (++work >= LIMITS.describedPartitionsPerTurn) work = yield* this.pause(brokers)
         }
@@ -245,9 +248,10 @@ class MetadataBuilder {
   }
 
   /**
-   * Returns the topics for an all-topics request. Unlisted topics are hidden from third-party clients, which would
-   * match subscription patterns even against internal topics. Millrace's tools see everything, which they need to
-   * migrate or drain. The result is a copy, so that a recreated topic is not listed twice.
+   * Returns the topics for an all-topics request, as a copy so that a recreated topic is not listed twice.
+   *
+   * Unlisted topics are hidden from third-party clients, whose subscription patterns would otherwise match them.
+   * Millrace's tools see every topic, which they need for migrations and drains.
    */
   private listedTopics(): readonly TopicImage[] {
     const all = Array.from(this.image.topics.values())
@@ -313,7 +317,10 @@ class MetadataBuilder {
       : error
   }
 
-  /** Version 0 has no field for offline replicas: it lists only the live ones, with an error when some are offline. */
+  /**
+   * Describes a partition for version 0, which has no field for offline replicas. It lists only live replicas, and sets
+   * an error if any are offline.
+   */
   private partitionVersion0(partition: PartitionImage): PartitionResponse {
     const response = this.partition(partition)
     const isLive = (id: number): boolean => this.leaders.live.has(id)
@@ -328,9 +335,9 @@ class MetadataBuilder {
 }
 
 /**
- * Does not reveal whether a topic exists to a client that may not describe it. Such a topic is omitted from an
- * all-topics response, and has no name if it was requested by id. Automatic topic creation requires an additional
- * permission.
+ * Authorizes Metadata without revealing whether a topic exists to a client that may not describe it. Such a topic is
+ * omitted from an all-topics response, and has no name if it was requested by ID. Automatic topic creation requires an
+ * additional permission.
  */
 export const metadataAccess: AccessRule<AuthorizedRequest, MetadataResponse> = ({ request, version, permissions }) => {
   const isAll = namedTopics(request, version) === null

@@ -17,9 +17,10 @@ const PROTOCOL_SINCE = 5
 const NO_ASSIGNMENT = new Uint8Array(0)
 
 /**
- * The leader of a classic group sends all assignments, and each member receives its own once they are committed. While
- * the coordinator is loading, members are told to rejoin: their generation is lost, and COORDINATOR_LOAD_IN_PROGRESS
- * would be fatal to Java consumers here.
+ * Handles SyncGroup: the leader sends all assignments, and each member receives its own once they are committed.
+ *
+ * While the coordinator is loading, members are told to rejoin. Their generation is lost, and
+ * COORDINATOR_LOAD_IN_PROGRESS would be fatal to Java consumers here.
  */
 export function syncGroup(exchange: Exchange<SyncGroupResponse>, request: SyncGroupRequest, deps: HandlerDeps): void {
   const { groupId, protocolType, protocolName } = request

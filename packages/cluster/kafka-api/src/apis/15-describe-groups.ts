@@ -106,7 +106,7 @@ function visibleMembers(
   { protocolType, members }: GroupResponse,
   isVisible: (topic: string) => boolean,
 ): GroupResponse['members'] {
-  // The bytes of other protocols are opaque.
+  // Leave other protocols' members unchanged, because we cannot decode their data.
   if (protocolType !== CONSUMER_PROTOCOL) return members
   const memberBytes = (member: GroupResponse['members'][number]) => ({
     metadata: member.memberMetadata,

@@ -54,7 +54,7 @@ export function addPartitionsToTxn(
   )
 }
 
-/** If one topic is denied, no partition is added. */
+/** Authorizes AddPartitionsToTxn. If any topic is denied, no partition is added. */
 export const addPartitionsToTxnAccess: AccessRule<AddPartitionsToTxnRequest, AddPartitionsToTxnResponse> = ({
   request,
   permissions,

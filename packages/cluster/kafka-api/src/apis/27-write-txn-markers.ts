@@ -12,9 +12,9 @@ type Marker = WriteTxnMarkersRequest['markers'][number]
 const MAX_LOGGED = 20
 
 /**
- * Completes transactions in partitions that this broker leads. Coordinators send their markers on the connections
- * between brokers; a client needs this only to abort a hanging transaction (`kafka-transactions abort`). That hides
- * records from consumers, so it is logged.
+ * Writes transaction markers to partitions that this broker leads. Coordinators use inter-broker connections instead,
+ * so a client needs this API only to abort a hanging transaction (`kafka-transactions abort`). An abort hides records
+ * from consumers, so it is logged.
  */
 export function writeTxnMarkers(
   exchange: Exchange<WriteTxnMarkersResponse>,

@@ -99,7 +99,7 @@ function errorForClient(error: ErrorCode, exchange: Exchange): ErrorCode {
       return ErrorCode.COORDINATOR_NOT_AVAILABLE
     case ErrorCode.NOT_LEADER_OR_FOLLOWER:
       return ErrorCode.NOT_COORDINATOR
-    // A producer that supports the newer error can abort and continue; the older error is fatal.
+    // Prefer TRANSACTION_ABORTABLE if the producer supports it, because INVALID_TXN_STATE is fatal.
     case ErrorCode.INVALID_TXN_STATE:
       return exchange.version >= ABORTABLE_SINCE ? ErrorCode.TRANSACTION_ABORTABLE : error
     case ErrorCode.TRANSACTION_ABORTABLE:

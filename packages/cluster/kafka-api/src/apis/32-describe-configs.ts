@@ -119,8 +119,8 @@ function deduplicate({ resources }: DescribeConfigsRequest): readonly Resource[]
 }
 
 /**
- * How long a large response waits for memory held by other clients' unread responses. Waiting is better than failing,
- * because clients wait 30 seconds but do not retry a failed resource.
+ * How long a large response may wait for memory that other clients' unread responses hold. We wait instead of failing,
+ * because clients allow 30 seconds but do not retry a failed resource.
  */
 const MEMORY_TIMEOUT_US = 20_000_000
 const RETRY_US = 500_000
@@ -181,7 +181,9 @@ class ConfigDescriber {
     return successResult(resource, this.entries(resource, listedTopicKeys(own.values), own))
   }
 
-  /** The group need not exist: its settings can be set before its first member joins. */
+  /**
+   * Describes a group's settings. The group need not exist, because it can be configured before its first member joins.
+   */
   private describeGroup(resource: Resource): ResourceResponse {
     const name = resource.resourceName
     if (name === '') return errorResult(resource, ErrorCode.INVALID_REQUEST, 'the group id is empty')
@@ -195,7 +197,8 @@ class ConfigDescriber {
     const broker = mergeLayers(...layers.map(({ values }) => values))
     return requestedKeys(resource, keys).map((key) => ({
       ...this.entry(key, withBrokerSynonyms(key, own, layers)),
-      // A synonym may have another unit, such as hours instead of milliseconds. The value has the unit of the key.
+      // Compute the value separately, because a synonym may use a different unit (such as hours instead of
+      // milliseconds).
       value:
         own.source === Source.GROUP
           ? groupConfigValue(key, own.values, broker)

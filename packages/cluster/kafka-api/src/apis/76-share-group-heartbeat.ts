@@ -6,7 +6,9 @@ import { callCoordinator, clientHost } from '../groups/coordinator-requests.ts'
 import { failedHeartbeat, heartbeatResponse, subscriptionBytes } from '../groups/heartbeats.ts'
 import type { HandlerDeps } from '../handler-deps.ts'
 
-/** A member of a share group (KIP-932) joins, stays alive, learns its partitions and leaves with this request. */
+/**
+ * Handles the request with which a share group member joins, stays alive, receives its partitions and leaves (KIP-932).
+ */
 export function shareGroupHeartbeat(
   exchange: Exchange<ShareGroupHeartbeatResponse>,
   { subscribedTopicNames: topicNames, ...request }: ShareGroupHeartbeatRequest,

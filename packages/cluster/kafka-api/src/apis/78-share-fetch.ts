@@ -114,7 +114,7 @@ function acquire(call: Call, { maxWaitMs, maxBytes, maxRecords, shareAcquireMode
   )
 }
 
-/** A client that has exceeded its quota gets no records and is throttled (KIP-219). */
+/** Sends the acquired records. A client that has exceeded its quota is throttled and receives none (KIP-219). */
 function deliver(call: Call, fetch: PendingShareFetch): void {
   const { exchange, session, deps } = call
   if (exchange.finished) return

@@ -98,7 +98,10 @@ function partitionsToDescribe({
   )
 }
 
-/** A topic that the principal may not describe is an error if it was named, and is left out otherwise. */
+/**
+ * Authorizes the request. A topic that the principal may not describe gets an error if it was requested by name, and is
+ * omitted otherwise.
+ */
 export const describeShareGroupOffsetsAccess: AccessRule<
   DescribeShareGroupOffsetsRequest,
   DescribeShareGroupOffsetsResponse

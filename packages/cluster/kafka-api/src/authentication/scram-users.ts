@@ -28,9 +28,10 @@ const DEFAULT_PARAMETERS: CredentialParameters = { iterations: 4096, salt: 32 }
 const SAMPLED_USERS = 100
 
 /**
- * The SCRAM users. To prevent user enumeration, an unknown name gets a fake credential that matches no password. It has
- * the parameters of some real user, and its salt is derived from the name and a cluster secret: every node returns the
- * same one, as it does for a real user.
+ * Looks up SCRAM users. To prevent user enumeration, an unknown name gets a fake credential that matches no password.
+ *
+ * The fake copies a real user's parameters. Its salt is derived from the name and a cluster secret, so that every node
+ * returns the same salt, as for a real user.
  */
 export class ScramUsers {
   private readonly first: SaslSettings['firstUsers']

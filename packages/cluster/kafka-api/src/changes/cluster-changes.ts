@@ -41,8 +41,8 @@ export const configChanges: Describe<{ readonly resources: readonly Resource[] }
 }
 
 /**
- * Hides the values of a password setting, or of a setting whose name suggests a secret, since this release may not know
- * it. Topic and group settings are never secret.
+ * Hides the values of a password setting. Settings whose names suggest a secret are hidden too, because this release
+ * may not know them. Topic and group settings are never secret.
  */
 function redactSecret(change: SettingChange): SettingChange {
   return isSecret(change.name) ? { name: change.name, from: null, to: null, isHidden: true } : change

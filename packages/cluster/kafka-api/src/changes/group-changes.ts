@@ -62,8 +62,8 @@ function committedOffsets({ groups }: BrokerContext, groupId: string, topics: re
 }
 
 /**
- * Reports offset resets, which tools perform with OffsetCommit. A commit without a member counts as a reset if the
- * group has had members, or if it moves an offset backwards. Standalone consumers only move forward.
+ * Reports offset resets, which tools perform with OffsetCommit. A commit from a non-member counts as a reset if the
+ * group has had members or the offset moves backwards. That excludes standalone consumers, which only move forward.
  */
 export const offsetCommitChanges: Describe<OffsetCommitRequest, OffsetCommitResponse> = (request, broker) => {
   const { groupId: name, memberId, generationIdOrMemberEpoch: generation } = request
@@ -118,7 +118,10 @@ function requestedOffsets(
   return new Map(Array.from(byName, ([name, all]) => [name, readOffsets(all)]))
 }
 
-/** The group coordinator does not know the former start offsets of a share group, so these changes have no `from`. */
+/**
+ * Reports share group offset resets. They have no `from`, because the group coordinator does not know the previous
+ * start offsets.
+ */
 export const alterShareOffsetsChanges: Describe<AlterShareGroupOffsetsRequest, AlterShareGroupOffsetsResponse> = ({
   groupId: name,
   topics,

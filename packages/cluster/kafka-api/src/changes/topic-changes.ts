@@ -185,7 +185,8 @@ export const deleteRecordsChanges: Describe<DeleteRecordsRequest, DeleteRecordsR
       if (REPARTITION_TOPIC.test(name)) return []
       const deleted = partitions.flatMap(({ partitionIndex: partition, lowWatermark, errorCode }) => {
         const from = before.get(name)?.get(partition) ?? -1
-        // The leader deletes at once. Only the wait for its followers can time out.
+        // Report the deletion even after a timeout, because the leader has already deleted the records and was only
+        // waiting for followers.
         const to = errorCode === ErrorCode.REQUEST_TIMED_OUT ? readLogStart(name, partition) : lowWatermark
         return from === to || to === -1 ? [] : [{ partition, from, to }]
       })

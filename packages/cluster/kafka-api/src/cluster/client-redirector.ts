@@ -35,8 +35,8 @@ const MAX_CLIENTS = 10_000
 /** The highest correlation id that a client uses for its first request. */
 const FIRST_ID = 1
 /**
- * The correlation id from which a client counts as returning. A client that keeps counting across connections reaches
- * it within a few attempts.
+ * A connection that starts at this correlation ID or above comes from a returning client. Clients whose IDs continue
+ * across connections reach it within a few attempts.
  */
 const RETURNED_ID = 8
 /**
@@ -122,8 +122,8 @@ export class ClientRedirector {
     // Always serve debug requests, because no other broker can diagnose this one.
     if (key === DebugNodeApi.key) return true
     if (key === MetadataApi.key && !state.hasMetadata) return (state.hasMetadata = true)
-    // Of a member's requests, only JoinGroup counts as an attempt. The rest are retried without looking for another
-    // coordinator.
+    // Count only a group member's JoinGroup as an attempt, because it retries other requests without looking for
+    // another coordinator.
     if (!this.serves(state) && (key === JoinGroupApi.key || !MEMBER_APIS.has(key))) this.countAttempt(state)
     state.isServed = this.serves(state)
     if (state.isServed) return true
@@ -139,8 +139,8 @@ export class ClientRedirector {
   }
 
   /**
-   * Closes the connections that are no longer served: their clients may wait for a response and send nothing more. To
-   * be called every second.
+   * Closes the connections that are no longer served, because a client that is waiting for a response may never send
+   * another request. Call it every second.
    */
   sweep(connections: Iterable<ClientConnection>): void {
     const isIsolated = this.isolation !== 'none'

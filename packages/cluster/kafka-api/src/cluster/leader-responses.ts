@@ -45,8 +45,8 @@ export class LeaderLookup {
 }
 
 /**
- * Sends responses that name leaders. When a leader may have died a moment ago, the response waits up to a second for
- * the election of its successor: a client that is given the dead leader retries only a second later (librdkafka).
+ * Sends responses that name leaders. If a leader may have just died, the response waits up to a second for a new one to
+ * be elected. Given the dead leader, librdkafka would back off for a second.
  */
 export class LeaderResponses {
   private readonly broker: BrokerContext

@@ -48,7 +48,7 @@ export function awaitingNewPartitions<Request extends { readonly timeoutMs: numb
   }
 }
 
-/** Whether newer metadata may have a partition that this broker does not know. */
+/** Whether the request names a partition that this broker does not know, but might find in newer metadata. */
 function isUnknown(requested: RequestedTopic, exchange: Exchange, deps: HandlerDeps): boolean {
   const topic = findTopic(requested, deps)
   if (requested.partitions.every((partition) => partition < (topic?.partitions.length ?? 0))) return false

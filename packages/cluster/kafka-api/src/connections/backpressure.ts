@@ -25,7 +25,8 @@ interface PausableConnection extends BudgetWaiter {
 }
 
 /**
- * The only place that decides whether a connection may start a request. Its deadline is the end of the throttle time.
+ * Decides whether a connection may start its next request. No other code makes that decision. The inherited deadline is
+ * the end of the throttle time.
  */
 export class Backpressure extends Deadline {
   private readonly resources: ListenerResources
@@ -58,8 +59,8 @@ export class Backpressure extends Deadline {
   }
 
   /**
-   * Whether a queued fetch must keep waiting. It counts as already started, so the other pause reasons do not apply:
-   * they may themselves be waiting for it to finish.
+   * Whether a queued fetch must keep waiting. Only an unread response, a throttle or a disconnect blocks it. Other
+   * pause reasons are ignored, because they may be waiting for this very fetch to finish.
    */
   get blocksFetches(): boolean {
     return !this.hasClient || this.pending.isBlocked || this.isWaiting

@@ -33,7 +33,10 @@ export interface ConnectionHost extends ListenerResources {
   closed(connection: Connection): void
 }
 
-/** `draining`: the stream is closed, and the requests that were fully received are still processed. */
+/**
+ * The state of a connection. While it is `draining`, the stream is closed but fully received requests are still
+ * processed.
+ */
 type State = 'open' | 'draining' | 'ended'
 
 /**
@@ -63,8 +66,8 @@ export class Connection implements ClientConnection, ByteHandler, BudgetWaiter {
   /** The part of `frameBytes` that is charged as waiting memory, because the connection is paused by its own limits. */
   private waitingFrameBytes = 0
   /**
-   * The number of once-per-second checks that found the next header incomplete. Counting checks excludes process
-   * pauses.
+   * How many once-per-second checks have found the next request header incomplete. We count checks instead of time, so
+   * that process pauses are excluded.
    */
   private headerChecks = 0
   private paused = false
@@ -194,7 +197,7 @@ export class Connection implements ClientConnection, ByteHandler, BudgetWaiter {
         'header-timeout',
         `the header of a request did not arrive within ${headerTimeoutMs} ms`,
       )
-    // A client that waits for the node is not idle.
+    // Do not count a client as idle while it is waiting for us, or is still reading a response.
     if (pending.isBlocked ? this.progress.hasAdvanced(this.stream) : this.paused || !pending.isEmpty)
       this.lastActiveUs = nowUs
     // Close without logging, because idle connections are routine. Unstarted requests are dropped, since they could

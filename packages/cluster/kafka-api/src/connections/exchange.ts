@@ -113,9 +113,9 @@ export class Exchange<Response = unknown> {
   /** The memory that the request takes now. */
   retainedBytes: number
   /**
-   * Set by a handler while the node is actively working on the request. A working request survives a disconnect, and
-   * its memory can hold back other requests. Any other unfinished request counts as waiting, and is dropped when its
-   * client disconnects.
+   * Whether the node is actively working on the request, as opposed to waiting. Handlers set this. A working request
+   * survives a disconnect, and its memory can hold back other requests. A waiting request is dropped when its client
+   * disconnects.
    */
   isWorking = false
   /** If true, later requests on the connection do not start until this request finishes. */
@@ -196,7 +196,7 @@ export class Exchange<Response = unknown> {
     return frame
   }
 
-  /** Starts no later request of the connection until the returned function is called, or this request has finished. */
+  /** Holds back the connection's later requests until the returned function is called or this request finishes. */
   hold(): () => void {
     this.isHolding = true
     return () => {

@@ -49,7 +49,10 @@ export class RequestBudget {
   private stayedExhausted = false
   private readonly waiters = new Set<BudgetWaiter>()
   private overdraft: Overdraft | null = null
-  /** The waiters that may read once to show that they are alive, with the byte count that each had received before. */
+  /**
+   * The waiting connections that may read once to prove that they are alive, each with the number of bytes it had
+   * received before.
+   */
   private probed = new Map<BudgetWaiter, number>()
 
   constructor(limit: number) {
@@ -123,8 +126,9 @@ export class RequestBudget {
   }
 
   /**
-   * Whether this connection may keep reading although the budget is exhausted. A free overdraft is granted at once if
-   * the other connections use at most half the budget. Call {@link endOverdraft} once the request is served.
+   * Whether this connection may keep reading although the budget is exhausted. If no connection holds the overdraft, it
+   * is granted at once, provided that the others use at most half the budget. Call {@link endOverdraft} once the
+   * request is served.
    */
   mayOverdraw(waiter: BudgetWaiter): boolean {
     if (this.overdraft === null && this.used - waiter.heldBytes <= this.limit / 2)

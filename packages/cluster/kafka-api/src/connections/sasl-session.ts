@@ -156,7 +156,8 @@ export class SaslSession implements SaslHandler {
   }
 
   /**
-   * Every failure has the same message and the same delay, so that the client does not learn whether the user exists.
+   * Rejects the authentication. All failures have the same message and delay, so that the client cannot tell whether
+   * the user exists.
    */
   private refuse(user: string, reason: string, respond: Respond): void {
     const { world, authenticator } = this.host

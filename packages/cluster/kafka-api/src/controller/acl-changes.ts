@@ -13,8 +13,8 @@ const TOO_MANY_FILTERS: Failure = {
 }
 
 /**
- * The controller creates and deletes ACLs. Without an authorizer they would have no effect, so the requests are
- * rejected.
+ * Forwards CreateAcls to the controller. ACL changes are rejected if there is no authorizer, because they would have no
+ * effect.
  */
 export const createAcls = withAuthorizer(createAclsError)
 export const deleteAcls: Handler<DeleteAclsRequest, DeleteAclsResponse> = (exchange, request, deps) => {

@@ -37,7 +37,10 @@ export function createTopicsError({ topics }: CreateTopicsRequest, error: Forwar
   return { throttleTimeMs: 0, topics: topics.map(({ name }) => ({ name, ...error, ...unknown })) }
 }
 
-/** Up to version 5 topics are named by `topicNames`, from 6 on by `topics`. */
+/**
+ * Builds the DeleteTopics error response. The request lists its topics in `topicNames` up to version 5, and in `topics`
+ * from version 6.
+ */
 export function deleteTopicsError(
   { topics, topicNames }: DeleteTopicsRequest,
   error: ForwardingError,
@@ -65,7 +68,7 @@ export function alterConfigsError(
 
 type ResourceKey = 'resourceType' | 'resourceName'
 
-/** Version 0 has no error for the whole response, so the partitions carry it. */
+/** Builds the ElectLeaders error response. Version 0 has no top-level error, so each partition carries it. */
 export function electLeadersError(
   { topicPartitions }: ElectLeadersRequest,
   error: ForwardingError,
@@ -124,7 +127,7 @@ export function alterUserScramCredentialsError(
   return { throttleTimeMs: 0, results: Array.from(users, (user) => ({ user, ...error })) }
 }
 
-/** For APIs whose response has only the error: UnregisterBroker, AddRaftVoter and RemoveRaftVoter. */
+/** Builds the error response for APIs that return only an error: UnregisterBroker, AddRaftVoter and RemoveRaftVoter. */
 export function topLevelError(
   _request: unknown,
   error: ForwardingError,

@@ -47,15 +47,16 @@ export class TopicCreation {
   }
 
   /**
-   * Whether a request for a missing topic creates it. For a schedule topic, that depends only on its target topic.
-   * Clients request schedule topics without `allowAutoTopicCreation`, because a broker without scheduling would create
-   * an ordinary topic whose records are never delivered.
+   * Whether a request for a missing topic should create it.
+   *
+   * For a schedule topic, this depends only on its target topic. Clients do not set `allowAutoTopicCreation` for
+   * schedule topics, because a broker without scheduling would create an ordinary topic and never deliver its records.
    */
   applies(name: string, { allowAutoTopicCreation }: MetadataRequest): boolean {
     const target = scheduleTarget(name)
     if (target === null) return allowAutoTopicCreation && this.settings.broker('auto.create.topics.enable') === 'true'
     const { image } = this.broker
-    // A mirror topic gets its schedule from the source cluster.
+    // Create no schedule topic for a mirror topic, which gets its schedule from the source cluster.
     const isMirror = mirrorSource(image.configs({ kind: 'topic', name: target })) !== null
     return scheduleTargetProblem(target) === null && image.topicByName(target) !== null && !isMirror
   }
@@ -74,7 +75,10 @@ export class TopicCreation {
       : ErrorCode.LEADER_NOT_AVAILABLE
   }
 
-  /** Creates the topics that are not being created already. Nobody waits for the result: it shows in the metadata. */
+  /**
+   * Starts creating the topics, skipping any that are already being created. It does not wait: clients see the result
+   * in the metadata.
+   */
   create(names: readonly string[], exchange: Pick<Exchange, 'clientId' | 'connection' | 'api'>): void {
     const { clientId, connection } = exchange
     const free = MAX_TOPICS - this.inProgress.size

@@ -4,7 +4,9 @@ import { type Clock, LIMITS, trackRetained } from '@millrace/base'
 export const bufferBytes = (): number => Math.ceil(LIMITS.fetchPieceBytes * (1 + 1 / 16))
 /** The size of a buffer in production. */
 export const BUFFER_BYTES: number = bufferBytes()
-/** After this time, the pool assumes that a borrowed buffer is held by a slow client, and gives it up. */
+/**
+ * If a borrowed buffer is not returned within this time, the pool assumes that a slow client holds it and replaces it.
+ */
 const MAX_LOAN_US = 2_000_000
 /** Buffers that were not needed for this long are freed. */
 const IDLE_US = 10_000_000
@@ -25,7 +27,7 @@ export class BufferPool {
   private readonly clock: Clock
   private readonly maxBuffers: number
   private readonly onReturn: ((buffer: Uint8Array) => void) | undefined
-  /** The buffer that was returned last is borrowed first, because it may still be in the processor cache. */
+  /** The free buffers. The most recently returned is reused first, because it may still be in the CPU cache. */
   private readonly free: Uint8Array[] = []
   /** Borrowed buffers with the time when they were borrowed, oldest first. */
   private readonly borrowed = new Map<Uint8Array, number>()

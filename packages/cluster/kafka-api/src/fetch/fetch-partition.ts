@@ -139,7 +139,7 @@ export class FetchPartition extends PartitionWaiter implements FetchedPartition 
     this.logStart = state.logStart
     this.diverging = state.diverging
     this.preferredReplica = state.preferredReplica
-    // The log was truncated below the skipped batches.
+    // Start over if the log was truncated below the empty batches that we have skipped.
     if (state.highWatermark < this.nextOffset) this.dropRecords()
     const continuesAfterSkipped = this.skipped !== null && state.availableBytes > 0
     const bytes = continuesAfterSkipped ? this.availableFrom(this.nextOffset) : state.availableBytes
@@ -186,8 +186,8 @@ export class FetchPartition extends PartitionWaiter implements FetchedPartition 
   }
 
   /**
-   * Whether the slice may be appended to the records read so far. It must list every aborted transaction that is still
-   * open in those records. A restore or an unclean election may have lost the abort marker, and the client would then
+   * Whether the slice may be appended to the records read so far. It must still list every aborted transaction that
+   * extends past those records. If a restore or an unclean election lost an abort marker in between, the client would
    * skip that producer's records for the rest of the response.
    */
   isContinuedBy({ bytes, aborted = NONE_ABORTED }: ReplicaSlice): boolean {
@@ -209,8 +209,8 @@ export class FetchPartition extends PartitionWaiter implements FetchedPartition 
   }
 
   /**
-   * Skips a slice whose batches have no records, which compaction leaves: kafkajs and other clients do not advance
-   * until a response has records. Returns false, and changes nothing, for any other slice.
+   * Skips a slice that has only empty batches left by compaction, because kafkajs and other clients do not advance on a
+   * response without records. Returns false, and changes nothing, for any other slice.
    */
   skipIfEmpty(slice: LogSlice): boolean {
     const last = this.bytes === 0 ? lastEmptyBatch(slice) : null

@@ -119,7 +119,7 @@ export class FetchSession {
   /** Records the partition states that were sent in the session's initial full response. */
   markAllSent(partitions: readonly FetchPartition[]): void {
     let at = 0
-    // The lengths differ if the request listed a partition twice.
+    // Mark nothing if the request listed a partition twice, because the two lists then do not line up.
     const sameOrder = partitions.length === this.order.length
     for (const partition of this.order) {
       const sent = sameOrder ? partitions[at++] : undefined

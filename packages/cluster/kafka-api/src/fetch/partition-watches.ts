@@ -13,8 +13,8 @@ export abstract class PartitionWaiter {
   /** @internal */ next: PartitionWaiter | null = null
 
   /**
-   * Called when the high watermark, log start or leadership changes. It must not call `stopWaiting`, which has to wait
-   * until the end of the turn.
+   * Called when the high watermark, log start or leadership changes. Any call to `stopWaiting` must be deferred to the
+   * end of the turn.
    */
   abstract partitionChanged(): void
 

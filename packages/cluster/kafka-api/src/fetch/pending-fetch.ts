@@ -23,7 +23,7 @@ export interface PendingFetchInit {
   failed(error: unknown): void
 }
 
-/** `ready`: enough records are available, and they are read at the end of this turn. */
+/** The state of a fetch. `ready` means that enough records are available and will be read at the end of this turn. */
 type State = 'new' | 'waiting' | 'ready' | 'reading' | 'ended'
 
 /**
@@ -75,7 +75,7 @@ export class PendingFetch extends Deadline implements PartitionFetch {
       partition.fetch = this
       maxAvailableBytes += partition.maxAvailableBytes
     }
-    // Waiting for more than the response can hold would always end in a timeout.
+    // Cap `min.bytes` at what the response can hold, or the fetch would always time out.
     this.wantedBytes = Math.min(minBytes, maxBytes, maxAvailableBytes, maxResponseBytes())
     this.deadlineUs = this.nowUs + maxWaitMs * 1000
     this.refresh()
@@ -156,7 +156,9 @@ export class PendingFetch extends Deadline implements PartitionFetch {
     this.read()
   }
 
-  /** Reads from disk run in parallel, so each partition gets its share of the response before its read starts. */
+  /**
+   * Reads the partitions. The reads run in parallel, so each partition is given its share of the response size first.
+   */
   private read(): void {
     const { responseBudget } = this.deps
     this.state = 'reading'
@@ -220,7 +222,7 @@ export class PendingFetch extends Deadline implements PartitionFetch {
     if (error !== null) {
       partition.fail(ErrorCode.KAFKA_STORAGE_ERROR)
       this.hasFailedRead = true
-      // A failed local read has no slice.
+      // Remember failed remote reads. They pass a pending slice, whereas a failed local read passes none.
       if ((slice as ReplicaSlice | undefined)?.isPending === true) (this.unavailable ??= []).push(partition)
       return true
     }

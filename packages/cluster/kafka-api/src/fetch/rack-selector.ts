@@ -10,7 +10,7 @@ const RACK_AWARE = 'org.apache.kafka.common.replica.RackAwareReplicaSelector'
  */
 export function selectorFor(deps: HandlerDeps, rack: string): ReplicaSelector | null {
   if (rack === '' || deps.settings.broker('replica.selector.class') !== RACK_AWARE) return null
-  // No follower is closer than a leader in the same rack.
+  // If the leader is in the consumer's rack, there is no need to look for a follower.
   return rack === deps.broker.config.rack ? null : new RackSelector(deps, rack)
 }
 

@@ -28,7 +28,10 @@ export function failedHeartbeat(error: ErrorCode, message: string | null): Consu
   return heartbeatResponse({ error, message, memberId: null, memberEpoch: 0, heartbeatIntervalMs: 0, assignment: null })
 }
 
-/** A member that subscribes to a topic by name learns its partitions, so it needs DESCRIBE on it. */
+/**
+ * Authorizes a heartbeat. A member needs DESCRIBE on the topics that it subscribes to by name, because its assignment
+ * reveals their partitions.
+ */
 export function groupHeartbeatAccess({
   request: { groupId, subscribedTopicNames },
   permissions,

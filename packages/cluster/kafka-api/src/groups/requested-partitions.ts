@@ -71,8 +71,8 @@ function areDistinct(partitions: readonly RequestedPartition[]): boolean {
 }
 
 /**
- * The partitions named by a request about committed offsets. Only existing partitions are passed to the coordinator,
- * and the rest fail here. Kafka's tools cannot describe a group that has an offset for a nonexistent partition.
+ * The partitions named in a request about committed offsets. Nonexistent partitions fail here and never reach the
+ * coordinator, because Kafka's tools cannot describe a group that has an offset for one.
  */
 export class RequestedPartitions<P extends RequestedPartition> {
   private readonly topics: readonly FoundTopic<P>[]

@@ -125,7 +125,7 @@ export class BatchValidator {
     return true
   }
 
-  /** A batch of a transaction needs the transactional id in the request. */
+  /** Returns an error if the batch is transactional but the request has no transactional ID. */
   private transactionError(batch: Uint8Array): ErrorCode {
     const hasNoId = isTransactional(batch, 0) && this.request.transactionalId === null
     return hasNoId ? ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED : ErrorCode.NONE
@@ -137,7 +137,7 @@ export class BatchValidator {
     world.compute.inflate(codec(batch, 0) ?? 'none', recordsSection(batch, 0), limit, done)
   }
 
-  /** Returns true if the records are being recompressed. */
+  /** Validates the batch's records. Returns true if they are being recompressed. */
   private checkRecords(produced: ProducedBatch, records: Uint8Array): boolean {
     const { partition, batch, topic } = produced
     const result = checkProducedRecords(batch, records, topic.limits, this.request.nowMs)
@@ -147,7 +147,7 @@ export class BatchValidator {
     }
     const destination = this.checkSchedule(produced, records)
     if (destination === null) return false
-    // Kafka corrects the header too, because the time index is built from it.
+    // Correct the header's maximum timestamp, as Kafka does, because the time index is built from it.
     if (topic.limits.timestampType === 'CreateTime' && maxTimestamp(batch, 0) !== result.maxTimestamp)
       setMaxTimestamp(batch, 0, result.maxTimestamp)
     const current = codec(batch, 0) ?? 'none'
@@ -231,7 +231,7 @@ function clearBrokerAttributes(batch: Uint8Array): void {
   if (hasDeleteHorizon(batch, 0)) clearDeleteHorizon(batch, 0)
 }
 
-/** Bytes after the first batch are ignored, as in Kafka. */
+/** Returns the first batch. As in Kafka, any bytes after it are ignored. */
 function firstBatch(records: Uint8Array): Uint8Array {
   const size = batchBytes(records, 0)
   return size === records.length ? records : records.subarray(0, size)

@@ -35,7 +35,7 @@ export function checkScheduledRecords(
     (limits.partitions === 0 ? 'it does not exist' : null) ??
     layoutProblem(partition, image.configs({ kind: 'topic', name: partition.topic }).get('cleanup.policy'))
   const maxBatchBytes = Math.min(maxMessageBytes, segmentBytes)
-  // The decompressed size limit applies only above the batch limit, because the scheduler delivers smaller records
+  // A record within the batch size limit is exempt from the decompressed size limit, because the scheduler delivers it
   // uncompressed.
   const maxRecordBytes = Math.max(maxBatchBytes, ofTarget.maxDecompressedMessageBytes ?? Infinity)
   let hasValues = false

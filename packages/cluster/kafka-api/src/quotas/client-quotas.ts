@@ -66,7 +66,7 @@ export class ClientQuotas {
     this.isLimited = this.produce.isLimited || this.fetch.isLimited || this.request.isLimited
   }
 
-  /** The usage of the client is cached on the connection, to avoid a lookup per request. */
+  /** Returns the client's quota usage. It is cached on the connection, to avoid a lookup per request. */
   private usageFor({ connection, clientId }: Exchange): ClientUsage {
     const { caller, usage } = connection
     const id = clientId ?? ''

@@ -18,13 +18,10 @@ export interface ClientUsageDeps {
   readonly maxRequestWaitMs: number
 }
 
-/**
- * Records the quota usage of one connection's client, and computes its throttle time. The quotas are usually shared
- * with others.
- */
+/** Records one connection's quota usage, and computes its throttle time. Several connections usually share a quota. */
 export class ClientUsage {
   private readonly deps: ClientUsageDeps
-  /** The consumer's reservation, with the quota limit from which its due time was computed. */
+  /** The consumer's place in the queue for fetch quota, with the limit from which its due time was computed. */
   private reserved: (Reservation & { readonly limit: number }) | null = null
   private isReplaced = false
   private busyUs = 0
@@ -82,8 +79,8 @@ export class ClientUsage {
   }
 
   /**
-   * Replaces the earlier usage of the connection. The consumer keeps its position in the queue if its quota is the
-   * same.
+   * Takes over from the connection's previous usage object. The consumer keeps its place in the fetch quota queue if
+   * its quota is unchanged.
    */
   takeOver(earlier: ClientUsage): void {
     const { fetch } = this.deps
@@ -93,7 +90,7 @@ export class ClientUsage {
     earlier.reserved = null
   }
 
-  /** Gives up the consumer's position in the queue. */
+  /** Gives up the consumer's place in the fetch quota queue. */
   cancelReservation(): void {
     if (this.reserved !== null) this.deps.fetch?.usage.cancel(this.reserved)
     this.reserved = null

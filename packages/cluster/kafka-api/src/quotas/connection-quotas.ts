@@ -133,7 +133,7 @@ export class ConnectionQuotas {
     return this.addresses.isLimited ? this.addresses.find(host, '', nowMs) : null
   }
 
-  /** If neither the listener nor the node has the setting, the listener has the default limit. */
+  /** Reads a connection limit. If neither the listener nor the node sets it, the listener gets the default limit. */
   private maxSetting(prefix: string, name: keyof typeof USUAL_CONNECTIONS): number {
     const isSet = prefix === '' || this.settings.isSet(`${prefix}${name}`) || this.settings.isSet(name)
     return isSet ? this.numberSetting(`${prefix}${name}`) : USUAL_CONNECTIONS[name]

@@ -1,4 +1,4 @@
-/** When the quota is exhausted, all waiting consumers together reserve about this many seconds' worth of it. */
+/** Limits the total that waiting consumers reserve from an exhausted quota, roughly, in seconds of refill. */
 const ROUND_SECONDS = 2
 
 /** A consumer's place in the queue: the bytes that it has reserved, and when it may fetch them. */

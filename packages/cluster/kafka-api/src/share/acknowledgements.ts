@@ -8,7 +8,7 @@ import type { RequestedTopics, SessionPartition, ShareSession } from './share-se
 const GAP = 0
 const RENEW = 4
 
-/** How the acknowledgements of one partition ended. */
+/** The result of one partition's acknowledgements. */
 export interface Outcome {
   readonly errorCode: ErrorCode
   readonly errorMessage: string | null

@@ -22,19 +22,22 @@ export interface Delivery {
   readonly records: number
 }
 
-/** `ready`: a partition may have records, and is read at the end of this turn. */
+/**
+ * The state of a share fetch. In `ready`, a partition may have records and will be read at the end of this event loop
+ * turn.
+ */
 type State = 'new' | 'waiting' | 'ready' | 'acquiring' | 'ended'
 
 /**
- * A share fetch in progress. It reads partitions sequentially, because each can use only what earlier partitions left
- * of the limits. It ignores `min_bytes` and responds as soon as it has any records, because their locks start expiring
- * on acquisition.
+ * A share fetch in progress. It reads one partition at a time, because all partitions share the request's limits. It
+ * ignores `min_bytes` and responds as soon as it has any records, because the lock timeout starts when a record is
+ * acquired.
  */
 export class PendingShareFetch extends Deadline implements SessionFetch {
   /** The acquired records by partition, in order of acquisition. */
   readonly deliveries = new Map<SessionPartition, Delivery>()
   readonly errors = new Map<SessionPartition, ErrorCode>()
-  /** The size of the deliveries. */
+  /** The total size of the acquired batches. */
   bytes = 0
   private readonly exchange: Exchange
   private readonly session: ShareSession

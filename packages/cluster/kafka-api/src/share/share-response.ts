@@ -9,7 +9,7 @@ import type { HandlerDeps } from '../handler-deps.ts'
 import type { SessionPartition, ShareSession } from './share-session.ts'
 import type { SessionRequest } from './share-session-cache.ts'
 
-/** The responses of ShareFetch and ShareAcknowledge differ only in their partitions. */
+/** The fields that ShareFetch and ShareAcknowledge responses have in common. */
 export interface ShareResponse<Partition> {
   readonly throttleTimeMs: number
   readonly errorCode: ErrorCode
@@ -55,7 +55,7 @@ export function clientError(
   return isLeader ? error : ErrorCode.NOT_LEADER_OR_FOLLOWER
 }
 
-/** The leader to which the client should turn after these errors, if one is known to be alive (KIP-951). */
+/** Returns the leader that the client should retry on after these errors, if a live leader is known (KIP-951). */
 export function leaderHint(
   { broker }: HandlerDeps,
   { topicId, index }: SessionPartition,

@@ -10,7 +10,7 @@ interface Failure {
 }
 
 const MAX_MEMBER_ID = 255
-/** When all slots are taken, a session that was not used for this long gives way to a new one. */
+/** The idle time after which a session may be evicted from a full cache. */
 const EVICTION_US = 120_000_000
 /** The number of partitions that every session may have, regardless of other sessions. */
 const GUARANTEED_PARTITIONS = 100

@@ -4,7 +4,7 @@ import { partitionIdKey } from '@millrace/metadata'
 import type { ShareAcknowledgeRequest } from '@millrace/protocol'
 import type { ClientConnection, TopicError } from '../connections/exchange.ts'
 
-/** The session epoch of the request that opens a session, and of the one that closes it. */
+/** The special session epochs with which a request opens or closes a session. */
 export const OPENING_EPOCH = 0
 export const CLOSING_EPOCH = -1
 const MAX_EPOCH = 0x7fff_ffff
@@ -96,7 +96,7 @@ export class ShareSession {
     if (epoch === OPENING_EPOCH) for (const partition of this.partitions.values()) this.stopFetching(partition)
   }
 
-  /** How many of these partitions the session does not have. */
+  /** Counts the requested partitions that are not in the session yet. */
   countNew(topics: RequestedTopics): number {
     let count = 0
     for (const { topicId, partitions } of topics)

@@ -37,8 +37,8 @@ export class ClientTopics {
   }
 
   /**
-   * Returns all pairs except those of merged clients, which could duplicate a client that has returned under the same
-   * name.
+   * Returns the client-topic pairs, skipping clients that were merged into the aggregate of quiet clients. Such a
+   * client may have become active again, and would then be listed twice.
    */
   all(): ClientTopic[] {
     const pairs: ClientTopic[] = []

@@ -36,7 +36,10 @@ export class ClientTraffic extends TrafficCounts {
   activity = 0
   /** Whether this client has been merged into the aggregate of quiet clients. */
   isMerged = false
-  /** When the last throttle period ends. `coveredUs` is the total throttled time, counting overlaps once. */
+  /**
+   * The end of the latest throttle period. `coveredUs` below is the total throttled time, with overlapping periods
+   * counted once.
+   */
   private throttledUntilUs = 0
   private coveredUs = 0
 

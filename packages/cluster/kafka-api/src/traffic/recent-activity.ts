@@ -14,7 +14,7 @@ const SPAN_US = 30_000_000
 const SAMPLE_INTERVAL_US = 5_000_000
 
 type Counters = Readonly<Record<string, number>>
-/** Returns by how much the counters of an object have grown. */
+/** Returns the increase in an object's counters. */
 type Growth = <C extends Counters>(owner: object, counters: C) => C
 
 /**
@@ -26,7 +26,7 @@ interface Sample {
   readonly counters: WeakMap<object, Counters>
 }
 
-/** Remembers the counters of the last 30 seconds, so that one request tells what the broker has done recently. */
+/** Keeps 30 seconds of counter samples, so that a single request can report the broker's recent activity. */
 export class RecentActivity {
   private readonly broker: BrokerContext
   private readonly traffic: Traffic

@@ -21,8 +21,8 @@ interface Delivery {
 }
 
 /**
- * Counts what each client and each topic reads and writes, and how long the node takes for it. The counts cover all
- * listeners. Topics are keyed by id, so that a recreated topic starts from zero.
+ * Counts the traffic and request times of each client and each topic, across all listeners. Topics are keyed by id, so
+ * that a recreated topic starts from zero.
  */
 export class Traffic {
   readonly missingTopics: MissingTopics
@@ -141,7 +141,7 @@ export class Traffic {
     }
   }
 
-  /** The topics that exist and were in use since the start, with their names. */
+  /** Yields the name and counters of each existing topic that has had traffic since the node started. */
   *topics(): Iterable<readonly [name: string, counts: TrafficCounts]> {
     for (const [id, counts] of this.byTopic) {
       const topic = this.broker.image.topics.get(id)
@@ -149,7 +149,7 @@ export class Traffic {
     }
   }
 
-  /** The busiest pairs of a client and an existing topic, with the name of the topic. */
+  /** Yields the busiest client-topic pairs with their topic names, skipping deleted topics. */
   *clientTopics(): Iterable<readonly [topic: string, counts: ClientTopic]> {
     for (const pair of this.pairs.all()) {
       const topic = this.broker.image.topics.get(pair.topicId)

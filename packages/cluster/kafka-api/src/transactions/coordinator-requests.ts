@@ -13,7 +13,8 @@ export interface TransactionCoordinatorRequest<R, Response> {
 }
 
 /**
- * Asks the coordinator of a transactional id and responds to the client, at the latest when the records are committed.
+ * Sends a request to the transaction coordinator. The client gets its response no later than when the resulting records
+ * are committed.
  */
 export function callTransactionCoordinator<R, Response>(
   exchange: Exchange<Response>,

@@ -19,7 +19,7 @@ describe('Produce', () => {
       expect(produce(client, sent, { version })).toMatchObject({ errorCode: 0, baseOffset: 0, logAppendTimeMs: -1 })
       expect(produce(client, batch(['c']), { version })).toMatchObject({ errorCode: 0, baseOffset: 2 })
       expect(replica?.batches.map((stored) => recordCount(stored, 0))).toEqual([2, 1])
-      // Only base offset and leader epoch were changed.
+      // The broker changes only the base offset and the leader epoch, which are in the first 16 bytes.
       expect(Buffer.from(replica?.batches[0] as Uint8Array).subarray(16)).toEqual(Buffer.from(sent).subarray(16))
     },
   )

@@ -143,7 +143,7 @@ describe('Metadata', () => {
       includeClusterAuthorizedOperations: true,
       includeTopicAuthorizedOperations: true,
     })
-    // The values of Apache Kafka without an authorizer.
+    // Apache Kafka returns these values when it has no authorizer.
     expect(response.clusterAuthorizedOperations).toBe(8096)
     expect(response.topics[0]?.topicAuthorizedOperations).toBe(3576)
   })

@@ -6,7 +6,7 @@ import { batch, harness, produceRequest } from '../harness.ts'
 
 const NAMED = { clientSoftwareName: 'apache-kafka-java', clientSoftwareVersion: '4.3.1' }
 
-/** Key, first and last version of all APIs. A change here changes what clients can do. */
+/** The key and version range of every supported API. A change here changes what clients can do. */
 const SERVED = [
   [0, 0, 13],
   [1, 4, 18],
@@ -132,7 +132,7 @@ describe('ApiVersions', () => {
       frame.writeInt16BE(version, 6)
       frame.writeInt32BE(0x01020304, 8)
       frame.writeInt16BE(-1, 12)
-      // A body in an unknown encoding.
+      // Overwrite the body to simulate an encoding that the broker does not know.
       frame.fill(0xee, 15)
       client.end.send(frame)
       world.time.turn()

@@ -41,7 +41,7 @@ function secured(change: Partial<SaslSettings> = {}, image = clusterOf({ bob: BO
   })
 }
 
-/** The metadata of a cluster with these users of SCRAM-SHA-256. */
+/** Builds cluster metadata that contains these SCRAM-SHA-256 users. */
 function clusterOf(users: Readonly<Record<string, ScramCredential>>, secret: string | null = 'secret'): FakeImage {
   const image = new FakeImage()
   for (const [user, stored] of Object.entries(users))
@@ -201,7 +201,7 @@ test('an unknown user and a wrong password get the same messages, the same delay
 })
 
 describe('the challenge for an unknown user', () => {
-  /** The salt and the iterations that each of these names gets from a node. */
+  /** Returns the salt and iteration count of the node's challenge for each user name. */
   const challenges = ({ connect }: Harness, users: readonly string[]) =>
     users.map((user) => {
       const { salt, iterations } = scram(connect(), { digest: 'sha256', user, password: 'wrong' })

@@ -79,7 +79,7 @@ test('deleted ACLs are reported although the controller was lost', () => {
     }),
   ) as [Acl, Acl, Acl]
   for (const acl of [ofAda, ofBob, other]) acls.add(acl)
-  // Somebody else deletes the ACL of Bob at the same time.
+  // Simulate another client that deletes Bob's ACL at the same time.
   answerLate(of, () => [ofAda, ofBob].forEach((acl) => acls.remove(acl)))
   const filter = { resourceTypeFilter: 2, resourceNameFilter: 'orders', patternTypeFilter: 3, hostFilter: null }
   const filters = [{ ...filter, principalFilter: 'User:ada', operation: 1, permissionType: 1 }]

@@ -26,7 +26,7 @@ function changed(broker: FakeBroker, brokers: readonly number[]): void {
   broker.failures.imageChanged(changes)
 }
 
-/** The controller fences a broker, and `t` gets another leader. */
+/** Simulates the controller fencing broker `dead` and electing `leader` for topic `t`. */
 function replace(broker: FakeBroker, dead: number, leader: number): void {
   broker.image.addBroker(dead, { fenced: true })
   broker.image.addTopic('t', [{ leader, replicas: [2, 1], isr: [1], leaderEpoch: 6 }])

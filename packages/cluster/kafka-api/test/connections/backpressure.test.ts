@@ -19,7 +19,7 @@ function node(options: HarnessOptions = {}) {
   return { ...of, replica, written, budget: (of.listener as ServingListener).requestBudget }
 }
 
-/** Requests with acks=0 whose batches are numbered by their timestamps. */
+/** Builds acks=0 produce requests, using each batch's timestamp as its sequence number. */
 function produces(client: TestClient, count: number, codec: 'gzip' | 'none' = 'none'): Buffer {
   const frames = Array.from({ length: count }, (_, at) => {
     const records = batch([NOISE], { codec, timestamps: [NOW + at] })

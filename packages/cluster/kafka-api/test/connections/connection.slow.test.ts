@@ -86,7 +86,7 @@ describe('a connection', () => {
     const frame = client.frame(ApiVersionsApi, 3, ASK_VERSIONS)
     client.end.send(frame.subarray(0, 6))
     world.time.sleep(60_000)
-    // Timers run before sockets are read.
+    // After a process pause, timers fire before sockets are read. The connection must survive that.
     world.time.pass(1)
     expect(client.end.closedByServer).toBe(false)
     client.end.send(frame.subarray(6))

@@ -29,7 +29,7 @@ class Client {
   private readonly name: string
   private readonly draw: Draw
   private readonly connection: ReturnType<GroupHarness['connect']>
-  /** The requests sent. Each must be processed once the node has received the stream up to its `end`. */
+  /** The requests sent so far. `end` is the stream position at which a request is complete and must be processed. */
   private readonly sent: { readonly kind: 'produce' | 'join'; readonly id: number; readonly end: number }[] = []
   private readonly chunkEnds: number[] = [0]
   private sentBytes = 0

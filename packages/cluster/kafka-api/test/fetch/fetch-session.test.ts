@@ -12,7 +12,7 @@ const MINUTE_MS = 60_000
 
 type PartitionSummary = [place: string, error: number, highWatermark: number, bytes: number]
 
-/** The partitions of a response, in its order. */
+/** Summarizes the partitions of a response, in response order. */
 function summary({ responses }: FetchResponse): PartitionSummary[] {
   return responses.flatMap(({ topic, topicId, partitions }) =>
     partitions.map((partition): PartitionSummary => {
@@ -275,7 +275,7 @@ describe('a fetch session', () => {
       setup.broker.image.topics.set('anewAAAAAAAAAAAAAAAAAA', { ...topic, id: 'anewAAAAAAAAAAAAAAAAAA' })
     const errors = summary(reader.ask([])).map(([, error]) => error)
     expect(errors.filter((error) => error === ErrorCode.INCONSISTENT_TOPIC_ID)).toHaveLength(4)
-    // A new session never knew the name, so the id is unknown.
+    // A new session cannot map the old topic id to a name, so it gets UNKNOWN_TOPIC_ID instead.
     expect(summary(session(setup, 13).ask(ALL))[0]?.[1]).toBe(ErrorCode.UNKNOWN_TOPIC_ID)
   })
 })

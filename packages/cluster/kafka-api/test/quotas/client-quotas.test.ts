@@ -31,7 +31,7 @@ describe('a producer', () => {
     const client = one.connect()
     const { responses, throttleTimeMs } = client.ask(ProduceApi, 9, produceRequest('t', KILOBYTES_20))
     expect(responses[0]?.partitionResponses[0]).toMatchObject({ errorCode: ErrorCode.NONE, baseOffset: 0 })
-    // 20 KB in ten seconds are twice what is allowed.
+    // 20 KB in ten seconds is twice the quota, so the client is throttled for another ten seconds.
     expect(throttleTimeMs).toBeGreaterThan(10_000)
     expect(throttleTimeMs).toBeLessThan(10_500)
     const delay = delayMs(one, client)

@@ -16,7 +16,7 @@ function quotas(properties: Readonly<Record<string, string>>) {
   }))
   const broker = new FakeBroker(world, properties, { listeners })
   const created = new ConnectionQuotas(broker)
-  /** Whether each of these addresses may connect, one after another. */
+  /** Connects from each address in turn, and returns whether each connection was admitted. */
   const admitted = (listener: string, ...hosts: readonly string[]): boolean[] =>
     hosts.map((host) => 'waitMs' in created.admit(listener, host))
   return { world, broker, quotas: created, admitted }

@@ -22,8 +22,8 @@ type Request = RequestOf<'balanceReplicas'>
 const MIN_PAUSE_MS = 1_000
 const MAX_PAUSE_MS = 60_000
 /**
- * The pause per partition in a balanced cluster, so that checking a large cluster takes little of the controller's
- * time.
+ * How much each partition adds to the pause between rounds once the cluster is balanced. This keeps the controller from
+ * spending much time on checking a large cluster.
  */
 const PAUSE_MS_PER_PARTITION = 1
 
@@ -70,8 +70,8 @@ class Step {
     const stop = settings.isEnabled ? this.upgradeProblem() : 'automatic balancing is off'
     moves.cancel((topic) => stop ?? (settings.excludedTopics.has(topic) ? `topic ${topic} is excluded` : null))
     const hold = stop ?? watch.outage
-    // After a cancellation, leave the search to the next step, because the state used to count loads does not reflect
-    // it yet.
+    // If moves were just cancelled, postpone the search to the next step. The broker loads do not reflect the
+    // cancellations yet.
     const hasMore = hold === null && (moves.changes.length > 0 || this.search())
     const status = this.status(hold)
     const next = { status, moves: moves.running, lost: watch.lost, bytesPerSecond: settings.bytesPerSecond }

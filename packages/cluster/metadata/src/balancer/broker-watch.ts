@@ -20,7 +20,9 @@ export interface BrokerWatchDeps {
   readonly nowMs: number
 }
 
-/** Judges the brokers for one step: which can take replicas, which are lost, and whether too many are down. */
+/**
+ * Classifies the brokers for one balancer step: which can take replicas, which are lost, and whether too many are down.
+ */
 export class BrokerWatch {
   readonly seen = new Map<number, SeenBroker>()
   readonly lost = new Set<number>()

@@ -6,7 +6,7 @@ import type { BalancerMove } from './stored.ts'
 /** The relative imbalance that is tolerated between brokers, so that not every new or deleted topic moves data. */
 const TOLERANCE = 0.02
 
-/** The new replicas of a partition, and why it gets them. */
+/** A new replica list for a partition, with the reason for the change. */
 export interface Choice {
   readonly to: readonly number[]
   readonly reason: string

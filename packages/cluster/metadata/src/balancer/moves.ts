@@ -34,7 +34,10 @@ export class Moves {
   /** Whether an operator has reassignments in progress, or has just cancelled or replaced a balancer move. */
   readonly hasOperator: boolean = false
   private readonly deps: MovesDeps
-  /** The running moves that only wait: for a leader, for a target that is down, or for an old replica to be in sync. */
+  /**
+   * The moves that are not copying, because they are waiting for a leader, for a target broker that is down, or for an
+   * old replica to catch up.
+   */
   private readonly idle = new Set<string>()
   private characters = 0
 
@@ -60,7 +63,7 @@ export class Moves {
     return this.running.size - this.idle.size
   }
 
-  /** Whether a move copies this partition now. */
+  /** Whether a move is currently copying this partition. */
   copies(partition: PartitionImage): boolean {
     const key = moveKey(partition)
     return this.running.has(key) && !this.idle.has(key)
@@ -94,8 +97,8 @@ export class Moves {
   }
 
   /**
-   * Starts or redirects a move, or only changes the preferred leader. Returns false if the rules for all reassignments
-   * forbid it.
+   * Starts or redirects a move, or only changes the preferred leader. Returns false if the change fails the safety
+   * checks that apply to every reassignment.
    */
   change(partition: PartitionImage, choice: Choice): boolean {
     const { decider, wallMs } = this.deps

@@ -44,7 +44,7 @@ export interface BalancerProgress {
   readonly isEven: boolean
 }
 
-/** Why the balancer gave a partition other replicas, or another preferred leader. */
+/** A change that the balancer made to a partition's replicas or preferred leader, with its reason. */
 export interface BalancerChange {
   readonly topicId: Uuid
   readonly topic: string

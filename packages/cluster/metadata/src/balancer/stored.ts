@@ -43,7 +43,7 @@ export interface BalancerMove {
 
 /** What the balancer is doing. */
 export interface BalancerStatus {
-  /** `blocked`: replicas of a lost broker cannot be replaced. */
+  /** The balancer is `blocked` when it cannot replace the replicas of a lost broker. */
   readonly state: 'off' | 'balanced' | 'moving' | 'waiting' | 'blocked'
   /** Why the balancer is waiting or blocked. */
   readonly reason: string | null
@@ -123,7 +123,7 @@ export function isLostBroker(image: Tables, brokerId: number): boolean {
   return image.table('balancerLostBroker').has(String(brokerId))
 }
 
-/** The records that replace the stored state by this one. A balancer that is off and has no moves stores nothing. */
+/** Returns the records that store a new balancer state. A disabled balancer without moves stores nothing. */
 export function stateRecords(
   image: Tables,
   { status, moves, lost, bytesPerSecond }: BalancerState & { readonly lost: ReadonlySet<number> },

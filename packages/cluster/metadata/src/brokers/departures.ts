@@ -20,7 +20,10 @@ interface BrokerLeaving {
  * short, because the leave rule searches it once per replica.
  */
 const FEW_BROKERS = 8
-/** The number of decision parts per range of topics. Smaller ranges would need more records. */
+/**
+ * When brokers leave one range of topics at a time, each range spans this many parts of the split decision. Smaller
+ * ranges would need more records.
+ */
 const RANGE_PARTS = 5
 
 /**
@@ -71,7 +74,8 @@ function* leaveByRanges(
         run.add(partition, partition.replicas.some((id) => done.has(id)) ? null : decider.change(partition, {}))
         splitter.visited++
         if (!splitter.isFull) continue
-        // End the part before reading the next partition, because another run in this part may change that partition.
+        // End the part before reading the next partition, because the part's records for another broker may change that
+        // partition.
         yield* splitter.endPart(partRecords(runs.splice(0)))
         run = null
       }

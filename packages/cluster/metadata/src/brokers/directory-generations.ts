@@ -20,9 +20,9 @@ export function outdatedDirectories({ generations }: Registering, old: BrokerIma
 }
 
 /**
- * The generations to keep after this registration. A directory without a generation may have been used by an older
- * release, so its old generation is dropped. The last generation of an offline directory is kept as long as it is
- * `used` by a replica.
+ * Returns the directory generations to store after a registration. If a directory reports no generation, an older
+ * release may have used it, so its stored generation is dropped. An offline directory keeps its generation as long as a
+ * replica is assigned to it (`used`).
  */
 export function nextGenerations(
   { directories, generations }: Registering,

@@ -33,7 +33,7 @@ const FREE_SPACE_TOLERANCE = 0.1
  */
 const BY_BROKER = new WeakMap<object, ReadonlyMap<number, readonly (readonly [string, LogDirReport])[]>>()
 
-/** The last recorded reports of a broker. Empty for a broker of an earlier release. */
+/** Returns a broker's last recorded log directory reports. Brokers of earlier releases have none. */
 export function reportedLogDirs(image: Configs, brokerId: number): readonly LogDirReport[] {
   const table = image.table('logDir')
   const byBroker = getOrInsert(BY_BROKER, table, () => Map.groupBy(table, ([key]) => Number.parseInt(key, 10)))

@@ -27,7 +27,7 @@ export function effectiveMinIsr(topic: Properties, clusterWide: Properties): num
   return text === undefined || topicConfigProblem(MIN_ISR, text) !== null ? 1 : parseInteger(text)
 }
 
-/** Whether a replica that lacks acknowledged records may lead if there is no other one. */
+/** Whether a replica that lacks acknowledged records may be elected when no complete replica is available. */
 export function allowsUncleanElection(topic: Properties, clusterWide: Properties, properties: Properties): boolean {
   const { value } = topicConfigValue(TOPIC_KEYS.get(UNCLEAN) as ConfigKey, topic, mergeLayers(clusterWide, properties))
   return parseBoolean(value)

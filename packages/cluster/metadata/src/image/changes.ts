@@ -9,7 +9,7 @@ import type { TableName } from '../records/table-records.ts'
  */
 type Changed = Pick<PartitionImage, 'topicId' | 'partition'>
 
-/** Collects what one batch changes. The result is made from the state after the batch. */
+/** Collects the changes made by one batch of metadata records. The result reflects the state after the batch. */
 export class ChangeCollector {
   private readonly changed = new Map<number, Changed>()
   private readonly heads: Changed[] = []
@@ -69,7 +69,7 @@ export class ChangeCollector {
   }
 }
 
-/** The changes after a snapshot was loaded. */
+/** The result of loading a snapshot, after which anything may have changed. */
 export const EVERYTHING: ImageChanges = Object.freeze({
   all: true,
   partitions: [],

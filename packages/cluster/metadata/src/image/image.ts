@@ -16,9 +16,9 @@ export interface PartitionImage {
   readonly partition: number
   readonly replicas: readonly number[]
   /**
-   * The directory id of each replica, in the order of `replicas`. A replica that never had records can be
-   * {@link UNASSIGNED} for now, if its broker has been down since the partition was created or the partition has no
-   * leader.
+   * The directory id of each replica, in the order of `replicas`. A replica that never had records may be
+   * {@link UNASSIGNED}. That happens if its broker has been down since the partition was created, or if the partition
+   * has no leader.
    */
   readonly directories: readonly Uuid[]
   readonly isr: readonly number[]
@@ -30,25 +30,27 @@ export interface PartitionImage {
   readonly leader: number
   readonly leaderEpoch: number
   readonly partitionEpoch: number
-  /** `recovering`: the leader was elected uncleanly, and not all replicas are in sync with it yet. */
+  /** The partition is `recovering` from an unclean election until all replicas are in sync with the leader. */
   readonly leaderRecovery: 'recovered' | 'recovering'
   /**
    * The epoch of the last leader that was elected from outside the ISR. All later leaders inherited its log, so if it
    * lacked records of earlier epochs, the current leader may lack them too.
    */
   readonly lastNonIsrElectionEpoch: number
-  /** An election accepted the loss of records in the leader epochs [`lostFromEpoch`, `lostToEpoch`). */
+  /** The leader epochs [`lostFromEpoch`, `lostToEpoch`), whose records an election has allowed to be lost. */
   readonly lostFromEpoch: number
   readonly lostToEpoch: number
   /** Exceptions to the lost epoch range: epochs between two lossy elections that neither election discarded. */
   readonly keptEpochs: readonly EpochRange[]
   /**
-   * The leader epoch from which the leaders' logs derive from a stale copy, so that other replicas may have more
-   * records. It is the next epoch while such a copy awaits election, and 0 if there is none or all replicas are in sync
-   * again.
+   * The leader epoch in which a stale copy of the log became the leader. From then on, other replicas may have more
+   * records than the leader. While such a copy awaits election, this is the next epoch. It is 0 if there is no stale
+   * copy, or once all replicas are in sync again.
    */
   readonly staleLeaderEpoch: number
-  /** While the leader may be stale: the replicas that have not synced with it yet, and so may have more records. */
+  /**
+   * The replicas that have not yet synced with a possibly stale leader, and so may have more records than the leader.
+   */
   readonly uncompared: readonly number[]
   /** The replicas that were restored from older copies or lost their directory, and have not been in sync since. */
   readonly rebuilding: readonly number[]
@@ -59,7 +61,10 @@ export function partitionIdKey({ topicId, partition }: Pick<PartitionImage, 'top
   return `${topicId}-${partition}`
 }
 
-/** `displaced`: a broker other than the preferred one leads. `withElr`: the ELR is not empty. */
+/**
+ * The conditions by which partitions are indexed. `displaced` means that the leader is not the preferred leader, and
+ * `withElr` that the ELR is not empty.
+ */
 export type PartitionCondition = 'leaderless' | 'displaced' | 'reassigning' | 'withElr'
 
 /**
@@ -90,7 +95,7 @@ export interface EndpointImage {
   readonly securityProtocol: string
 }
 
-/** A log directory that a broker cannot use, until it starts and finds the directory intact. */
+/** A log directory that a broker cannot use. It stays offline until the broker restarts and finds it intact. */
 export interface OfflineDirectory {
   /**
    * The directory id, or {@link UNASSIGNED} if it was unreadable. In that case, this may be any of the broker's missing
@@ -106,7 +111,7 @@ export interface BrokerImage {
   readonly epoch: number
   readonly incarnationId: Uuid
   readonly rack: string | null
-  /** The client listeners by name; `PEER`, the address for other nodes; and `HTTP`, if that endpoint is enabled. */
+  /** The broker's client listeners, its `PEER` address for other nodes, and its `HTTP` endpoint if enabled. */
   readonly endpoints: readonly EndpointImage[]
   /** The log directories that are online. A replica elsewhere cannot lead or be in sync. */
   readonly directories: readonly Uuid[]
@@ -125,15 +130,15 @@ export interface BrokerImage {
   /** The last known generation of each log directory; older releases write none. */
   readonly generations: readonly DirectoryGeneration[]
   /**
-   * Log directories that had been restored from an older copy when this incarnation registered, until they get a new
-   * generation.
+   * The log directories that were found at registration to be restored from an older copy. Each stays listed until it
+   * gets a new generation.
    */
   readonly outdated: readonly Uuid[]
 }
 
 /**
- * A number that a broker increments and writes into a log directory before it reports it. So a directory with a smaller
- * number than the last reported one was restored from an older copy.
+ * A counter that reveals a restored log directory. The broker increments it and writes it to the directory before
+ * reporting it, so a value below the last reported one means that the directory is an older copy.
  */
 export interface DirectoryGeneration {
   readonly directoryId: Uuid
@@ -240,8 +245,8 @@ export interface SnapshotLoader {
 }
 
 /**
- * An image that follows the log. A broker has one; the active controller has two, one of them with records that are not
- * committed yet.
+ * An image that is updated from the metadata log. Each broker has one. The active controller has a second image that
+ * also includes uncommitted records.
  */
 export interface FollowedImage extends ClusterImage {
   /** The total number of partitions in all topics. */

@@ -38,7 +38,9 @@ export class ReplicaIndex {
   private readonly directoryCounts = new Map<Uuid, number>()
   private readonly byCondition = new KeySets<PartitionCondition>()
 
-  /** `old` is null for a new partition, and `next` for a deleted one. */
+  /**
+   * Updates the index for a changed partition. `old` is null if it was created, and `next` is null if it was deleted.
+   */
   update(key: number, old: PartitionImage | null, next: PartitionImage | null): void {
     const { replica, preferred, displaced } = this.byRole
     const before = old?.replicas ?? NO_BROKERS

@@ -104,12 +104,12 @@ function* topicRecords(topics: readonly TopicImage[]): Iterable<MetadataRecord> 
   }
 }
 
-/** The kind of resource with this number; null if its settings cannot be changed. */
+/** Returns the resource kind for Kafka's numeric code, or null if that kind has no changeable settings. */
 export function configKind(number: number): ConfigResource['kind'] | null {
   return CONFIG_KINDS.find((kind) => KIND_NUMBERS[kind] === number) ?? null
 }
 
-/** The record of one setting; null removes it. */
+/** Builds the record that changes one setting. A null value removes the setting. */
 export function configRecord(resource: ConfigResource, name: string, value: string | null): MetadataRecord {
   return {
     name: 'config',

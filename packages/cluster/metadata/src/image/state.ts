@@ -179,7 +179,7 @@ export class ImageState implements FollowedImage {
       for (let count = 0; count < maxRecords; count++) {
         const record = reader.next()
         if (record === null) return false
-        // The index is not needed: in a snapshot, each registration has its broker epoch.
+        // Pass no log index. It is only needed for broker epochs, which a snapshot stores explicitly.
         loaded.replay(record, -1)
       }
       return true
@@ -211,7 +211,7 @@ export class ImageState implements FollowedImage {
     return copy
   }
 
-  /** Shares the memory of these partitions with `other` again, which has now applied the same changes. */
+  /** Saves memory by sharing these partitions with `other`, once both images have applied the same changes. */
   share(other: ImageState, { partitions }: Pick<ImageChanges, 'partitions'>): void {
     this.topicTable.share(partitions, other.topicTable)
   }

@@ -20,7 +20,7 @@ export class StoredTopic implements TopicImage {
   #chunks: Chunks
   #size: number
   #owner: symbol | null
-  /** For each chunk, whether an earlier version has it too. */
+  /** For each chunk, whether it is shared with an earlier version of the topic. */
   readonly #isShared: boolean[] | undefined
 
   constructor({ id, name, serial }: Pick<StoredTopic, 'id' | 'name' | 'serial'>, owner: symbol, before?: StoredTopic) {

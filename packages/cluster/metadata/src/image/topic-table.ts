@@ -130,7 +130,7 @@ export class TopicTable {
     this.partitionCount++
   }
 
-  /** `current` is the partition before the change, if the caller has just read it. */
+  /** Applies a `partitionChange` record. A caller that has just read the partition can pass it as `current`. */
   changePartition(value: RecordValue<'partitionChange'>, current?: PartitionImage): void {
     const topic = this.topics.peek(value.topicId)
     const old = current ?? topic?.partition(value.partition)
@@ -144,7 +144,7 @@ export class TopicTable {
     this.put(topic, old, mergePartition(topic, value, old))
   }
 
-  /** Frees this table's copy of those partitions that are equal in `other`. */
+  /** Saves memory by sharing each of these partitions with `other`, if it is equal in both tables. */
   share(partitions: ImageChanges['partitions'], other: TopicTable): void {
     for (const { topicId, partition } of partitions) {
       const theirs = other.topics.peek(topicId)
@@ -185,7 +185,7 @@ function keyOf(topic: StoredTopic, partition: number): number {
   return topic.serial * KEYS_PER_TOPIC + partition
 }
 
-/** The state of a partition after a record. What the record leaves out comes from `old`. */
+/** Returns a partition's state after a record is applied. Fields that the record omits come from `old`. */
 function mergePartition(
   topic: StoredTopic,
   value: RecordValue<'partition' | 'partitionChange'>,

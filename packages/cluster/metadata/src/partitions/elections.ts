@@ -26,8 +26,8 @@ export function* electLeaders(
   const elect = (partition: PartitionImage): MetadataRecord | null =>
     answer(partition, electOne(decider, partition, election))
   if (partitions === null) {
-    // No partition is both leaderless and displaced, because a preferred election never leaves a partition without a
-    // leader.
+    // The second pass never revisits a partition from the first, because a preferred election cannot turn a leaderless
+    // partition into one with a non-preferred leader.
     const open = yield* splitter.each(state.partitionsByCondition('leaderless'), elect)
     if (election === 'unclean') return { records: open, response }
     return { records: yield* splitter.each(state.partitionsByCondition('displaced'), elect, open), response }

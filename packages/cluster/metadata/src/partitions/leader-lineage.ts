@@ -1,15 +1,18 @@
 import type { EpochRange, PartitionImage } from '../image/image.ts'
 import type { RecordValue } from '../records/records.ts'
 
-/** A partition tracks this many ranges of kept epochs. Older ones are treated as lost. */
+/** The maximum number of ranges in a partition's `keptEpochs`. Epochs in older ranges are treated as lost. */
 const MAX_KEPT = 8
 
-/** What a change of a partition means for the records of earlier leaders. */
+/** The facts about a partition change that determine which records of earlier leaders survive. */
 export interface LeaderChange {
-  /** The leader after the change, or -1, and its epoch. */
+  /** The leader and leader epoch after the change. The leader is -1 if there is none. */
   readonly leader: number
   readonly leaderEpoch: number
-  /** Where the leader comes from. `suspect`: it is the best replica known, and no records are discarded for it. */
+  /**
+   * How the leader was chosen. A `suspect` leader is the best known replica but may be incomplete, so other replicas
+   * keep the records that it lacks.
+   */
   readonly source: 'isr' | 'elr' | 'suspect' | 'unclean'
   /** Whether the fallback leader, which leads if no complete replica returns, is a stale copy. */
   readonly hasOlderCopy: boolean

@@ -77,7 +77,10 @@ function formatEvent({ count, names }: Waiting, awaited: string): string {
   return `${count} partitions have no leader: they are waiting for ${awaited} (${reported})`
 }
 
-/** What a partition is waiting for: the brokers that could lead without loss; if there are none, the last leader. */
+/**
+ * Describes what a leaderless partition is waiting for: the brokers that could lead without data loss, or else its last
+ * leader.
+ */
 function awaitedBy(partition: PartitionImage, image: ClusterImage): string {
   const { elr, lastKnownElr } = partition
   const candidates = elr.length > 0 ? elr : lastKnownElr

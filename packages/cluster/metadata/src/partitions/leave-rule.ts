@@ -1,7 +1,7 @@
 import type { PartitionImage } from '../image/image.ts'
 import type { RecordValue } from '../records/records.ts'
 
-/** The inputs of rule 1 besides the partition, all taken from the `brokersLeave` record. */
+/** The fields of a `brokersLeave` record that {@link leaveByRule1} needs. */
 export type Leaving = Pick<RecordValue<'brokersLeave'>, 'brokers' | 'minIsr'>
 
 /**

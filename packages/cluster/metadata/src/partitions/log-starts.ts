@@ -1,7 +1,7 @@
 import type { Uuid } from '@millrace/base'
 import type { MetadataRecord } from '../records/records.ts'
 
-/** The records of a partition below `offset` are deleted. */
+/** A partition's log start offset. The records below `offset` are deleted. */
 export interface LogStart {
   readonly topicId: Uuid
   readonly partition: number

@@ -4,7 +4,7 @@ import { type PartitionImage, UNASSIGNED } from '../image/image.ts'
 /** What a partition tracks about replicas outside the ISR, until they are in sync again. */
 export type OutOfSyncReplicas = Pick<PartitionImage, 'uncompared' | 'rebuilding'>
 
-/** What a change of a partition means for its replicas. */
+/** The facts about a partition change that are needed to track its out-of-sync replicas. */
 export interface OutOfSyncChange {
   readonly isr: readonly number[]
   /** The directory of each replica after the change. */

@@ -30,8 +30,8 @@ export function* replaceLeaders(
     if (contradicts(report, state.tierHead(report.topicId, report.partition))) return null
     // Ignore the report if its sender cannot lead yet. It will send the report again.
     if (!decider.eligible(brokerId, partition.directories[partition.replicas.indexOf(brokerId)] as string)) return null
-    // If its broker has restarted, the outdated replica may also have led before the last non-ISR election. A reporter
-    // with an empty log cannot tell since when.
+    // Find the first epoch that the outdated replica led. If its broker has restarted, that may be before the last
+    // non-ISR election. A follower with an empty log cannot report that epoch.
     const nextEpoch = report.writtenEpoch === -1 ? null : report.nextEpoch
     const firstEpoch = Math.min(partition.lastNonIsrElectionEpoch, nextEpoch ?? Infinity)
     const lostFromEpoch = Math.max(firstEpoch, report.writtenEpoch + 1)

@@ -119,9 +119,9 @@ export function buildGeneralChange(
   }
   const moved = outcome.leader !== partition.leader
   const recovery = recovering !== (partition.leaderRecovery === 'recovering')
-  // An unclean election begins a new leader epoch even if the leader stays, because its log may have been truncated. So
-  // does the removal of a replica: if that replica is added again with an empty log, its old acknowledgements must not
-  // count.
+  // Two cases start a new leader epoch even if the leader stays. After an unclean election, the leader's log may have
+  // been truncated. After a replica is removed, its old acknowledgements must not count if it is added again with an
+  // empty log.
   const revokesAcks = requested.revokesAcks === true
   const anew = moved || unclean || revokesAcks || partition.replicas.some((broker) => !next.replicas.includes(broker))
   const leaderEpoch = partition.leaderEpoch + (anew ? 1 : 0)
@@ -304,8 +304,8 @@ function withoutCleanLeader(
   const mayLose = forced || context.uncleanElection
   const running = oldestFirst(partition).filter((broker) => alive(broker) && !untrusted.has(broker))
   const any = mayLose ? withSpace(running)[0] : undefined
-  // Electing a stale copy does not discard the records that it lacks, as long as other replicas may have them. See
-  // `replaceLeaders`.
+  // If a stale copy is elected, the records that it lacks are not declared lost, because another replica may still have
+  // them and take over. See `replaceLeaders`.
   const isBackup = last !== undefined && last !== successor && isRestored(partition, last, context)
   const isOlderCopy = last !== undefined && (last === successor || isBackup || partition.staleLeaderEpoch > 0)
   const holders = partition.replicas.filter((broker, at) => context.hasDirectory(broker, directories[at] as Uuid))

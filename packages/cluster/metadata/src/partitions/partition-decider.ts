@@ -9,7 +9,10 @@ import type { MetadataRecord } from '../records/records.ts'
 import { effectiveMinIsr, allowsUncleanElection } from '../configs/settings.ts'
 import type { ImageState } from '../image/state.ts'
 
-/** A change that is being decided, so that its effects on partitions are computed as if it were already made. */
+/**
+ * Broker or setting changes that are still being decided. Partition changes are computed as if these were already
+ * applied.
+ */
 export interface PendingChange {
   readonly brokers?: readonly BrokerImage[]
   /** The new settings of a resource; null if they do not change. */
@@ -64,8 +67,8 @@ export class PartitionDecider {
   }
 
   /**
-   * Whether a partition waits for this broker to be active: it has no leader, or the broker's replica needs a
-   * directory.
+   * Whether a partition needs an update when this broker becomes active, because it has no leader or the broker's
+   * replica needs a directory.
    */
   waitsFor({ leader, replicas, directories }: PartitionImage, id: number): boolean {
     return leader === -1 || !this.hasDirectory(id, directories[replicas.indexOf(id)] as Uuid)

@@ -130,7 +130,8 @@ export function* quarantine(
     const found = state.partition(report.topicId, report.partition)
     if (!found?.replicas.includes(brokerId) || found.partitionEpoch !== report.partitionEpoch) return null
     if (!isFirstMention(decided, found)) return null
-    // Trust a blank report only if the directory is online, because its content is unknown otherwise.
+    // Believe a report that the replica never had records only if its directory is online. The content of an offline
+    // directory is unknown.
     const isBlank = report.blank && online.includes(found.directories[found.replicas.indexOf(brokerId)] as string)
     const wasChosenUncleanly = report.hasNotLed && found.leader === brokerId && isElectedUncleanly(found)
     const untrusted = wasChosenUncleanly ? triedUntil(found, brokerId) : itself

@@ -29,11 +29,14 @@ export interface RequestedChange {
   /** Set if the leader is being replaced because it lacks acknowledged records. */
   readonly outdated?: OutdatedLeader
   /**
-   * The replicas that the leader cannot reach and offers to resign to. An ELR member among them takes over if enough of
-   * them can be in sync without the leader.
+   * The followers that the leader cannot reach, and to which it offers leadership. If they can form a large enough ISR
+   * without the leader, one that is in the ELR takes over.
    */
   readonly resignsTo?: readonly number[]
-  /** `preferred`: the first replica leads if it is in sync. `unclean`: any replica on an active broker may lead. */
+  /**
+   * The election to run. `preferred` elects the first replica if it is in sync. `unclean` may elect any replica on an
+   * active broker.
+   */
   readonly election?: 'preferred' | 'unclean'
 }
 

@@ -16,7 +16,7 @@ export function isReassigning({ addingReplicas, removingReplicas }: PartitionIma
   return addingReplicas.length > 0 || removingReplicas.length > 0
 }
 
-/** The replicas after the reassignment; without one, the current replicas. */
+/** Returns the replicas that remain after the reassignment, or the current replicas if none is in progress. */
 export function targetReplicas({ replicas, removingReplicas }: PartitionImage): readonly number[] {
   return without(replicas, removingReplicas)
 }
@@ -30,8 +30,8 @@ export function originalReplicas({ replicas, addingReplicas }: PartitionImage): 
 }
 
 /**
- * The assignment during a reassignment to `target`. New replicas of an earlier reassignment that are not in this target
- * are removed at once.
+ * Returns the assignment that starts a reassignment to `target`. Replicas that an earlier reassignment was adding are
+ * removed at once, unless they are in `target`.
  */
 export function beginReassignment(partition: PartitionImage, target: readonly number[]): Assignment {
   const origin = originalReplicas(partition)

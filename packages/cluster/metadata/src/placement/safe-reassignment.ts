@@ -23,8 +23,8 @@ export function reassignmentRecord(
 }
 
 /**
- * The record of a new assignment; null if nothing changes. Throws `Rejected` if it could lose records or leave no
- * leader.
+ * Builds the record for a new assignment, or returns null if nothing changes. Throws `Rejected` if the change could
+ * lose records or leave no leader.
  */
 export function reassign(
   decider: PartitionDecider,

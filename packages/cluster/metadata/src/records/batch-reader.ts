@@ -63,7 +63,7 @@ export class BatchReader {
   }
 }
 
-/** The parts as one array. A single part is not copied. */
+/** Concatenates the parts. A single part is returned without copying. */
 export function concat(parts: readonly Uint8Array[]): Uint8Array {
   if (parts.length === 1) return parts[0] as Uint8Array
   const all = new Uint8Array(parts.reduce((sum, { length }) => sum + length, 0))

@@ -14,8 +14,8 @@ interface Level {
   /** The records that nodes of a lower level cannot read. */
   readonly records?: readonly RecordName[]
   /**
-   * Whether the cluster uses this level without having been finalized. Only the levels of Millrace 0.1 have this check,
-   * because 0.1 raises the level on a feature's first use, and scripts rely on that.
+   * Detects that a cluster uses this level without having been finalized. Only the levels of Millrace 0.1 need this:
+   * that version raises the level when a feature is first used, and scripts rely on it.
    */
   readonly isInUse?: (image: ClusterImage) => boolean
 }
@@ -66,7 +66,7 @@ const LEVELS: readonly Level[] = TABLE
 const BY_FEATURE = new Map(LEVELS.flatMap((row) => Object.keys(row.features).map((name) => [name, row])))
 const BY_RECORD = new Map(LEVELS.flatMap(({ level, records = [] }) => records.map((name) => [name, level])))
 
-/** The level of everything that the table does not list. */
+/** The metadata level of any feature or record that is not in the level table. */
 export const OLDEST_LEVEL = 1
 /** The level that this release supports, and to which it finalizes a cluster. */
 export const NEWEST_LEVEL = Math.max(...LEVELS.map(({ level }) => level))
@@ -113,14 +113,14 @@ export function describeOutdatedNodes(feature: LevelFeature, nodes: readonly num
 type Mark = Extract<MetadataRecord, { readonly name: 'featureLevel' }>
 const mark = (level: number): Mark => ({ name: 'featureLevel', value: { name: 'metadata.version', level } })
 
-/** The mark with which every log begins. */
+/** The format marker with which every metadata log begins. */
 export const FIRST_MARK = mark(1)
-/** The mark that precedes the first ACL, credential or quota. */
+/** The format marker that precedes the first ACL, credential or quota. */
 export const SECURITY_RECORDS = mark(2)
-/** The mark after which the controller splits large decisions into parts. Small clusters never need it. */
+/** The format marker after which the controller splits large decisions into parts. Small clusters never need it. */
 export const SPLIT_DECISIONS = mark(3)
 
-/** Whether the log has this mark or a later one. */
+/** Whether the metadata log contains this format marker or a later one. */
 export function hasMark({ features }: ClusterImage, { value }: Mark): boolean {
   return (features.get(value.name) ?? 0) >= value.level
 }

@@ -65,7 +65,7 @@ export function recordsToWrite(image: ClusterImage, records: readonly MetadataRe
   return needsMark ? [SECURITY_RECORDS, ...written] : written
 }
 
-/** The form of a record in a cluster at this level. */
+/** Converts a record to the encoding used at this metadata level. */
 export function recordAtLevel(record: MetadataRecord, level: number): MetadataRecord {
   return supports(level, 'stateRecords') ? typedForm(record) : settingForm(record)
 }

@@ -80,8 +80,8 @@ export const PartitionChangeRecord = record({
     lostFromEpoch: tagged(8, 0, int32, -1),
     lostToEpoch: tagged(9, 0, int32, -1),
     /**
-     * Every change record repeats these four fields. A controller of an earlier release, which cannot maintain them,
-     * therefore clears them by omission.
+     * Every change record repeats these four fields. Controllers of earlier releases cannot maintain them and omit
+     * them, which clears them.
      */
     keptEpochs: tagged(10, 0, array(epochRange), []),
     staleLeaderEpoch: tagged(11, 0, int32, 0),
@@ -186,7 +186,7 @@ export const ProducerIdsRecord = record({
   fields: { brokerId: int32, brokerEpoch: int64, nextProducerId: int64 },
 })
 
-/** Changes nothing; it shows that entries are still committed. */
+/** A record that changes nothing. It shows that the log can still commit entries. */
 export const NoOpRecord = record({ type: 12, name: 'noOp', versions: [0, 0], flexible: 0, fields: {} })
 
 /** An ACL, using Kafka's numeric codes. */
@@ -264,7 +264,7 @@ export const BrokersLeaveRecord = record({
   },
 })
 
-/** The cluster is at this level from this record on. It precedes all other records of the level, also in a snapshot. */
+/** Sets the cluster's metadata level. It precedes every record that requires the level, in snapshots too. */
 const FinalizedLevelRecord = record({
   type: 21,
   name: 'finalizedLevel',
@@ -273,7 +273,7 @@ const FinalizedLevelRecord = record({
   fields: { level: int16 },
 })
 
-/** The records of a partition below `offset` are deleted. */
+/** Moves a partition's log start, deleting the records below `offset`. */
 const LogStartRecord = record({
   type: 22,
   name: 'logStart',
@@ -324,7 +324,7 @@ const BY_NAME: ReadonlyMap<string, AnySchema> = new Map(REGISTRY.schemas.map((sc
 /** The version of the batch format. Readers reject other versions. */
 const BATCH_FORMAT = 1
 
-/** The bytes are not a batch of metadata records, or were written by a newer release. */
+/** Thrown if bytes are not a valid batch of metadata records, or were written by a newer release. */
 export class MetadataDecodeError extends Error {
   override readonly name = 'MetadataDecodeError'
 }

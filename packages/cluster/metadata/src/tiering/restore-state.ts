@@ -43,7 +43,7 @@ export function restoreAttemptRecord(attempt: Uuid | null): MetadataRecord {
   return rowRecord('restoreAttempt', ONLY_ROW, attempt === null ? null : { attempt })
 }
 
-/** The restore point used by an unfinished restore. Every later attempt must use the same point. */
+/** The restore point used by an unfinished restore. Every later attempt must use the same restore point. */
 export interface ClusterSource {
   readonly point: string
   /** Whether all records of the restore point are committed in this cluster. */
@@ -135,7 +135,10 @@ export interface Hold {
   readonly aboveVersion: number
 }
 
-/** Returns a partition's holds, one for each restore that left objects behind. */
+/**
+ * Returns the holds that protect a partition's bucket objects from sweeps, one for each restore that left objects
+ * behind.
+ */
 export function readHolds(image: Tables, topicId: Uuid, partition: number): readonly Hold[] {
   return image.table('tierHolds').get(`${topicId}/${partition}`)?.holds ?? []
 }

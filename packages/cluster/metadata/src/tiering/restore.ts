@@ -69,7 +69,8 @@ export function* restoredClusterRecords(
     for (const [name, value] of lost.configs(resource))
       if (name !== 'cluster.name') yield configRecord(resource, name, value)
   for (const [user, row] of lost.table('removedUser')) yield rowRecord('removedUser', user, row)
-  // Without a snapshot, the used producer IDs are unknown. The time in milliseconds is a safe upper bound.
+  // Without a snapshot, the highest used producer ID is unknown, so use the current Unix time in milliseconds as a safe
+  // upper bound.
   const used =
     lost.clusterId === null
       ? Math.floor(nowMs)

@@ -54,8 +54,8 @@ export function commitTiers(
 }
 
 /**
- * Whether the leader may upload segments. Uploads are final, so it must not while it may be a stale copy that a more
- * complete replica will replace.
+ * Whether the leader may upload segments. Uploads are final, so they are not allowed while the leader might be a stale
+ * copy that a more complete replica will replace.
  */
 export function mayUpload({ staleLeaderEpoch, uncompared }: PartitionImage): boolean {
   return staleLeaderEpoch === 0 || uncompared.length === 0

@@ -1,6 +1,6 @@
 import type { Uuid } from '@millrace/base'
 
-/** What a manifest covers. */
+/** A partition's manifest, and the part of the log that it covers. */
 export interface TierExtent {
   /** The name of the manifest under the partition's prefix in the bucket; null if there is none. */
   readonly manifest: string | null
@@ -28,11 +28,14 @@ export interface TierCommit {
   readonly leaderEpoch: number
   /** Raises the head's `startOffset`; a lower value has no effect. */
   readonly startOffset: number
-  /** Replaces the manifest if `version` is the head's plus one. Null keeps the manifest and the version. */
+  /**
+   * The new manifest, accepted only if its `version` is one above the tier head's. Null keeps the current manifest and
+   * version.
+   */
   readonly next: (TierExtent & { readonly version: number }) | null
 }
 
-/** The state of a partition that has no head. */
+/** The default tier head, for a partition that has never committed one. */
 export const NO_TIER_HEAD: TierHead = Object.freeze({
   version: 0,
   startOffset: 0,

@@ -5,7 +5,7 @@ import { NO_TIER_HEAD, type TierHead } from './tier-head.ts'
 /** The number of purged topics to remember. It is not configurable, because all nodes must forget the same topics. */
 const MAX_PURGED = 1000
 
-/** The part of the image that describes remote storage. A topic without heads takes no memory here. */
+/** The part of the image that describes remote storage. Topics without a `TierHead` take no memory here. */
 export class TierState {
   owner: RecordValue<'tierOwner'> | null = null
   /** The names of deleted topics that may still have remote objects, by topic id. */
@@ -65,7 +65,7 @@ export class TierState {
     if (this.purged.size > MAX_PURGED) this.purged.delete(oldest)
   }
 
-  /** The copy shares the heads, which are never modified. */
+  /** Returns a copy. The tier heads are immutable, so they are shared. */
   clone(): TierState {
     const copy = new TierState()
     copy.owner = this.owner

@@ -50,7 +50,7 @@ export function droppedTier(image: ClusterImage, { kind, name }: ConfigResource,
   return topic === null ? [] : [{ name: 'dropTier', value: { topicId: topic.id } }]
 }
 
-/** The record that accompanies the deletion of a topic if it ever was tiered. */
+/** Returns the extra record needed to delete a topic that has ever used tiered storage. */
 export function deletedTier(state: ImageState, { id, name }: TopicImage): MetadataRecord[] {
   if (!isTiered(state, name) && !state.tiers.hasHeads(id)) return []
   return [{ name: 'deletedTieredTopic', value: { topicId: id, name, purged: false } }]

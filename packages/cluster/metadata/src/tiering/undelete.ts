@@ -40,13 +40,14 @@ export function deletionStep(
   return [...records, ...deleted.flatMap((removed) => removalRecords(state, removed))]
 }
 
-/** The records that accompany the creation of undeleted topics. */
+/** Returns the records that store the new incarnation of each undeleted topic. */
 export function incarnationRecords(context: MachineContext, topics: readonly RestoredTopic[]): MetadataRecord[] {
   const { state } = context
   checkFinalized(context)
   return topics.flatMap(({ topicId, name, leaderEpoch: incarnation }) => {
     if (incarnation <= topicIncarnation(state, topicId)) throw refused(`${name} was deleted again`)
-    // Another client may have deleted the topic while it was closed.
+    // If another client deleted the topic while it was closed, its pending deletion row is left over and must be
+    // removed.
     const wasClosed = state.table('topicDeletion').get(topicId)?.point === null
     const record = rowRecord('undeletedTopic', topicId, { incarnation })
     return wasClosed ? [record, rowRecord('topicDeletion', topicId, null)] : [record]

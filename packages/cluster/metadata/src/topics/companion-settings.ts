@@ -33,7 +33,7 @@ export function addInheritedChanges(image: ClusterImage, broker: Properties, alt
     for (const name of inheritingCompanions(owner.name)) {
       const resource = { kind: 'topic', name } as const
       const current = altered.get(`topic/${name}`)?.next ?? image.configs(resource)
-      // A mirror topic gets its settings from its source.
+      // Skip a mirror topic, which gets its settings from its source.
       if (image.topicByName(name) === null || mirrorSource(current) !== null) continue
       const change = { before: ownerSettings(image.configs(owner)), after: ownerSettings(next) }
       altered.set(`topic/${name}`, { resource, next: inheritConfigs(name, current, change) })

@@ -207,7 +207,7 @@ function checkCount({ config, hasOlderNodes }: MachineContext, count: number, bu
     )
 }
 
-/** The records of new partitions, numbered after those that the topic has. */
+/** Builds the records for new partitions, numbered after the topic's existing partitions. */
 export function newPartitions(
   {
     state,
@@ -226,8 +226,8 @@ export function newPartitions(
     const withFreeSpace = active.filter((id) => hasSpace(state.brokers.get(id) as BrokerImage))
     const isr = withFreeSpace.length > 0 ? withFreeSpace : active
     const partition = topic.partitions.length + at
-    // Leave an inactive broker's replica without a directory, which marks it as blank. If the other replicas turn out
-    // to be blank too, the partition need not wait for it.
+    // Give an inactive broker's replica no directory, which marks it as never having had records. If the other replicas
+    // turn out to be empty too, an election need not wait for that broker.
     const directories = replicas.map((id) =>
       active.includes(id) ? placement.assign(state.brokers.get(id) as BrokerImage) : UNASSIGNED,
     )
@@ -289,7 +289,7 @@ export function* deleteTopics(
   })
 }
 
-/** What is wrong with how the request names a topic; null if it specifies either the name or the id. */
+/** Returns an error message unless the request identifies the topic by exactly one of name and id. */
 function namingProblem({ name, topicId }: TopicToDelete): string | null {
   if (name === null)
     return topicId === ZERO_UUID ? 'the request specifies neither the name nor the id of a topic' : null

@@ -43,7 +43,7 @@ export class BalancedCluster extends Harness {
     this.heartbeat(id)
   }
 
-  /** Creates a topic that the controller places. */
+  /** Creates a topic, and lets the controller assign its replicas. */
   placed(name: string, partitions: number, replicationFactor: number): void {
     const topics = [{ name, partitions, replicationFactor, assignments: [], configs: [] }]
     this.ask({ kind: 'createTopics', validateOnly: false, topics })

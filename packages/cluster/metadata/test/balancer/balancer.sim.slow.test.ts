@@ -130,7 +130,7 @@ class Scene {
     return racks.flatMap((rack, at) => racks.slice(0, at).filter((other) => other === rack)).length
   }
 
-  /** Runs until the balancer has been at rest for a while. Fails if it never is. */
+  /** Runs until the balancer has been idle for a while, and fails if that never happens. */
   settle(): void {
     const { cluster } = this
     for (let quiet = 0, steps = 0; quiet < 40; steps++) {
@@ -145,7 +145,7 @@ class Scene {
     this.expect(cluster.all.filter((partition) => isReassigning(partition) && canEnd(partition))).toEqual([])
   }
 
-  /** Adds a broker, and returns while its first moves run. */
+  /** Adds a broker, and returns while the first moves to it are still in progress. */
   grow(): number {
     const id = MAX_BROKERS + 1
     this.start(id)

@@ -55,7 +55,7 @@ export function largeImage(size: Size): ImageState {
   return image
 }
 
-/** The entries that change each of these partitions. */
+/** Builds log entries that change each of these partitions. */
 export function changeEntries(
   partitions: Iterable<PartitionImage>,
   change: (old: PartitionImage) => Change,

@@ -1,4 +1,4 @@
-// Random records go to an image and to a model of plain objects, in which each change copies everything.
+// Applies random records to an image and to a simple copy-on-write model, and compares the two.
 import { deepStrictEqual } from 'node:assert'
 import { type Random, randomUuid, type Uuid } from '@millrace/base'
 import { expect, inject, test, vi } from 'vitest'

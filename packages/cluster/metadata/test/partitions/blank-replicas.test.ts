@@ -15,7 +15,7 @@ function restarted(replicas: readonly number[] = [1, 2, 3]): Harness {
   return cluster
 }
 
-/** The broker reports that it has no log for its replica. */
+/** Makes a broker report that it has no log for its replica. */
 function blank(cluster: Harness, brokerId: number, partition: PartitionImage = cluster.partition('t')): void {
   const partitions = [{ ...partition, blank: true, hasNotLed: false }]
   cluster.ask({ kind: 'quarantine', brokerId, brokerEpoch: cluster.epoch(brokerId), partitions })

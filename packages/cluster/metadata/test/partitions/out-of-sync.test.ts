@@ -14,8 +14,8 @@ function restore(cluster: Harness, damaged: RegisterBroker['damaged'] = []): voi
 
 describe('while an older copy leads, a reassignment', () => {
   /**
-   * Creates a cluster in which the stopped broker 2 has the only intact replica, and the operator has not waited for
-   * it.
+   * Creates a cluster in which an unclean election has made broker 1's restored copy the leader. Broker 2 has the only
+   * intact replica, but is down.
    */
   const suspect = (origin: readonly number[], target: readonly number[]): Harness => {
     const cluster = new Harness({ 'min.insync.replicas': '1' }).start(1, 2, 3, 4)

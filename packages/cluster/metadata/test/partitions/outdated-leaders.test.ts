@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest'
 import type { MissingRecords, ReplacedLeader } from '../../src/index.ts'
 import { Harness } from '../harness.ts'
 
-/** A broker reports that the leader lacks the records 100 to 199, by default of epoch 0. */
+/** Makes a broker report that the leader lacks offsets 100 to 199, written in epoch 0 by default. */
 const report = (cluster: Harness, who: number, more: Partial<MissingRecords> = {}): readonly ReplacedLeader[] => {
   const { topicId, partition, leaderEpoch } = cluster.partition('t')
   const missing = [{ topicId, partition, leaderEpoch, from: 100, to: 200, writtenEpoch: 0, ...more }]

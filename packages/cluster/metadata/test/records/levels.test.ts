@@ -24,7 +24,7 @@ const ID = 'AAAAAAAAAAAAAAAAAAAAAQ'
 const TOPIC: MetadataRecord = { name: 'topic', value: { topicId: ID, name: 't' } }
 const MOVE = `"topicId":"${ID}","partition":0,"from":[1],"to":[2]`
 
-/** Every kind of state that Millrace 0.1 stores as a setting, as that version writes it. */
+/** Every kind of state that Millrace 0.1 stores as a setting, in that version's encoding. */
 const SETTINGS = (
   [
     ['founding', 'backups', 'true'],

@@ -33,7 +33,7 @@ export interface Transport {
   fail(a: number, b: number): void
 }
 
-/** The members of a group, the messages between them, and the checks of the invariants. Nothing happens by itself. */
+/** A simulated Raft group, with its members, messages in flight and invariant checks. The test drives every step. */
 export class Group {
   readonly members = new Map<number, Member>()
   readonly invariants = new Invariants()

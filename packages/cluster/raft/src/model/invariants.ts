@@ -89,7 +89,7 @@ export class Invariants {
       )
   }
 
-  /** Called when a message is sent: the state on which it depends must be on disk. */
+  /** Checks that the state on which a message depends is on disk when the message is sent. */
   sent(member: Member, to: VoterId, message: RaftMessage): void {
     const { disk } = member
     // Pre-votes and their replies carry a hypothetical term, which need not be on disk.
@@ -214,9 +214,9 @@ export class Invariants {
   }
 
   /**
-   * Every node that could be elected now, because a majority has no better log, must have all committed entries. (This
-   * is not true for each pair of nodes: a follower may learn that old entries are committed before it has the entry of
-   * the leader's term that committed them.)
+   * Checks that every node that could win an election now has all committed entries. A node could win if its log is at
+   * least as up to date as a majority's. Comparing pairs of nodes would be too strict: a follower can learn that old
+   * entries are committed before it has the newer entry that committed them.
    */
   #moreUpToDate(member: Member, all: readonly Member[]): void {
     const { snapshot } = member.memory

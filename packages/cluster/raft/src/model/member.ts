@@ -19,7 +19,6 @@ export interface MemberHooks {
   writes(member: Member, write: RaftWrite): void
   /** Called after every input, to check the invariants. */
   stepped(member: Member): void
-  /** Creates the machine. */
   readonly create: typeof createRaft
 }
 

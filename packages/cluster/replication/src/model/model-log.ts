@@ -129,7 +129,7 @@ export class ModelLog implements EpochHistory {
     })
   }
 
-  /** Begins a sync. The returned function ends it and returns what is durable then. */
+  /** Begins a sync. Call the returned function to complete it and get the new durable end offset. */
   beginSync(): () => { readonly endOffset: number; readonly generation: number } {
     const covered = this.content
     const changes = this.unsynced.length

@@ -10,8 +10,8 @@ import { ioError } from '../io-error.ts'
  */
 const MAX_CONCURRENT_STATS = 4
 /**
- * The number of entries from which a listing starts a worker thread. A `stat` through the thread pool costs several
- * times as much as one in a synchronous loop.
+ * A listing with at least this many entries uses a worker thread. Synchronous `stat` calls there are several times
+ * cheaper than calls through the thread pool.
  */
 const THREAD_ENTRIES = 4096
 
@@ -76,8 +76,8 @@ export class Listing {
   }
 
   /**
-   * Reads the entries in a worker thread, as an optimization. However the thread ends, the pool resumes after its last
-   * result and reports any disk errors.
+   * Reads the entries in a worker thread, as an optimization. When the thread ends or fails, the remaining entries are
+   * read through the thread pool, which also reports any disk errors.
    */
   private statInThread(): void {
     const { path, names, entries } = this
@@ -96,7 +96,7 @@ export class Listing {
       this.progressed?.()
     })
     thread.on('error', () => undefined)
-    // Node delivers all of the thread's messages before its exit event.
+    // No result can arrive after this, because Node delivers all of a thread's messages before its exit event.
     thread.on('exit', () => {
       freeThreads++
       this.statInPool()

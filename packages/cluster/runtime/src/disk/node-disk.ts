@@ -11,7 +11,7 @@ import { Renamer } from './renamer.ts'
 import { NodeFile } from './node-file.ts'
 
 const { O_CREAT, O_DSYNC, O_RDONLY, O_RDWR, O_TRUNC } = nodeFs.constants
-/** `append` does not use O_APPEND: appends are written at an explicit position, which O_APPEND ignores. */
+/** The open flags for each mode. `append` avoids O_APPEND, which would ignore the explicit write position. */
 const FLAGS = {
   read: O_RDONLY,
   append: O_RDWR | O_CREAT,
@@ -136,8 +136,8 @@ export class NodeDisk implements Disk {
 }
 
 /**
- * Goes up from `path` while the parent directory is on the same device. A directory that does not exist yet is assumed
- * to be on its parent's device.
+ * Finds the mount point of `path` by walking up until the device changes. A directory that does not exist yet is
+ * assumed to be on its parent's device.
  */
 async function findMountPoint(path: string): Promise<string> {
   const parent = dirname(path)
@@ -155,7 +155,7 @@ async function readDeviceId(path: string): Promise<number | null> {
   }
 }
 
-/** The value passed to `done` together with an error. */
+/** A placeholder result to pass to `done` with an error. */
 const NO_FILE = null as unknown as File
 
 function failure(path: string, error: unknown): ReturnType<typeof ioError> | null {

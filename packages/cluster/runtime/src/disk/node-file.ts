@@ -145,7 +145,8 @@ export class NodeFile implements File {
   }
 
   private writeEnded(error: IoError | null): void {
-    // On a full disk the caller can retry the whole write. After any other error the kernel may have dropped pages.
+    // Only a write to a full disk may be retried. Any other error is permanent, because the kernel may have dropped
+    // pages.
     if (error !== null && error.code !== 'ENOSPC') this.poison ??= error
     this.ended()
   }

@@ -31,10 +31,7 @@ export function killableStreams(inner: ByteStreams, gate: CallbackGate, lifecycl
   }
 }
 
-/**
- * The operating system accepts connections even while a process is paused. The process receives them and their data
- * when it resumes.
- */
+/** Queues an accepted connection and its data while the process is paused, as the operating system would. */
 class AcceptedHandler implements ByteHandler {
   private readonly gate: CallbackGate
   private handler: ByteHandler | null = null

@@ -1,8 +1,7 @@
 import { clearTimeout, setImmediate, setTimeout } from 'node:timers'
 import type { Done } from '@millrace/base'
 
-// Captured when the module is loaded: test runners can replace the global clocks by fake ones, which would stop the
-// nodes.
+// Capture the real clock at load time, because a test runner's fake clocks would stop the nodes.
 const steadyNow = performance.now.bind(performance)
 
 /** Thrown when a node exits on its own, to unwind its stack up to the outermost callback. */

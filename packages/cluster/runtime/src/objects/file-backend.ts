@@ -104,7 +104,7 @@ export class FileBackend implements ObjectBackend {
         }
         await this.inRoot(() => this.publish(key, temporary), signal)
       } catch (error) {
-        // `abortUploads` removes the file if this fails too.
+        // Remove the temporary file. If that fails, `abortUploads` removes it later.
         await threads.run(() => this.unlink(key, temporary)).catch(() => undefined)
         throw error
       }

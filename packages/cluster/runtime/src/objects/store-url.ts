@@ -1,4 +1,4 @@
-// Error messages never quote values from an invalid URL, because they may be secrets.
+// Parses object store URLs. Error messages never quote values from an invalid URL, because they may be secrets.
 import { resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { MillraceError, nearestName } from '@millrace/base'

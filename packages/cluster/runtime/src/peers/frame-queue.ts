@@ -25,7 +25,7 @@ export class FrameQueue {
   private lengths: number[] = []
   private head = 0
   private full = false
-  /** The call's HTTP/2 stream, and whether frames are written to it yet. */
+  /** The call's HTTP/2 stream, and whether frames are now written directly to it. */
   private stream: Writable | null = null
   private isDirect = false
 
@@ -63,7 +63,7 @@ export class FrameQueue {
   }
 
   private writeDirectly(stream: Writable, parts: readonly Uint8Array[]): boolean {
-    // grpc-js has closed the stream, and is about to report the end of the call.
+    // Drop the frame if grpc-js has closed the stream. It is about to report the end of the call.
     if (!stream.writable) return false
     const message = encodeMessage(parts)
     this.count(message.length - PREFIX_BYTES)

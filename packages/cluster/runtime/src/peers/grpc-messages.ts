@@ -21,7 +21,7 @@ export function encodeMessage(parts: readonly Uint8Array[]): Uint8Array {
 
 /** Receives the messages of a stream. */
 export interface MessageReceiver {
-  /** The receiver may keep, change or `recycle` the bytes. */
+  /** Receives one message. The receiver may keep, change or `recycle` the bytes. */
   message(bytes: Uint8Array): void
   /** Called on invalid input. The receiver must close the stream with this status, and no more messages follow. */
   invalid(code: status, details: string): void

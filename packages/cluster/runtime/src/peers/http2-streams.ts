@@ -110,7 +110,10 @@ function watchSession(session: Http2Session | undefined): void {
   session.on('stream', () => (arriving = null))
 }
 
-/** Nodes never compress their messages. Compressed messages from other gRPC clients are left to grpc-js. */
+/**
+ * Whether the stream's messages are uncompressed, as they always are between nodes. Compressed messages from other gRPC
+ * clients are left to grpc-js.
+ */
 function isUncompressed(headers: IncomingHttpHeaders): boolean {
   return (headers['grpc-encoding'] ?? 'identity') === 'identity'
 }

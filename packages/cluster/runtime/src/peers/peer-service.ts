@@ -40,7 +40,7 @@ export const CHANNEL_OPTIONS: ChannelOptions = {
   'grpc.initial_reconnect_backoff_ms': 50,
   'grpc.max_reconnect_backoff_ms': 1000,
   'grpc.enable_retries': 0,
-  // A frame in the retry buffer would count as written at once, which would defeat the backpressure.
+  // Disable the retry buffer. A frame in it would count as written at once, which would defeat backpressure.
   'grpc.per_rpc_retry_buffer_size': 0,
   'grpc.service_config_disable_resolution': 1,
   'grpc.enable_http_proxy': 0,

@@ -136,7 +136,7 @@ export class LevelStore implements RaftStore {
         // A read can hit a resource shortage too, because LevelDB may have to open a file.
         if (failure !== null && this.shouldRetry(writeFailure(this.path, failure)))
           this.timers.after(RETRY_US, () => this.whenWritten(attempt))
-        // The entries may have been trimmed or truncated while they were being read.
+        // If the read failed because its entries were trimmed or truncated meanwhile, report them as absent.
         else finish(failure !== null && isAbsent() ? absent(this.path, from) : failure, entries ?? [])
       })
     }

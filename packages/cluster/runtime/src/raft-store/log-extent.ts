@@ -7,7 +7,7 @@ export interface Removed {
   readonly to: number
 }
 
-/** Tracks the indexes and terms of a log's entries. A store uses it to validate and apply changes. */
+/** Tracks the indexes and terms of a log's entries. A Raft store uses it to validate and apply changes. */
 export class LogExtent {
   firstIndex: number
   lastIndex: number

@@ -46,8 +46,8 @@ export class QuorumStateFile {
 
   /** Writes the state into the older slot. It is on disk when the promise is fulfilled. */
   async write(state: StoredState): Promise<void> {
-    // The log must be on disk before this file records its state. If LevelDB does not flush the drive's cache, syncing
-    // any file does.
+    // The log must be on disk before this file records its state. Where LevelDB does not flush the drive's cache, flush
+    // it by syncing this file first.
     if (!currentSystem().levelFlushesDrive) await this.handle.datasync()
     await writeSlot(this.handle, slot(state), slotAt(state.sequence))
     await this.handle.datasync()

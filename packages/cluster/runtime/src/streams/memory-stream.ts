@@ -82,7 +82,7 @@ export class MemoryStream implements ByteStream {
     this.finish('closed by this side')
   }
 
-  /** Closes this end. The other one still receives what was written before, then closes too. */
+  /** Closes this end. The other end receives the data already written, and then closes too. */
   finish(why: string): void {
     if (this.closed) return
     this.closed = true

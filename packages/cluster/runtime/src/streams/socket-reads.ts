@@ -11,7 +11,7 @@ const sharedBuffer = Buffer.allocUnsafeSlow(64 * 1024)
 
 /** Receives the bytes of a socket. */
 export interface ChunkReceiver {
-  /** A chunk is valid only during the call, because the next read may overwrite it. */
+  /** Receives a chunk, which is valid only during the call because the next read may overwrite it. */
   receive(chunk: Uint8Array): void
   /** See `ByteHandler.readTarget`. */
   readTarget(): Uint8Array | null
@@ -48,7 +48,8 @@ export function readInto(socket: Socket, receiver: ChunkReceiver): void {
     receiver.receive(chunk)
     return true
   }
-  // If the socket has buffered bytes, they will fill the receiver's target first, so read into the usual buffer.
+  // Read directly into the receiver's buffer only if the socket has no queued bytes, because those must be delivered
+  // first.
   const nextBuffer = (): Uint8Array => (socket.readableLength > 0 ? usual : (receiver.readTarget() ?? usual))
   Object.assign(socket, { [buffer]: usual, [callback]: onRead, [next]: nextBuffer })
   handle.useUserBuffer(usual)

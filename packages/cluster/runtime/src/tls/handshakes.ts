@@ -8,8 +8,8 @@ import type { KeyWatch } from './key-watch.ts'
 /** The limits for the handshakes of one listener. */
 export interface HandshakeLimits {
   /**
-   * The timeout for a client's first message. It applies again to the rest of the handshake, once that leaves the
-   * queue.
+   * The timeout for a client's first message. The rest of the handshake gets the same timeout, not counting its time in
+   * the queue.
    */
   readonly handshakeTimeoutMs: number
   /**
@@ -28,7 +28,7 @@ export const HANDSHAKE_LIMITS: HandshakeLimits = {
 }
 
 /**
- * Several event loop turns pass between handshakes, because serving a request takes several. An idle turn costs only
+ * The number of event loop turns between two handshakes, enough to serve a request. An idle turn costs only
  * microseconds.
  */
 const TURNS_BETWEEN_HANDSHAKES = 3

@@ -185,7 +185,10 @@ function cipherList({ key, value }: NamedValue): string {
     .join(':')
 }
 
-/** Returns the setting that supplies a store's content. Unless it is a file location, its value is secret. */
+/**
+ * Returns the setting that supplies a keystore's or truststore's content. Unless it is a file location, its value is
+ * secret.
+ */
 function contentSetting({ location, certificates, key }: TlsStore): NamedValue {
   return location ?? certificates ?? (key as NamedValue)
 }

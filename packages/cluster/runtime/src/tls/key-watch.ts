@@ -24,8 +24,8 @@ export interface KeyWatchOptions {
 }
 
 /**
- * The current keys and certificates of a listener. They are reloaded when their files change. The old ones stay if the
- * new ones cannot be used, or if peers would reject them.
+ * A listener's current keys and certificates, reloaded when their files change. New files are ignored if they are
+ * unusable or peers would reject them.
  */
 export class KeyWatch {
   context: SecureContext
@@ -35,7 +35,7 @@ export class KeyWatch {
   /** The rules for recognizing node certificates, or null for a client listener. */
   private readonly nodes: NodeCertificates | null
   private seen: string
-  /** Why the files cannot be used; null if they are in use. */
+  /** Why the current key files were rejected, or null if they are in use. */
   private rejection: string | null = null
   private checksSinceReading = 0
   private timer: NodeJS.Timeout | null = null

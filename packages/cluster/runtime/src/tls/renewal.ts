@@ -16,7 +16,7 @@ export async function renewalProblem(
 ): Promise<string | null> {
   const isSame = current.certificate.fingerprint256 === next.certificate.fingerprint256
   const dates = datesProblem(next.chain)
-  // The truststore can be updated even while the node keeps an expired certificate.
+  // Tolerate invalid dates if the certificate is unchanged, so that the truststore can still be updated.
   if (dates !== null) return isSame ? null : dates
   return (
     issuerProblem(current.chain, next.chain) ??

@@ -291,7 +291,7 @@ interface TrackedEnv extends PeersEnv {
   readonly listeners: Listener[]
 }
 
-/** Closes what a case left open before teardown. */
+/** Tracks the resources that a test case opens, and closes them at teardown. */
 function trackResources(env: PeersEnv): TrackedEnv {
   const streams: PeerStream[] = []
   const listeners: Listener[] = []

@@ -16,7 +16,7 @@ export function raftStoreContract(make: () => Promise<RaftStoreEnv>): ContractCa
   return contractCases(async () => trackResources(await make()), { ...STARTING, ...DAMAGED, ...WRITING, ...READING })
 }
 
-/** Closes what a case left open before teardown. */
+/** Tracks the stores that a test case opens, and closes them at teardown. */
 function trackResources(env: RaftStoreEnv): RaftStoreEnv {
   const opened: RaftStore[] = []
   const stores: RaftStoreFactory = {

@@ -222,7 +222,7 @@ interface TrackedEnv extends StreamsEnv {
   readonly listeners: Listener[]
 }
 
-/** Closes what a case left open before teardown. */
+/** Tracks the resources that a test case opens, and closes them at teardown. */
 function trackResources(env: StreamsEnv): TrackedEnv {
   const streams: ByteStream[] = []
   const listeners: Listener[] = []

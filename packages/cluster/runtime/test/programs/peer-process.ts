@@ -1,5 +1,5 @@
-// Accepts streams on the port in its arguments and sends the address to its parent process. With `open` before the port
-// it opens a stream to that port instead, and sends a message when it is open.
+// A peer in a child process. It listens on the given port and sends its address to the parent. With the arguments
+// `open PORT`, it connects to that port instead, and notifies the parent once the stream is open.
 import type { Accepted } from '@millrace/base'
 import { GrpcPeers } from '../../src/peers/grpc-peers.ts'
 

@@ -54,8 +54,8 @@ const connector = {
 } as ByteStreams
 
 /**
- * This contract case does not hold for TLS: the socket reports a full buffer before the kernel's buffer is full, so it
- * drains even though the other side reads nothing.
+ * Matches the one contract case that does not hold for TLS. A TLS socket reports a full buffer before the kernel's
+ * buffer is full, so it drains even though the other side reads nothing.
  */
 const DRAINS_LATER = /^a paused side receives nothing/
 

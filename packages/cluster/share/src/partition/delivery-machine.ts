@@ -41,7 +41,7 @@ export interface DeliveryCounters {
   exhausted: number
 }
 
-/** Counters that are all 0. */
+/** Creates a set of counters that start at 0. */
 export function deliveryCounters(): DeliveryCounters {
   return { acquired: 0, accepted: 0, released: 0, rejected: 0, renewed: 0, expired: 0, exhausted: 0 }
 }
@@ -60,7 +60,7 @@ export interface AcquireRequest<Batch> {
  * whenever `revision` changes.
  */
 export class DeliveryMachine {
-  /** Rises with every change that must be stored. */
+  /** A counter that increases with every change that must be persisted. */
   revision = 0
   /** No lock expires before this time. */
   dueMs = Infinity
@@ -94,7 +94,7 @@ export class DeliveryMachine {
     return this.runs.tally()
   }
 
-  /** Records from this offset on were never delivered. */
+  /** The end of the in-flight range. Records from this offset on have never been delivered. */
   get endOffset(): number {
     return this.runs.endOffset
   }

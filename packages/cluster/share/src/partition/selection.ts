@@ -42,7 +42,7 @@ export class Selection<Batch extends LogBatch> {
   records = 0
   private bytes = 0
   private newRecords = 0
-  /** The delivery count of the selected records if they are near the delivery limit, and 0 otherwise. */
+  /** The selected records' delivery count if they are near the delivery limit and must be isolated, or else 0. */
   private suspectCount = 0
   private readonly runs: Runs
   private readonly options: SelectionOptions

@@ -67,7 +67,7 @@ export function encodeSnapshotRecord({ key, snapshot }: SnapshotRecord): Coordin
   return { key: writer.bytes(), value: snapshot === null ? null : encodeVersioned(VALUE, 0, snapshot) }
 }
 
-/** Returns null for other record types. Throws `DecodeError` if the bytes are invalid. */
+/** Decodes a snapshot record, or returns null for other record types. Throws `DecodeError` if the bytes are invalid. */
 export function decodeSnapshotRecord(keyBytes: Uint8Array, value: Uint8Array | null): SnapshotRecord | null {
   const reader = new Reader(keyBytes)
   if (reader.int16() !== KEY.type) return null

@@ -24,8 +24,8 @@ import type { OffsetMap } from './offset-map.ts'
 import type { CompactedTransactions } from './transactions.ts'
 
 /**
- * The largest delete horizon that is stored. It must fit into the batch header, and its distance from any timestamp
- * must be exact for clients that use doubles. Tombstones that would need a later horizon get none, and are kept
+ * The latest delete horizon that can be stored. The value must fit into the batch header, and clients that use doubles
+ * must be able to compute timestamp deltas from it exactly. Tombstones that would need a later horizon are kept
  * forever.
  */
 const LATEST_HORIZON = 2 ** 52
@@ -225,7 +225,7 @@ export class RecordCleaner {
     const hasHorizon = hasDeleteHorizon(batch, 0)
     const isExpired = hasHorizon && this.hasPassed(baseTimestamp(batch, 0))
     this.dropsTombstones = isExpired && !hasUnread && lastOffset(batch, 0) < options.purgeLimit()
-    // Set no horizon if the offset map ends inside this batch, because older records that its tombstones delete may
+    // Set no delete horizon if the offset map ends inside this batch, because older values of the deleted keys may
     // still exist.
     const maySetHorizon = !hasHorizon && !hasUnread && lastOffset(batch, 0) <= options.map.latest
     this.horizon = maySetHorizon ? this.horizonFrom(options.nowMs + options.deleteRetentionMs) : null

@@ -19,8 +19,8 @@ export class Compactor {
   /** The logs that have already been compacted in this round. */
   private served = new WeakSet<SegmentedLog>()
   /**
-   * Allows rolling overdue segments once per `run` call, and not after every pass. Records with old timestamps are
-   * overdue immediately, so they would cause constant rolls.
+   * Whether overdue segments may be rolled. This is allowed once per `run` call and not after every pass, because
+   * records with old timestamps are overdue immediately and would cause constant rolls.
    */
   private mayRoll = false
   private readonly pauses = new Set<{ readonly log: SegmentedLog }>()
@@ -74,7 +74,8 @@ export class Compactor {
     const { world, journal, space } = this.deps
     for (const log of this.logs()) {
       if (!hasMaxLag(log) || this.ended || space.full) continue
-      // Journal files from the previous process may still hold compacted values, if it crashed before erasing them.
+      // Erase the previous process's journal files. If it crashed, they may still hold values that compaction has
+      // removed.
       if (journal?.hasInheritedFiles === true) journal.eraseSoon()
       const isDue = isRollDue(log, settings.nowMs?.() ?? world.clock.wallMs())
       const error = isDue ? tryIo(() => log.rollEmpty(world.clock.wallMs())) : null
@@ -179,7 +180,7 @@ class CompactionStats implements CompactionCounts {
     return this.waiting.size === 0 ? null : [...this.waiting.values()].reduce((a, b) => Math.min(a, b))
   }
 
-  /** Call this with all logs that need compaction now. */
+  /** Updates the waiting times, given all logs that currently need compaction. */
   updateWaiting(plans: readonly CompactionPlan[], nowMs: number): void {
     this.waiting = new Map(plans.map(({ log }) => [log, this.waiting.get(log) ?? nowMs]))
   }

@@ -7,8 +7,9 @@ const LOAD = 0.75
 const MIN_SLOTS = 16
 
 /**
- * The latest offset of every key in a part of a log, in memory of a fixed size. Two keys with the same digest would
- * lose a record. Digests therefore have 128 bits and depend on a secret, so that no producer can choose such keys.
+ * Maps each key in a part of a log to its latest offset, using a fixed amount of memory. Keys are stored as digests, so
+ * a collision would lose a record. The digests have 128 bits and are keyed with a secret, so producers cannot craft
+ * collisions.
  */
 export class OffsetMap {
   /** The map has the keys of all records up to this offset; -1 while it is empty. */

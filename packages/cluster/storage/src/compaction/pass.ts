@@ -86,7 +86,8 @@ export class CompactionPass {
   private buildOffsetMap(done: Done<void>): void {
     const { segments, dirtyFrom, end } = this.plan
     const visitor = new OffsetMapBuilder(this.map, dirtyFrom, end, this.transactions)
-    // Read an already compacted segment only if it has transaction markers, because one may be its producer's last.
+    // Skip already compacted segments, unless they have transaction markers. The pass must find each producer's last
+    // marker.
     const needed = segments.filter(
       ({ hasMarkers }, at) => hasMarkers || (segments[at + 1]?.baseOffset ?? end) > dirtyFrom,
     )
@@ -183,7 +184,7 @@ export class CompactionPass {
     eachLimited(sources, 1, visit, (error) => done(error ?? tryIo(() => output.finish())))
   }
 
-  /** Carries the state of a cleaned group over to the next one. */
+  /** Carries the cleaning state over to the next group of segments. */
   private complete({ sources, fresh, cleaning }: Rewrite, done: Done<void>): void {
     this.transactions = cleaning.transactions
     this.hasUnread = cleaning.hasUnread
@@ -231,8 +232,8 @@ export class CompactionPass {
       keepsProducer: (producer, last) => {
         if (events.lastBatchOf === undefined) return true
         const latest = events.lastBatchOf(producer) ?? -1
-        // If the producer's latest batch is uncommitted, a truncation may still remove it. So also keep its last batch
-        // in the compacted range.
+        // Keep the header of the producer's latest batch. If that batch is uncommitted, a truncation may still remove
+        // it, so also keep the producer's last batch in the compacted range.
         return latest === last || (latest >= log.highWatermark && this.transactions.isLastBatch(producer, last))
       },
       kept: (batch, changed) => output.retain(batch, changed),

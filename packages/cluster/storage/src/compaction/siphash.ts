@@ -1,8 +1,8 @@
 const FINAL_ROUNDS = 3
 
 /**
- * Writes the 128-bit SipHash-1-3 of `bytes` into `digest`. Whoever does not know the 128-bit secret cannot choose
- * inputs that collide. Each 64-bit word of the state is a pair of variables, so that nothing is allocated.
+ * Writes the 128-bit SipHash-1-3 of `bytes` into `digest`. Collisions cannot be crafted without the 128-bit secret.
+ * Each 64-bit word of the state is a pair of variables, so that nothing is allocated.
  */
 export function sipHash(secret: Int32Array, bytes: Uint8Array, digest: Int32Array): void {
   let low0 = (secret[0] as number) ^ 0x70736575

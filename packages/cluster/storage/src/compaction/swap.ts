@@ -68,7 +68,7 @@ export function swapIn(swap: Swap, done: Done<boolean>): void {
     try {
       replaceSegments(swap)
     } catch (cause) {
-      // Some files may be renamed and others not, so the log is invalid.
+      // Only some of the files may have been renamed, so take the log directory offline.
       return finish(cause as IoError)
     }
     const steps = [(ended: Done<void>) => syncIndexes(disk, fresh, ended), syncDirStep(disk, dir)]

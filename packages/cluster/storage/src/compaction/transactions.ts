@@ -11,13 +11,13 @@ import {
 import type { BatchObserver } from '../types.ts'
 
 /**
- * The transactions in a log that is being compacted. All of them are complete, because compaction stops before the
+ * Decides what compaction keeps of a log's transactions. All of them are complete, because compaction stops before the
  * oldest open one.
  *
- * Records of aborted transactions are removed. A commit marker is retained as long as records of its transaction are,
- * because a group coordinator that loads `__consumer_offsets` needs both; and the last marker of a producer is
- * retained, because it has the producer epoch. Abort markers are always retained: consumers ignore a producer's records
- * until they see it.
+ * - Records of aborted transactions are removed.
+ * - A commit marker stays as long as its records do. A group coordinator needs both to load `__consumer_offsets`.
+ * - A producer's last marker stays, because it has the producer epoch.
+ * - Abort markers always stay, because consumers skip a producer's records until they see the marker.
  */
 export class CompactedTransactions {
   private readonly observer: BatchObserver | null

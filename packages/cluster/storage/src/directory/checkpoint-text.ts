@@ -99,7 +99,7 @@ function encodeLines(lines: readonly string[]): Uint8Array {
 function parseLines(bytes: Uint8Array): string[] | null {
   const [version, count, ...lines] = decoder.decode(bytes).split('\n')
   if (version !== VERSION || parseUnsigned(count) === null) return null
-  // A file without its last line break is truncated, and its last number may be incomplete.
+  // Require the final line break. Without it, the file is truncated and its last number may be incomplete.
   return lines.pop() === '' && lines.length === Number(count) ? lines : null
 }
 

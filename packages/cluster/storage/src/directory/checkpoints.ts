@@ -122,9 +122,10 @@ export class DirectoryCheckpoints {
       .map((log) => ({ log, epochs: log.epochs.withRecords(log.endOffset) }))
     inOrder(
       [
-        // The epoch files lack epochs below the log start, so write the log starts first.
+        // Write the log start offsets before the epoch files, which omit the epochs below those offsets.
         this.writeStep(LOG_STARTS, logStarts),
-        // Recovery does not read batches below the recovery point, so write the epochs of that part first.
+        // Write the epochs before the recovery points, because recovery does not read the batches below a recovery
+        // point.
         (ended) => eachLimited(epochs, PARALLEL_FILES, (entry, written) => this.writeEpochs(entry, written), ended),
         // Write the quarantine markers before the recovery points. With neither on disk, startup would mistake a
         // corrupt log for a torn tail.

@@ -17,8 +17,8 @@ export interface DirScan {
    * The directories that may hold logs, grouped into rounds that are opened in order. A directory is skipped if an
    * earlier round had the same partition or topic ID.
    *
-   * Checkpointed directories come before the rest. Within each group, suffixed names come first, because a suffix means
-   * that something else had the plain name.
+   * Directories listed in the checkpoints come first. Names with a suffix precede plain names, because a log gets a
+   * suffix only when its plain name cannot be used.
    */
   readonly rounds: readonly (readonly string[])[]
   /** The directories of deleted logs. */

@@ -74,7 +74,7 @@ export class DirectoryLoader {
   private readonly unreadable: string[] = []
   private isSettledEmptied = false
   /**
-   * Clears the on-disk list of settled logs, at most once. The file is kept, because it also records where journal
+   * Clears the on-disk list of fully synced logs, at most once. The file is kept, because it also records where journal
    * replay starts.
    */
   private readonly emptySettled = coalesce((done) => {
@@ -126,11 +126,11 @@ export class DirectoryLoader {
     const checkpoint = directory.retryOnExhaustion((ended) => this.store.write(ended))
     const beginJournal = directory.retryOnExhaustion((ended) => directory.beginJournal(ended))
     const writeSettled = directory.retryOnExhaustion((ended) => directory.writeSettled(ended))
-    // The old journal is needed until the segments and the checkpoints are on disk.
+    // After a crash, replace the old journal only once the segments and the checkpoints are on disk.
     if (!this.clean) return [(ended) => this.syncReplayed(ended), checkpoint, beginJournal, writeSettled]
-    // Replace the journal before removing the clean shutdown marker, so that the old journal is not replayed after a
-    // crash. Write the checkpoints last: while the marker exists, startup reads a recovery point as the log end, but a
-    // running log's recovery point is lower.
+    // Replace the journal before removing the clean shutdown marker, or a crash would replay the old journal. Write the
+    // checkpoints after removing the marker: they lower the recovery points, which startup takes as the log ends while
+    // the marker exists.
     return [
       beginJournal,
       directory.retryOnExhaustion((ended) => this.removeCleanShutdownMarker(ended)),
@@ -253,8 +253,8 @@ export class DirectoryLoader {
     const topicOf = (topicId: Uuid): string | undefined => this.topics.get(topicId)
     const request = { world, files, remover, ...modes, dir, name, topic, partition, known, topicOf, changes }
     let settled = this.journal?.settled.get(name) ?? null
-    // Clear the list of settled logs before recovery. Recovery can shrink the files back to their listed sizes, so if
-    // it is interrupted before its sync, the next attempt would wrongly skip the log.
+    // Clear the list of fully synced logs before recovery, which can shrink the files back to their listed sizes.
+    // Otherwise, after a crash before recovery's sync, the next startup would wrongly skip the log.
     const beforeRecovery: Step = (ended) => {
       if (settled === null || changes(settled.topicId, partition) !== null) return ended(null)
       this.emptySettled((error) => {

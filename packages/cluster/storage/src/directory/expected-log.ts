@@ -8,8 +8,8 @@ const UNCHANGED = new LogChanges()
 export class ExpectedLog {
   readonly recoveryPoint: number
   /**
-   * The offset up to which the segments were synced. Above the recovery point, their indexes and epochs may not have
-   * been.
+   * The offset up to which the segments were synced. Their indexes and epochs are known to be synced only up to the
+   * recovery point.
    */
   readonly syncedEnd: number
   readonly highWatermark: number
@@ -28,7 +28,7 @@ export class ExpectedLog {
     const highWatermark = checkpoints.highWatermarks.get(name) ?? 0
     const logStart = checkpoints.logStarts?.get(name) ?? 0
     const cleanedEnd = checkpoints.cleanedEnds.get(name) ?? 0
-    // A truncation in the journal lowers the offsets.
+    // Lower the checkpointed offsets if the journal has a truncation.
     const { initialOffset, start, minTruncation, highWatermarkLimit, syncedEnd } = changes ?? UNCHANGED
     this.recoveryPoint = initialOffset ?? Math.min(recoveryPoint, minTruncation)
     this.syncedEnd = Math.max(this.recoveryPoint, syncedEnd)

@@ -33,7 +33,7 @@ export function replayChanges(
 class LogReplay {
   private readonly log: SegmentedLog
   private readonly changes: LogChanges
-  /** Below this offset the segments were synced at the checkpoint, and were not truncated since. */
+  /** The offset below which the segments were synced at the last checkpoint and have not been truncated since. */
   private readonly recoveryPoint: number
   private readonly done: Done<ReplayStats>
   private readonly replayed = { appended: 0, dropped: 0 }
@@ -127,9 +127,9 @@ class LogReplay {
   private finish(): void {
     const { log, changes } = this
     const { end, truncated, removedEpoch } = changes
-    // Records beyond the journal's end are either leftovers of a truncation, or unbuffered appends (as with
-    // `writeThrough`) that were not journaled yet. The appends have a newer leader epoch, so truncate only if the epoch
-    // is old.
+    // The log may extend past the journal's end. Records of an old leader epoch there are leftovers of a truncation, so
+    // remove them. Keep records of a newer epoch, which are unbuffered appends (`writeThrough`) that were not journaled
+    // yet.
     if (truncated && end !== null && end < log.endOffset && log.epochs.epochAt(end) <= removedEpoch)
       this.truncate(Math.max(end, log.logStart), () => this.end(null))
     else this.end(null)

@@ -54,10 +54,7 @@ import { SettledLogs } from './settled-logs.ts'
  * from hanging.
  */
 const OPENING_TIMEOUT_US = 30_000_000
-/**
- * Each time a log has waited this long for compaction, compaction gains one unit of I/O debt, which raises its share of
- * the disk.
- */
+/** Compaction's share of the disk grows by one step for each such interval that a log has been waiting. */
 const COMPACTION_DEBT_MS = 60_000
 
 /**
@@ -233,9 +230,9 @@ class FileLogDirectory implements LogDirectory, PartitionDirDeps, StartupDeps, S
   /**
    * Syncs all segments before the journal drops its copy of their changes.
    *
-   * If a truncation is still pending, it waits and then syncs again. The journal must keep a truncation until it
-   * reaches the files, which a full disk or a later unjournaled truncation can delay. A pending truncation also removes
-   * segments from the running sync, although a crash would restore them.
+   * If a truncation has not reached the files yet, this waits for it and syncs again. A full disk or a later
+   * unjournaled truncation can cause that delay. Until then, the journal must keep the truncation, and syncs skip the
+   * truncated segments although a crash would restore them.
    */
   private syncRemaining(done: Done<void>, schedule?: () => number): void {
     const again = (): void => {
@@ -248,7 +245,7 @@ class FileLogDirectory implements LogDirectory, PartitionDirDeps, StartupDeps, S
     }, schedule)
   }
 
-  /** Writes the list of settled logs. `covered` is the first journal group that the last checkpoint does not cover. */
+  /** Writes the list of fully synced logs. `covered` is the first journal group after the last checkpoint. */
   writeSettled(done: Done<void>, covered?: number): void {
     const { settled } = this
     if (this.failed !== null || settled === null) return done(this.failed)
@@ -362,7 +359,8 @@ class FileLogDirectory implements LogDirectory, PartitionDirDeps, StartupDeps, S
   }
 
   /**
-   * Startup and shutdown time out on a stalled disk. A directory in use keeps waiting, because the disk may recover.
+   * Handles a long disk stall by failing startup or shutdown. A directory in use keeps waiting, because the disk may
+   * recover.
    */
   private onStallTimeout(error: IoError): void {
     if (this.opened && !this.closing) return

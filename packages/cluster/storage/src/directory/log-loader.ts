@@ -206,7 +206,8 @@ class LogLoader {
     const empty = segments.every(({ size }) => size === 0)
     const last = segments.at(-1) as Segment
     const { clean } = this.request
-    // A log that was copied into the directory has no checkpoints, and an empty log may have no epoch history.
+    // Skipping recovery requires a checkpoint entry, which a log that was copied into the directory lacks. It also
+    // requires an epoch history, unless the log is empty.
     const isCleanlyClosed =
       clean && expected.recoveryPoint >= last.baseOffset && (epochs !== null || empty) && expected.hasRecoveryPoint
     const isChanged = clean && !expected.hasSameSize(listing.segments)
@@ -292,8 +293,8 @@ class LogLoader {
 
   /**
    * Opens a log that was emptied and restarted at a new offset. The journal has every record since then, except
-   * unbuffered appends (as with `writeThrough`). To preserve those, the segments are kept if they belong to the new log
-   * and contain a leader epoch that the old log did not have.
+   * unbuffered appends (`writeThrough`). To preserve these appends, it keeps the segments if they belong to the new log
+   * and contain a new leader epoch.
    */
   private openEmptied(segments: Segment[], { initialOffset, removedEpoch }: LogChanges): void {
     const restart = (): void => this.openRestarted(initialOffset ?? 0)
@@ -381,7 +382,7 @@ class LogLoader {
     const { baseOffset } = segments[0] as Segment
     const quarantined = recovered?.quarantined ?? null
     const isUnmarked = quarantined !== null && (this.repaired || !listing.quarantined)
-    // The replay adds the journal's records later, and the bounds are computed again then.
+    // If a journal replay follows, use provisional bounds. They are recomputed after the replay.
     const changes = quarantined === null ? expected.changes : null
     const { logStart, highWatermark } =
       changes === null

@@ -98,7 +98,8 @@ class LogRecovery {
   start(): void {
     const { disk, files, epochs, segments, recoveryPoint, truncated } = this.request
     const first = segments[this.firstScanned] as Segment
-    // Only the last segment of a log can be empty, and the segments below the recovery point were synced.
+    // An empty segment below the recovery point means damage: it was synced, and only a log's last segment may be
+    // empty.
     const emptied = segments.slice(0, this.firstScanned).find(({ size }) => size === 0)
     if (emptied !== undefined) return this.finish(`${emptied.logPath} is empty, but later segments exist`, 0)
     if (epochs === null || truncated) {

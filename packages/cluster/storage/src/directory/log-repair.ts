@@ -33,7 +33,7 @@ export interface RepairRequest {
   readonly disk: Disk
   /** The partition directory, without a trailing slash. */
   readonly dir: string
-  /** Reports what is lost, and changes nothing. */
+  /** If true, only report what would be lost, without changing any file. */
   readonly dryRun: boolean
   /** Called before each segment is read, with the bytes read so far and the total. */
   readonly onProgress?: (bytes: number, total: number) => void
@@ -194,7 +194,7 @@ class Repair {
   /** Determines the log's first offset, and adds a segment if the first one is missing. */
   private begin(): IoError | null {
     const { logStart, knownEnd } = this
-    // Segments that end at or below the log start were being deleted.
+    // Ignore segments that end at or below the log start, because their deletion was already under way.
     this.segments = this.segments.filter(
       (_, at) => (this.segments[at + 1]?.baseOffset ?? Number.POSITIVE_INFINITY) > logStart,
     )

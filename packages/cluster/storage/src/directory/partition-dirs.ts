@@ -166,7 +166,7 @@ export class PartitionDirs {
     const { world, space, remover, path } = directory
     const own = this.unregister(log)
     // Erase the journal's copy of the records to honor `max.compaction.lag.ms`. If the log has moved to another disk,
-    // its compactions no longer do that.
+    // its future compactions will not erase this journal.
     if (hasMaxLag(own)) directory.journal?.eraseSoon()
     const target = `${path}/${deletedDirName(own.topic, own.partition, randomHex(world))}`
     const rename = (): IoError | null => {
@@ -194,14 +194,14 @@ export class PartitionDirs {
   moveAside(log: PartitionLog, done: Done<void>): void {
     const { world, path } = this.directory
     const own = this.unregister(log)
-    // Nothing is moved yet if this fails, so the caller can retry.
+    // If creating `stray/` fails, nothing has moved yet, so the caller can retry.
     world.disk.mkdir(`${path}/${STRAY}`, (error) => {
       if (error !== null) return done(error)
       this.moveToStray(own, done)
     })
   }
 
-  /** Moves the directory of a log into `stray/`, and syncs the names. */
+  /** Moves a log's directory into `stray/`, and makes the rename durable. */
   moveToStray({ dir, topic, partition }: Pick<SegmentedLog, 'dir' | 'topic' | 'partition'>, done: Done<void>): void {
     const { world, path } = this.directory
     const { disk, log } = world

@@ -7,8 +7,8 @@ export interface LostOffsets {
 }
 
 /**
- * The report of a repair. It is written to the `quarantined` file before any other file changes, because the gaps left
- * by an interrupted repair look like compaction gaps.
+ * The report of a repair. It is written to the `quarantined` file before any other file changes. If the repair is
+ * interrupted, its gaps could otherwise not be told from compaction gaps.
  */
 export class RepairNotes {
   /** The names of the copies of damaged files. */

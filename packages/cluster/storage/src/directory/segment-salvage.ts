@@ -133,7 +133,7 @@ class RunSearch {
 
   private decide(batch: Batch, following: Batch | null): void {
     const { path, below, expectedEnd, knownEpoch } = this.request
-    // After a hole the offset is trusted only if the next batch agrees.
+    // After a damaged range, trust a batch's offset only if the next batch confirms it.
     const isOffsetValid =
       batch.baseOffset === this.next ||
       (batch.baseOffset > this.next && batch.endOffset <= (following?.baseOffset ?? expectedEnd))

@@ -164,7 +164,7 @@ export function isUnchanged({ segment, endOffset }: SettledLog, listing: DirList
   if (last === undefined || quarantined || !hasMetadata) return false
   if (leftovers.length + provisional.length + swaps.length > 0) return false
   if (snapshots.some((snapshot) => snapshot.endOffset > endOffset)) return false
-  // Only the last segment of a log can be empty.
+  // An empty segment before the last one means that the log is damaged.
   if (segments.some((other) => other.size === 0 && other !== last)) return false
   const found = [last.baseOffset, last.size, last.indexBytes, last.timeIndexBytes]
   return segment.every((size, at) => size === found[at])

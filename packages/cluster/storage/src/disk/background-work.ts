@@ -1,8 +1,8 @@
 import { LIMITS, type Steps, type World } from '@millrace/base'
 
 /**
- * The time allowed for background work, relative to the time used by the rest of the node. This gives it a fifth of a
- * busy event loop.
+ * The ratio of background work time to all other work time. A ratio of 1:4 gives background work a fifth of a busy
+ * event loop.
  */
 const SHARE = 1 / 4
 const MIN_TURN_US = 2000
@@ -28,7 +28,8 @@ export class BackgroundWork {
   }
 
   /**
-   * Call before each step of long work. If it returns false, continue with `enqueue`. Begins a turn if there is none.
+   * Whether the current time slice has room for another step, starting a slice if none is running. If not, continue
+   * with `enqueue`.
    */
   mayContinue(): boolean {
     if (!this.isBusy) {

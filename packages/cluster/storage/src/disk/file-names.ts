@@ -40,8 +40,8 @@ export const DELETED_SUFFIX = '.deleted'
 export const PROVISIONAL_SUFFIX = '.new'
 
 /**
- * `00000000000000000042.7.log.new`. The number makes the name unique, because a log can restart at the same offset
- * several times.
+ * Returns a name such as `00000000000000000042.7.log.new`. The extra number makes it unique, because a log can restart
+ * at the same offset several times.
  */
 export function provisionalFileName(baseOffset: number, number: number): string {
   return `${String(baseOffset).padStart(OFFSET_DIGITS, '0')}.${number}.log${PROVISIONAL_SUFFIX}`
@@ -88,7 +88,7 @@ const KNOWN_ENTRIES: ReadonlySet<string> = new Set([
   'lost+found',
 ])
 
-/** `00000000000000000042.log` */
+/** Returns a name such as `00000000000000000042.log`. */
 export function segmentFileName(baseOffset: number, kind: SegmentFileKind): string {
   return `${String(baseOffset).padStart(OFFSET_DIGITS, '0')}.${kind}`
 }
@@ -102,9 +102,9 @@ export interface SnapshotName {
 }
 
 /**
- * Returns `00000000000000000042.snapshot`, or `00000000000000000042.17.snapshot.new` for an incremental snapshot, which
- * Kafka does not have. The `.new` suffix makes older releases delete increments at startup. They would not delete them
- * on truncation.
+ * Returns a name such as `00000000000000000042.snapshot`, or `00000000000000000042.17.snapshot.new` for an incremental
+ * snapshot, which Kafka does not have. Older releases would miss incremental snapshots when truncating, so the `.new`
+ * suffix makes them delete these files at startup.
  */
 export function snapshotFileName({ endOffset, since }: SnapshotName): string {
   const stem = String(endOffset).padStart(OFFSET_DIGITS, '0')

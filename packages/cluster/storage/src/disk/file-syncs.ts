@@ -10,9 +10,7 @@ const BACKGROUND: ReadonlySet<IoClass> = new Set(['checkpoint', 'compaction', 'c
 /** The options for writeback, which syncs a file early so that dirty pages do not pile up for one large sync. */
 export interface Writeback {
   readonly ioClass: IoClass
-  /**
-   * Called when a writeback sync fails. Later syncs of the file return the same error, with or without this callback.
-   */
+  /** Called when a writeback sync fails. All later syncs of the file also return that error. */
   readonly failed?: (error: IoError) => void
 }
 

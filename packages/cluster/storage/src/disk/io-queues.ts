@@ -71,7 +71,8 @@ export class IoQueues<Request extends IoRequest> {
   readonly #running: RunningCall<Request>[] = []
   #bytes = 0
   /**
-   * The peak bytes in flight since the last commit began. Later calls count too, because they may overtake the commit.
+   * The peak bytes in flight since the last journal write began. Later calls count too, because they may overtake that
+   * write.
    */
   #commitLoadBytes = 0
   #isCommitUrgent = true
@@ -88,7 +89,7 @@ export class IoQueues<Request extends IoRequest> {
     this.#queue(ioClass).weight = CLASSES[ioClass].weight * (1 + Math.min(Math.max(debt, 0), MAX_DEBT))
   }
 
-  /** Sets whether the window should shrink if the next commit is slow. */
+  /** Sets whether the I/O window should shrink if the next journal write is slow. */
   expectCommit(isUrgent: boolean): void {
     this.#isCommitUrgent = isUrgent
   }

@@ -1,6 +1,9 @@
 import { LIMITS } from '@millrace/base'
 
-/** Other I/O may delay a commit by this much, or by 1.5 times the baseline commit latency if that is more. */
+/**
+ * Other I/O may delay a commit (a journal write) by this much, or by 1.5 times the baseline commit latency if that is
+ * more.
+ */
 const ALLOWED_DELAY_US = 4000
 /**
  * Calls other than commits may take this multiple of the target latency, because a sync is several disk requests in a
@@ -41,7 +44,7 @@ export class IoWindow {
     return this.#bytes
   }
 
-  /** A commit is overdue after this time. */
+  /** The target latency for commits. A commit that takes longer is overdue. */
   get targetUs(): number {
     return this.#floorUs + Math.max(ALLOWED_DELAY_US, 1.5 * this.#floorUs)
   }
@@ -65,13 +68,13 @@ export class IoWindow {
    * little.
    */
   onCommit(tookUs: number, loadBytes: number): void {
-    // Check the load too: calls sized for a larger window may still be in flight, and their delay must not count toward
-    // the baseline.
+    // The window counts as minimal only if the load is small too. Calls sized for a larger window may still be in
+    // flight, and their delay must not raise the baseline latency.
     const isMinimal = this.#bytes === this.minBytes && loadBytes <= 1.5 * this.minBytes
     const isDisturbed = tookUs >= this.#floorUs && this.isLoaded(loadBytes)
     if (isDisturbed && !isMinimal) return
-    // If commits are slow even at the smallest window, sample half their latency. That is enough to lift the target
-    // above it.
+    // If commits are slow even at the smallest window, move the baseline toward half their latency. That raises the
+    // target enough that they no longer count as overdue.
     const sampleUs = isDisturbed ? Math.max(this.#floorUs, tookUs / 2) : tookUs
     const samples = Math.min(++this.#floorSamples, FLOOR_SAMPLES)
     this.#floorUs += (Math.min(sampleUs, this.targetUs) - this.#floorUs) / samples

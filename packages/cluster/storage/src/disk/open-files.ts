@@ -119,7 +119,7 @@ export class OpenFiles {
     handle.file.close(() => undefined)
   }
 
-  /** Makes these files eligible for closing again after a sync. */
+  /** Makes these files eligible for closing again, now that they are synced. */
   synced(owners: readonly FileOwner[]): void {
     for (const owner of owners) if (this.handles.has(owner)) this.candidates.add(owner)
     this.evict(null)

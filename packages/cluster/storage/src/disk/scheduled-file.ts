@@ -5,7 +5,7 @@ import type { IoScheduler } from './io-scheduler.ts'
 
 /** A read that returns within this time came from the page cache, or from a disk that is as fast. */
 const CACHED_READ_US = 1000
-/** How many recently read ranges are remembered per file, one for each sequential reader. */
+/** How many recently read ranges are remembered per file. Each sequential reader needs one. */
 const CACHED_RANGES = 8
 
 export const NO_BYTES = (): number => 0
@@ -83,7 +83,7 @@ export class ScheduledFile implements File {
     this.#read(this.#view.policy.reads, at, into, this.#keepOpen(done))
   }
 
-  /** Returns a view whose reads run in another class. */
+  /** Returns a view of the file whose reads use the given I/O class. */
   readingAs(ioClass: IoClass): Pick<File, 'path' | 'read'> {
     return { path: this.path, read: (at, into, done) => this.#read(ioClass, at, into, this.#keepOpen(done)) }
   }

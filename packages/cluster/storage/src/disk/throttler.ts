@@ -21,7 +21,7 @@ export class Throttler {
     return this.isEnded
   }
 
-  /** Call before each step. If it returns false, continue with `next`. */
+  /** Whether the job may take another step now. If not, continue with `next`. */
   mayContinue(): boolean {
     return this.background.mayContinue()
   }

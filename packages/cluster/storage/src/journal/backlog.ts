@@ -34,8 +34,8 @@ export class JournalBacklog {
   }
 
   /**
-   * Returns how many more bytes a log with `queuedBytes` waiting may add. While the backlog is too large, the logs that
-   * did not cause it share a reserve.
+   * Returns how many more bytes a log may add, given that it has `queuedBytes` waiting. While the backlog is too large,
+   * each log is limited to a share of a small reserve, so that quiet logs can still append.
    */
   room(queuedBytes: number, partitionCount: number): number {
     if (!this.isTooLarge) return Infinity
@@ -44,7 +44,7 @@ export class JournalBacklog {
     return Math.min(share - queuedBytes, LIMITS.journalBacklogBytes + reserve - this.bytes)
   }
 
-  /** Removes bytes from the backlog that were synced in their segment, so the journal will not write them. */
+  /** Subtracts bytes that the journal need not write, because they were synced directly in their segment. */
   skipped(bytes: number): void {
     this.bytes -= bytes
   }
@@ -73,9 +73,11 @@ export class JournalBacklog {
 }
 
 /**
- * Reports the memory that queued entries retain, and its expected limit. The limit exceeds the backlog limit for two
- * reasons: only producers get backpressure, so each leader may still fill its replication window, and the first slabs
- * are shared with the tail cache. The spare buffers cover coordinators and requests that were already admitted.
+ * Reports the memory that queued journal entries retain, and its expected limit.
+ *
+ * That limit is above the backlog limit. Only producers get backpressure, so each leader may still fill its replication
+ * window, and some slabs are shared with the tail cache. The spare buffers cover coordinators and requests that were
+ * already admitted.
  */
 export function retainedBy(pending: readonly PendingEntry[]): Retained {
   const views = pending.flatMap(({ slab, batches }) => (slab === null ? batches : [slab.bytes]))

@@ -22,7 +22,10 @@ export class LogChanges {
   initialOffset: number | null = null
   /** The log was restarted, and its old files are obsolete. */
   restarted = false
-  /** Records that were in the log at the checkpoint, or at its last large append, are valid only below this offset. */
+  /**
+   * The offset up to which the already synced records are still valid. These are the records from before the last
+   * checkpoint or large append.
+   */
   validEnd = Number.POSITIVE_INFINITY
   /**
    * The lowest offset of any truncation below the high watermark. It caps the checkpointed high watermark, which may be

@@ -2,7 +2,7 @@ import { type Done, type IoError, LIMITS, type Timer, type Timers, type World } 
 
 /** Delay before a failed checkpoint is retried. */
 const RETRY_US = 1_000_000
-/** The syncs of a checkpoint are spread over this time at most. */
+/** The maximum time over which a checkpoint spreads its syncs. */
 const MAX_SPREAD_US = 2_000_000
 
 export interface JournalCheckpointsOptions {
@@ -19,7 +19,10 @@ export interface JournalCheckpointsOptions {
 
 /** Runs the checkpoints that free the journal's groups, one at a time. */
 export class JournalCheckpoints {
-  /** The first group that a replay needs. It takes effect once a group header with this value is on disk. */
+  /**
+   * The first journal group that crash recovery must replay. A new value takes effect once it is on disk in a group
+   * header.
+   */
   firstNeeded = 1
   private readonly timers: Timers
   private readonly clock: World['clock']

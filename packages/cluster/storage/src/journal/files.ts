@@ -14,14 +14,14 @@ import type { IoScheduler } from '../disk/io-scheduler.ts'
 import { BLOCK_BYTES, JOURNAL_ID_BYTES } from './format.ts'
 import { listSlots, type Slots } from './slots.ts'
 
-/** A file is full at this size. */
+/** The size at which a journal file is full. */
 export const JOURNAL_FILE_BYTES = 32 * 1024 * 1024
 
 /** One file of the journal. */
 interface JournalFile {
   readonly path: string
   readonly file: File
-  /** Where the next group goes. */
+  /** The file position of the next group. */
   position: number
   /** The number of the last group in the file. */
   last: number

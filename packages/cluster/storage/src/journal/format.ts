@@ -17,16 +17,16 @@ import {
   writeInt64,
 } from '@millrace/records'
 
-/** Groups begin at multiples of this size, the largest unit of which a disk may write only a part. */
+/** The alignment of journal groups. It is the largest block that a torn write can damage. */
 export const BLOCK_BYTES = 4096
-/** Size of the journal id, which is random for every start, so that groups of an earlier journal are recognised. */
+/** The size of the journal id. Each startup picks a random id, so that groups of an earlier journal are recognized. */
 export const JOURNAL_ID_BYTES = 16
 
 const MAGIC = 0x4d524a31
 const HEADER_BYTES = 56
 const ENTRY_BYTES = 44
 const CRC_FROM = 8
-/** The part of a batch header that the batch's CRC does not cover, and the CRC itself. */
+/** The length of a batch header up to and including its CRC. The CRC does not cover these bytes. */
 const BATCH_PREFIX_BYTES = 21
 /** A scratch buffer for the batch prefixes of a typical group, so that computing its digest allocates nothing. */
 const PREFIXES = new Uint8Array(1024 * BATCH_PREFIX_BYTES)
@@ -97,7 +97,7 @@ export interface GroupHeader {
   readonly journalId: Uint8Array
   /** Number of the group in its journal, beginning with 1. */
   readonly number: number
-  /** Once this group is on disk, a replay needs no group with a smaller number. */
+  /** The first group that a replay needs, once this group is on disk. */
   readonly firstNeeded: number
 }
 

@@ -32,8 +32,8 @@ export interface PendingEntry extends JournalEntry {
   readonly batches: readonly Uint8Array[]
   readonly done: Done<void> | null
   /**
-   * Whether this entry leaves the log end below the log start, until later entries add the batch that contains the
-   * start.
+   * Whether this entry temporarily leaves the log end below the log start. Later entries fix that by adding the batch
+   * that contains the log start.
    */
   readonly isIncomplete?: boolean
 }

@@ -39,7 +39,7 @@ export interface JournalOptions {
   readonly fileBytes: number
   readonly tails: TailCache
   readonly space: DiskSpace
-  /** Whether an error is a shortage, so that the call may succeed later; see `LogDeps`. */
+  /** Whether an error is a resource shortage, so that a retry may succeed. See `LogDeps`. */
   readonly isResourceExhausted: (error: IoError) => boolean
   /** Called when a write fails, which must take the whole directory offline. */
   readonly failed: (error: IoError) => void
@@ -173,7 +173,10 @@ export class Journal {
     return this.writing?.number ?? this.nextNumber
   }
 
-  /** Whether startup may still replay this group after the next group has been written. */
+  /**
+   * Whether crash recovery still needs a journal group, according to the last checkpoint. A group that is not needed
+   * can still be replayed until the next journal write.
+   */
   needs(group: number): boolean {
     return group >= this.checkpoints.firstNeeded
   }
@@ -230,8 +233,8 @@ export class Journal {
   }
 
   /**
-   * Replaces all files by writing two groups. The first starts a new file. The second follows a checkpoint, and so
-   * releases the old files.
+   * Replaces all journal files. It writes one group to start a new file, runs a checkpoint, and then writes a second
+   * group to release the old files.
    */
   private erase(): void {
     this.eraseTimer = null

@@ -5,8 +5,8 @@ import { groupCount, type JournaledLog, NO_PAYLOAD, type PendingEntry } from './
 const MIN_TURN_BYTES = 256
 
 /**
- * The queued entries of one partition. A recreated log uses the same lane as its predecessor, because a replay relies
- * on their order.
+ * The queued entries of one partition. A recreated log shares this queue with the deleted log, because a replay relies
+ * on the order of their entries.
  */
 interface Lane {
   readonly name: string
@@ -89,7 +89,7 @@ export class JournalQueue {
     ;(this.#laneOf(log) as Lane).isHeld = false
   }
 
-  /** Removes the batches from the log's entries up to the sequence `until`. Returns these entries as they were. */
+  /** Strips the batches from the log's entries up to the sequence number `until`. Returns the original entries. */
   dropBatches(log: JournaledLog, until: number): PendingEntry[] {
     const dropped: PendingEntry[] = []
     for (const waiting of this.#waiting) {

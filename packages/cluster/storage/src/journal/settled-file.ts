@@ -69,7 +69,7 @@ function parse(bytes: Uint8Array): SettledFile | null {
   return JSON.parse(new TextDecoder().decode(content)) as SettledFile
 }
 
-/** A line with the CRC-32C of the content. */
+/** Formats a line with the CRC-32C of the content. */
 function checksumLine(content: Uint8Array): Uint8Array {
   return new TextEncoder().encode(`\n${crc32c(content).toString(16).padStart(8, '0')}\n`)
 }

@@ -3,9 +3,9 @@ import { scheduled } from '../disk/scheduled-file.ts'
 import type { LogState } from './log-state.ts'
 
 /**
- * Implements `PartitionLog.admit`. A sync sends all dirty pages of a segment to the disk at once, which delays the next
- * commit of every log. So a log's dirty bytes are limited to the I/O window, and beyond that its writer waits for their
- * sync to start.
+ * Implements `PartitionLog.admit`, by limiting a log's dirty bytes to the I/O window. Beyond that, the writer must wait
+ * for a sync to start. A larger sync would send all those bytes to the disk at once, and delay the next commit of every
+ * log.
  */
 export function admitBytes(log: LogState, firstBytes: number, totalBytes: number): number {
   const { journal, io, files, caughtUp } = log.deps

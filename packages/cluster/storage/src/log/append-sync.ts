@@ -99,8 +99,8 @@ export class AppendSync {
   }
 
   /**
-   * Whether most unsynced bytes come from large appends. Otherwise these would wait for a sync of small appends that
-   * the journal already has.
+   * Whether most unsynced bytes come from large appends. If not, a direct sync would mostly wait for small appends that
+   * are already in the journal.
    */
   private get isMostlyLarge(): boolean {
     const { active } = this.log

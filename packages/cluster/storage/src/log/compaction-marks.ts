@@ -25,7 +25,7 @@ export class CompactionMarks {
   private written: StoredMarks | null
   private readonly write = coalesce((done) => this.writeNow(done))
 
-  /** If an older release left no mark, the mark defaults to the end of the compacted part. */
+  /** Older releases wrote no marks. A missing mark defaults to the end of the compacted part of the log. */
   constructor(log: LogState, sync: LogSync, found: StoredMarks | null) {
     const cleaned = { epoch: Math.max(log.lastEpoch, 0), endOffset: Math.min(log.cleanedEnd, log.endOffset) }
     const compaction = found?.compaction ?? cleaned
@@ -53,8 +53,8 @@ export class CompactionMarks {
   raiseCompaction(end: number, done: Done<void>): void {
     const covered = this.coveredEnd(this.compaction)
     if (end <= covered) return this.write(done)
-    // If this log lacks records below its old compaction mark, it was elected with keys missing. Raise the purge mark,
-    // so that replicas from before that election copy it again.
+    // A log that lacks records below its old compaction mark became leader with keys missing. Raise the purge mark,
+    // which forces replicas from before that election to copy this log again.
     const purgedEnd = covered > 0 && covered < this.compaction.endOffset ? covered + 1 : 0
     this.marks = { ...this.marks, compaction: { epoch: this.log.lastEpoch, endOffset: end } }
     this.raisePurge(purgedEnd, done)

@@ -68,7 +68,7 @@ export class SegmentDeleter {
   }
 
   /**
-   * The files of dropped segments keep their names until the new log start is on disk. Otherwise:
+   * Renames the files of dropped segments for deletion, but only once the new log start is on disk. Otherwise:
    *
    * 1. The log start moves from 0 to 200, and the segments 0 and 100 are renamed.
    * 2. A power loss undoes only the first rename, and the checkpoint still has the log start 0.
@@ -122,7 +122,7 @@ export class SegmentDeleter {
     const { store } = this.log
     const { hasHole } = store
     store.discardDropped(dropped)
-    // Sync again, because sync results were ignored while a power loss could leave a hole.
+    // A power loss can no longer leave a hole in the log. Sync again, because sync results were ignored until now.
     if (hasHole && !store.hasHole) this.sync.syncWithoutJournal()
   }
 }

@@ -7,8 +7,8 @@ import type { LogState } from './log-state.ts'
 const NEWLINE = 10
 
 /**
- * Persists the producer state for the records of a tiered log that lie below its first local segment. Snapshots are
- * only a cache, and this state could not be rebuilt without them.
+ * Persists a tiered log's producer state for the records below its first local segment. Those records are no longer on
+ * disk, so the state could not be rebuilt if the snapshots, which are only a cache, were lost.
  *
  * The file has a line with the topic ID and an offset, followed by the state below that offset. It is valid for any log
  * start up to that offset, so it is written at each roll, before the segment is uploaded and deleted.

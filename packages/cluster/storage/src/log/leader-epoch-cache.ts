@@ -29,7 +29,7 @@ export class LeaderEpochCache {
   /** The epochs with records, in a log that ends at `endOffset`. */
   withRecords(endOffset: number): readonly EpochStart[] {
     const { starts } = this
-    // Only the last epoch can be without records.
+    // Check only the last epoch, because no other epoch can be empty.
     return (starts.at(-1)?.startOffset ?? -1) < endOffset ? starts.slice() : starts.slice(0, -1)
   }
 
@@ -79,8 +79,8 @@ export class LeaderEpochCache {
   }
 
   /**
-   * Compares the leader epoch of a batch, which the CRC does not cover, with this history. Null if they agree or the
-   * epoch is unknown.
+   * Checks a batch's leader epoch, which its CRC does not cover, against this history. Returns the problem, or null if
+   * they agree or the epoch is unknown.
    */
   checkBatch(bytes: Uint8Array, at: number): string | null {
     const expected = this.epochAt(nextOffset(bytes, at) - 1)

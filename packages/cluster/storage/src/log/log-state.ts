@@ -144,7 +144,7 @@ export abstract class LogState implements JournaledLog, LogInspection {
     return this.store.buffered.parts
   }
 
-  /** The segment files have everything below this offset. */
+  /** The offset up to which records have been written to the segment files. */
   get writtenEnd(): number {
     return this.store.buffered.bytes > 0 ? this.store.buffered.from : this.endOffset
   }

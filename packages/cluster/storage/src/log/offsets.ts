@@ -22,8 +22,8 @@ export class LogOffsets {
   #replayStart = 0
   #highestRecoveryPoint = 0
   /**
-   * The highest end offset of a large append that the journal may have recorded, and that no journaled truncation has
-   * lowered.
+   * The highest offset that the journal may have recorded as the end of a large append. Only a journaled truncation
+   * lowers it.
    */
   #largeAppendEnd = 0
   /** The log start that a crash would restore, and the number of later changes to it that are not journaled yet. */
@@ -72,12 +72,12 @@ export class LogOffsets {
     return this.#cleanedEnd
   }
 
-  /** The highest recovery point that may be on disk, and that no journaled truncation has lowered. */
+  /** The highest recovery point that may have reached a checkpoint file. Only a journaled truncation lowers it. */
   get highestRecoveryPoint(): number {
     return this.#highestRecoveryPoint
   }
 
-  /** Startup may expect the segment files to reach this offset, and treats shorter ones as corrupt. */
+  /** The offset that startup may expect the segment files to reach. It treats a shorter log as corrupt. */
   get minRecoveredEnd(): number {
     return Math.max(this.#highestRecoveryPoint, this.#largeAppendEnd)
   }

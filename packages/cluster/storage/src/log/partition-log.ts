@@ -28,7 +28,7 @@ import { LogSearch } from './search.ts'
 import { LogSync } from './sync.ts'
 import { LogTruncator } from './truncator.ts'
 
-/** Checking the indexes of this many segments takes a few milliseconds at most, and needs no background work. */
+/** Up to this many segments, indexes are checked synchronously, because that takes only a few milliseconds. */
 const FEW_SEGMENTS = 500
 
 /**

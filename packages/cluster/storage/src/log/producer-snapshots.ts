@@ -11,9 +11,9 @@ import { StateRestore } from './state-restore.ts'
 import type { LogSync } from './sync.ts'
 
 /**
- * If large appends fill a snapshot interval within `intervalUs`, the log takes only one snapshot per `intervals`
- * intervals. Creating and removing the files would otherwise slow it by several percent. A disk can sustain only a few
- * such logs at a time.
+ * Makes snapshots `intervals` times less frequent for a log whose large appends fill a snapshot interval within
+ * `intervalUs`. Creating and removing the files would otherwise slow such a log by several percent. A disk can sustain
+ * only a few such logs at a time.
  */
 const BULK = { intervalUs: 1_000_000, intervals: 4 }
 
@@ -100,8 +100,8 @@ export class ProducerSnapshots {
   }
 
   /**
-   * Takes the snapshot of a log that gets no more appends. `done` is called in a later turn, when it is written or has
-   * failed.
+   * Takes the final snapshot of a log that accepts no more appends. Calls `done` in a later turn, once the write has
+   * succeeded or failed.
    */
   takeLast(done: () => void): void {
     if (this.write?.isFinished === false) return this.write.whenFinished(() => this.takeLast(done))

@@ -251,15 +251,15 @@ export class LogReader {
     const { indexIntervalBytes } = this.log.config
     const allowed = maxBytes + Math.min(indexIntervalBytes, LIMITS.offsetScanBytes)
     const last = segment.index.startBefore(position + allowed)
-    // Read at most one index interval past the last entry. A batch that goes further ends at the next entry, which is
-    // beyond the limit.
+    // Read at most one index interval past the last index entry within the limit. Any batch that extends further ends
+    // at the next index entry, and so would not fit.
     const fitting = last + indexIntervalBytes - position
     return last >= position && allowed - fitting >= LIMITS.wastedReadBytes ? fitting : allowed
   }
 
   private onRead(request: ReadRequest, window: Window, bytes: Uint8Array): void {
     const { log } = this
-    // The log may have been truncated during the read.
+    // Restart the read if the log was truncated or the segment was removed meanwhile.
     if (window.generation !== log.generation || window.segment.removed) return this.start(request)
     const found = this.verifyCrcs(findBatches(bytes, { window, request, epochs: log.epochs }), bytes, {
       request,

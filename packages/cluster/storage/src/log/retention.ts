@@ -233,23 +233,25 @@ export class LogRetention implements RetentionQuery {
     // If the records have no timestamps, use the time of the last write.
     if (!isOld(largest >= 0 ? largest : segment.modifiedMs))
       return this.correctTimestamp(largest) > nowMs && isOld(segment.modifiedMs) ? 'future' : 'young'
-    // A timestamp from a clock that was ahead hides the timestamps of later records, so the last write must be old too.
+    // A max timestamp in the future hides the timestamps of later records. In that case, keep the segment until its
+    // last write is old too.
     if (largest > nowMs && !isOld(segment.modifiedMs)) return 'young'
     // The index has no checksum, so confirm its timestamp with the log before records are deleted.
     if (!isOld(this.lastTimestamp(segment))) return 'young'
     const { compressed, modifiedMs, newestRecord, size } = segment
     if (!compressed || isOld(modifiedMs)) return 'expired'
-    // The headers are old, but the file was written recently. Check the records themselves, unless the file will be old
-    // soon, or is growing.
+    // The batch headers say that the segment has expired, but its file was written recently. Check the record
+    // timestamps, unless the file is still growing or will soon be old enough anyway.
     if (newestRecord?.size === size)
       return newestRecord.timestamp >= 0 && isOld(newestRecord.timestamp) ? 'expired' : 'young'
     return modifiedMs - largest <= TOLERANCE_MS || nowMs - modifiedMs <= TOLERANCE_MS ? 'young' : 'unread'
   }
 
   /**
-   * Returns the max timestamp of a segment's last batches, or Infinity if the segment must stay for now. Damage must
-   * not stop retention forever: the log is copied again from another replica or, if there is none, the segment expires
-   * once both its index and its last write are old.
+   * Returns the max timestamp of a segment's last batches, or Infinity if the segment must stay for now.
+   *
+   * A damaged segment must not block retention forever, so the log is copied again from another replica. Without
+   * another replica, the segment expires once its indexed timestamp and its last write are both old.
    */
   private lastTimestamp(segment: Segment): number {
     const { log } = this

@@ -262,8 +262,8 @@ export class LogSearch {
   }
 
   /**
-   * Scans batches from `start`. The index rules out batches before `rise`, so a long stretch of them is skipped. The
-   * exception is a stretch that starts with batches whose timestamps an older release did not index.
+   * Scans batches from `start`. The time index shows that no batch before `rise` matches, so the scan jumps there if it
+   * is far ahead. It does not jump if it first finds batches whose timestamps an older release did not index.
    */
   private scan(segmentQuery: SegmentQuery, start: IndexedPosition, rise: IndexedPosition): void {
     const { segment, query, done } = segmentQuery
@@ -307,9 +307,9 @@ export class LogSearch {
   }
 
   /**
-   * Searches the uncertain candidates first, then the batch that certainly matches. Two batches can be uncertain: the
-   * one containing the log start, whose matching record may be deleted, and the one just before the match if it has no
-   * max timestamp.
+   * Searches the batches that may match, and then the batch that certainly does. There are at most two uncertain
+   * batches. The batch at the log start may match only in deleted records, and the batch just before the match may have
+   * no max timestamp.
    */
   private searchBatches({ unsure, found }: Candidates, timestamp: number, done: Done<TimestampHit | null>): void {
     const wanted: RecordPredicate = (time, offset) => time >= timestamp && offset >= this.log.logStart

@@ -159,7 +159,7 @@ export class SegmentStore implements BufferedLog {
     return segment
   }
 
-  /** Makes a segment from `create` the active one. */
+  /** Makes a segment from `create` the active segment. */
   roll(fresh: Segment): void {
     assert(this.#buffered.bytes === 0, 'a segment with buffered appends is rolled')
     const old = this.active

@@ -1,7 +1,9 @@
 import { firstIndex } from '@millrace/base'
 import type { SnapshotName } from '../disk/file-names.ts'
 
-/** The distance between two old snapshots may be up to this multiple of the length of the log after them. */
+/**
+ * Thins out old snapshots: the gap between two of them may be up to this many times their distance from the log end.
+ */
 const GAP_FACTOR = 4
 
 export interface SnapshotFile extends SnapshotName {

@@ -8,8 +8,8 @@ export interface SnapshotJob {
   readonly file: SnapshotFile
   readonly content: Steps<Uint8Array[]>
   /**
-   * The list to which the file is added once it has its final name. For a snapshot written in one turn, that is before
-   * its content is written.
+   * The snapshot list, to which the file is added once it has its final name. A snapshot that is written in one turn is
+   * listed before its content is written.
    */
   readonly files: SnapshotFiles
   /** Called when the write ends, unless it was cancelled or the log was closed or quarantined. */

@@ -62,9 +62,9 @@ export class StateRestore {
   }
 
   /**
-   * Returns the highest snapshot offset to load. Startup is often followed by a truncation to the high watermark. The
-   * observer can undo replayed batches but not a snapshot, and reloading a large state is slow. So the last increments
-   * are skipped if that gets below the high watermark.
+   * Returns the highest snapshot offset to load. For a large state, it prefers a recent snapshot at or below the high
+   * watermark, because startup is often followed by a truncation to there. The observer can undo replayed batches, but
+   * undoing a snapshot would need a slow reload.
    */
   private preferredEnd(): number {
     const { files, log } = this.deps

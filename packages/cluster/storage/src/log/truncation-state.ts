@@ -17,7 +17,7 @@ export type TruncationPhase =
 const APPLIED: TruncationPhase = { kind: 'applied' }
 
 /**
- * Owns how far the truncations of one log have got on their way to the disk. It does no I/O; `LogTruncator` does.
+ * Tracks the progress of a log's truncations toward the disk. `LogTruncator` does the I/O.
  *
  * | Phase      | The segment files                | Entered by                                   |
  * |------------|----------------------------------|----------------------------------------------|
@@ -29,7 +29,9 @@ const APPLIED: TruncationPhase = { kind: 'applied' }
  */
 export class TruncationState {
   #phase = APPLIED
-  /** The largest change that no sync of the files has covered. */
+  /**
+   * The kind of change that is not synced yet, or null if there is none. A restart takes precedence over a truncation.
+   */
   #unsynced: 'truncation' | 'restart' | null = null
   /** The number of truncations that are not journaled yet. */
   #unjournaled = 0

@@ -9,11 +9,11 @@ import type { LogReader } from './reader.ts'
 import type { LogSync } from './sync.ts'
 
 /**
- * Shortens a log at its end. Memory changes within the call. So do the files, unless startup may expect them to be
- * longer:
+ * Truncates a log. The in-memory state changes immediately. The files must wait if startup may expect them to be
+ * longer, or this could happen:
  *
  * 1. A checkpoint has the recovery point 100.
- * 2. The files are truncated to 80, and the process dies before the journal has that.
+ * 2. The files are truncated to 80, and the process dies before the journal records that.
  * 3. Startup finds a log that ends below its recovery point, and quarantines it.
  *
  * Such a truncation is *delayed*. The log continues in provisional segments (`.new`), which startup removes, and the
@@ -71,12 +71,13 @@ export class LogTruncator {
     const mustDelay = segments.length - 1 - keep > LIMITS.removedSegments || this.mustWaitForJournal(last, offset)
     const boundary = log.guardCorruption(() => last.truncateAt(log.segmentDeps, offset, mustDelay))
     const { position, gapEpoch = -1 } = boundary
-    // The batch in which the log starts is removed, too, so nothing is left.
+    // If the truncation also removes the batch that contains the log start, the log becomes empty.
     if (boundary.endOffset < log.logStart && gapEpoch < 0) {
       this.truncateFullyAt(log.logStart)
       return null
     }
-    // From here on, a resource shortage cannot fail the truncation. Up to here, it fails and leaves the log unchanged.
+    // This is the point of no return. A resource shortage before it leaves the log unchanged, and one after it only
+    // delays the truncation.
     store.discardBuffered()
     if (!mustDelay) last.activate()
     offsets.nextGeneration()
@@ -128,11 +129,11 @@ export class LogTruncator {
   }
 
   /**
-   * Whether a truncation must reach the journal before it changes the files. That is the case if a recovery point on
-   * disk may be above the offset, because only the journal entry lowers it. It is also the case at the recovery point
-   * itself, because startup assumes that a log ending there is unchanged.
+   * Whether a truncation must reach the journal before it changes the files. It must if the offset is at or below a
+   * recovery point that may be on disk. Startup treats a log that ends below its recovery point as corrupt, and one
+   * that ends exactly there as unchanged. Only the journal entry lowers the recovery point.
    *
-   * The end of a large append counts as a recovery point. Provisional segments are never covered by one.
+   * The end of a large append counts as a recovery point. No recovery point ever covers a provisional segment.
    */
   private mustWaitForJournal(last: Segment, offset: number): boolean {
     if (last.provisional) return false
@@ -282,7 +283,7 @@ export class LogTruncator {
     deps.files.getBlocking(segment)
     deps.space.withReserve(() => deps.world.disk.renameBlocking(segment.logPath, segment.path))
     segment.markPublished()
-    // The new name is not synced yet.
+    // Mark the segment dirty, because its new name is not synced yet.
     this.log.store.markDirty(segment)
   }
 }

@@ -18,7 +18,7 @@ export class IndexFile {
   /** Whether the file has changed since its last sync began. */
   dirty = false
   private exists: boolean
-  /** The file may have more bytes than the valid entries. */
+  /** Whether the file may have extra bytes after its valid entries. */
   private untrimmed: boolean
   /**
    * Whether a failed write left the file with an invalid size. It must then be rewritten, even if the entries of that
@@ -40,17 +40,17 @@ export class IndexFile {
     this.tail = new IndexTable(entryBytes)
   }
 
-  /** The file is missing, lacks entries, or has too many. Kafka's tools need the file even if it has no entries. */
+  /** Whether the file is missing, lacks entries, or has too many. Kafka's tools need the file even if it is empty. */
   get isOutdated(): boolean {
     return !this.exists || this.untrimmed || this.torn || this.tail.count > 0
   }
 
-  /** The file has entries of records that were truncated. */
+  /** Whether the file still has entries for truncated records. */
   get hasTruncatedEntries(): boolean {
     return this.untrimmed && !this.needsRebuild
   }
 
-  /** The file is missing, or has an invalid size. */
+  /** Whether the file is missing or has an invalid size. */
   get needsRebuild(): boolean {
     return !this.exists || (this.fileCount === 0 && this.loaded === null)
   }
@@ -87,7 +87,7 @@ export class IndexFile {
       : (this.loaded as IndexTable).int64(entry, at)
   }
 
-  /** Keeps the checked entries of the file in memory. */
+  /** Caches the file's entries, which the caller has validated. */
   cache(entries: IndexTable): void {
     this.loaded = entries
   }
@@ -131,8 +131,8 @@ export class IndexFile {
   }
 
   /**
-   * Appends the in-memory entries. On failure it gives the file an invalid size, so that the next reader does not take
-   * it for complete.
+   * Appends the in-memory entries. On failure it gives the file an invalid size, so that the next reader does not
+   * mistake it for a complete index.
    */
   private append(file: File, bytes: number): void {
     try {

@@ -34,7 +34,7 @@ export interface BatchWork {
 
 /** Visits the batches of a log. A batch's bytes are valid only until the next batch is visited. */
 export interface BatchVisitor {
-  /** The visitor needs no more batches. */
+  /** True once the visitor needs no more batches. */
   readonly full: boolean
   /** Visits a batch header, and returns whether `records` should be called for this batch. */
   header(batch: Uint8Array): boolean

@@ -21,7 +21,8 @@ const MIN_ENTRIES = 8
 const MAX_UNWRITTEN_ENTRIES = 1024
 
 /**
- * The start of a search: the batch at `position` ends with `lastOffset`, which is -1 for the beginning of the segment.
+ * A position at which to start a search. `lastOffset` is the last offset of the batch there, or -1 at the start of the
+ * segment.
  */
 export interface IndexedPosition {
   readonly position: number
@@ -78,12 +79,12 @@ export class SegmentIndex {
     return this.needsFlush || (tail.count > 0 && size - tail.int32(0, 4) > LIMITS.unindexedBytes)
   }
 
-  /** A file is missing, lacks entries, or has too many. */
+  /** Whether either index file is missing, lacks entries, or has too many. */
   get isOutdated(): boolean {
     return this.offsets.isOutdated || this.times.isOutdated
   }
 
-  /** The files have entries of records that were truncated. */
+  /** Whether either index file still has entries for truncated records. */
   get hasTruncatedEntries(): boolean {
     return this.offsets.hasTruncatedEntries || this.times.hasTruncatedEntries
   }
@@ -143,9 +144,9 @@ export class SegmentIndex {
    * Returns the last indexed batch that ends at or below the offset and is covered by both indexes. Both files must be
    * loaded.
    *
-   * After a crash, either file may lack its last entries, but a surviving time entry proves that the earlier ones
-   * survived too. Where timestamps do not rise, there are no time entries. It then relies on all but the last
-   * `MAX_UNWRITTEN_ENTRIES` below the recovery point being synced.
+   * After a crash, either file may lack its last entries. A surviving time entry proves that the earlier ones survived
+   * too, but there are no time entries where timestamps do not rise. So entries below the recovery point are also
+   * trusted, except for the last `MAX_UNWRITTEN_ENTRIES`.
    */
   lookupAfterCrash(relativeOffset: number): IndexedPosition {
     const { times, offsets } = this

@@ -101,7 +101,7 @@ export class Segment implements FileOwner {
   compressed = true
   /** Whether the segment may contain transaction markers. */
   hasMarkers = true
-  /** The result of `readLastTimestamp`; null until it has succeeded. */
+  /** The cached result of `readLastTimestamp`, or null until that has succeeded. */
   lastTimestamp: number | null = null
   private indexedTimestamp: { readonly timestamp: number; readonly version: number } | null = null
   /**
@@ -583,7 +583,7 @@ function readHeader(file: File, position: number): Uint8Array {
   return header
 }
 
-/** Returns null if the file cannot be read. */
+/** Returns the result of `read`, or null if the file cannot be read. */
 function tryRead<T>(read: () => T): T | null {
   try {
     return read()

@@ -41,8 +41,8 @@ export interface Slab {
   /** The number of cached appends in the slab, plus its pins. */
   refCount: number
   /**
-   * Counts the readers that have borrowed the slab's bytes. Unlike a pin, a loan does not keep the slab in the cache.
-   * The counter is a separate object, so that holding it does not keep the bytes alive.
+   * Counts the readers that have borrowed the slab's bytes. Borrowing, unlike pinning, does not keep the slab in the
+   * cache. The counter is a separate object, so that holding it does not keep the bytes alive.
    */
   readonly loans: { count: number }
 }

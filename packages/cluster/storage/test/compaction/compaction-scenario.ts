@@ -296,9 +296,9 @@ export class CompactionLife {
   }
 
   /**
-   * Updates the model after a crash. Durable records must have survived. Later records may come from any of several
-   * histories and are not compacted yet, so they are read from the log. If there are none, nothing is read, so that a
-   * compaction can come before the first read.
+   * Updates the model after a crash. Durable records must have survived. Records after them are read from the log,
+   * because the crash may have undone truncations; they are not compacted yet. If there are no such records, the log is
+   * not read, so that a compaction can precede its first read.
    */
   private takeHistory(): void {
     const { log, durableOffset } = this

@@ -32,7 +32,7 @@ function write({ log, world }: Setup, ...records: Keyed[]): void {
   log.append([keyedBatch({ at: log.endOffset, records, codec: isLarge ? 'zstd' : 'none' })], world.clock.wallMs())
 }
 
-/** Compacts all records that were written before. */
+/** Compacts all records written so far. */
 function compactAll(of: Setup): void {
   for (let i = 0; i < 60; i++) write(of, { key: 'other', value: 'x'.repeat(60) })
   commitAndCheckpoint(of, of.log)
@@ -46,7 +46,7 @@ describe('a deleted key stays deleted', () => {
     ['while it reads the keys', 1_000_000],
     ['while it rewrites segments', 3_000_000],
   ])('when retention removes old segments during a compaction, %s', (_, afterUs) => {
-    // A segment for each hour, as on a topic with little traffic.
+    // Roll one segment per hour, as on a topic with little traffic.
     const hourly = { segmentBytes: MIB, segmentMs: HOUR_MS, cleanupPolicy: ['compact', 'delete'] as const }
     const of = setup({ ...hourly, retentionMs: 9 * HOUR_MS, deleteRetentionMs: 0 })
     const { world, directory, log } = of

@@ -11,7 +11,7 @@ describe('a power cut in page-cache mode', () => {
       const { world, directory, ...opened } = openDirectory(new SimWorld(1), { flushMode: 'pagecache' })
       const { log } = createLog({ world, directory, ...opened })
       for (let at = 0; at < 10; at++) log.append([batchAt({ at })], 0)
-      // The records count as committed without being synced, because other replicas have them.
+      // Commit the records without syncing them, as happens when other replicas have them.
       log.checkpointHighWatermark(10)
       world.awaitCall<void>((done) => directory.checkpoint(done))
       world.kill()
@@ -26,7 +26,7 @@ describe('a power cut in page-cache mode', () => {
 })
 
 describe('a power cut right after a truncation in page-cache mode', () => {
-  // Batches of equal size, so that old and new segments begin at the same offsets.
+  // Use batches of equal size, so that old and new segments begin at the same offsets.
   const append = (log: PartitionLog, count: number, epoch: number): void => {
     for (let i = 0; i < count; i++) log.append([batchAt({ at: log.endOffset, bytes: 300, epoch })], 0)
   }

@@ -176,7 +176,7 @@ describe('a log directory', () => {
 
   it('restarts a log at another offset; after a power cut either the old or the new log is there', () => {
     const outcomes = Array.from({ length: 60 }, (_, i) => restartAndCrash(i + 1))
-    // All durable records are there, and the log is either the new one or a part of the old one.
+    // All durable records must survive, and the log must be either the restarted log or a part of the old log.
     expect(outcomes.filter(({ promised, ends }) => promised && ends !== '1000..1001')).toEqual([])
     expect(outcomes.filter(({ ends }) => !/^(1000\.\.100[01]|[1-5]?[0-9]\.\.([1-5]?[0-9]|60))$/.test(ends))).toEqual([])
     expect(outcomes.filter(({ promised, damaged }) => promised && damaged)).toEqual([])

@@ -340,7 +340,7 @@ describe('after a crash, a log', () => {
     log.append([batchAt({ at: base - 2, records: 2, bytes: 300, epoch: 6 })], 0)
     opened.world.run(1_000_000)
     opened.world.kill()
-    // The crash restored the name of a truncated segment, which begins exactly at the log's end.
+    // Simulate a crash that brings back a truncated segment, which begins exactly at the log's end.
     stopped.world.disk.put(stopped.logs.at(-1)!, old)
     const { log: found, found: outcome } = reopen({ ...stopped, world: opened.world })
     expect([found.endOffset, found.lastEpoch, outcome.torn.length, found.quarantined]).toEqual([base, 6, 1, null])
@@ -355,7 +355,8 @@ describe('after a crash, a log', () => {
     log.advanceLogStart(150)
     opened.world.run(100_000)
     opened.world.kill()
-    // The crash restored the first removed segment, and the epochs are missing, so that the whole log is read.
+    // Simulate a crash that brings back the first removed segment. Drop the epoch checkpoint, so that recovery reads
+    // the whole log.
     stopped.world.disk.put(stopped.logs[0]!, kept.get(stopped.logs[0]!)!)
     stopped.world.disk.drop(`${DIR}/leader-epoch-checkpoint`)
     const { log: found, world } = reopen({ ...stopped, world: opened.world })

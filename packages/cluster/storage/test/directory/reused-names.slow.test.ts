@@ -22,7 +22,7 @@ function append({ log, world }: Incarnation, count: number, epoch: number): void
   for (let i = 0; i < count; i++) log.append([batchAt({ at: log.endOffset, bytes: 320, epoch })], world.clock.wallMs())
 }
 
-/** The epochs of all records: now, after a minute, and after a crash. */
+/** Returns the leader epochs of all records at three times: now, after a minute, and after a crash. */
 function epochs({ log, world }: Incarnation): string[] {
   const now = epochsOf(world, log)
   world.run(61_000_000)
@@ -75,7 +75,7 @@ describe.each([['fsync'], ['pagecache']] as const)('a log that restarts at offse
         run.log.read(from, 1000, 100, (error, { parts }) => {
           if (error === null) found.push(...parts.map((batch) => leaderEpoch(batch, 0)))
         })
-      // A search that finds nothing is as wrong as one that finds the new log's epoch 1, so record it as 1.
+      // Record an empty search result as epoch 1, the new log's epoch, so that it also fails the test.
       run.log.offsetForTimestamp(0, (error, hit) => error === null && found.push(hit?.leaderEpoch ?? 1))
       run.world.run(delayUs)
       run.directory.delete(run.log)

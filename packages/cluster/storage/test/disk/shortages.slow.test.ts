@@ -198,7 +198,7 @@ describe('a lack of file handles', () => {
       const { world, directory, log } = begin(1, { flushMode })
       append(log, first)
       world.awaitCall<void>((done) => directory.close(done))
-      // The index of the last segment has some entries now.
+      // Reopen the log, so that its last segment starts with some entries in its index file.
       const next = openDirectory(new SimWorld(2, world.disk), { flushMode })
       const again = next.found.logs[0] as PartitionLog
       again.configure(SMALL)
@@ -318,7 +318,7 @@ it('a clean shutdown retries a sync that fails once for lack of space', () => {
   world.run(1_000_000)
   log.checkpointHighWatermark(20)
   world.awaitCall<void>((done) => directory.checkpoint(done))
-  // The sync after this writes a checkpoint with the lower high watermark.
+  // Truncate below the high watermark, so that the next sync must rewrite the checkpoint.
   log.truncate(10)
   const heal = refuse(world, 'ENOSPC', /append/, /checkpoint/)
   world.timers.after(500_000, heal)

@@ -32,7 +32,7 @@ function append({ world, log, reports }: Living, count: number, epoch = 0, bytes
   }
 }
 
-/** A power cut that loses all unsynced data. */
+/** Simulates a power loss that drops all unsynced data. */
 function powerCut({ world }: Living): SimWorld {
   world.kill()
   world.disk.loseUnsynced()

@@ -12,7 +12,7 @@ const ENDINGS = ['crash', 'shutdown', 'crash', 'failed sync', 'full disk'] as co
 
 interface Writer {
   readonly log: PartitionLog
-  /** Each batch has one record, so its index is its offset. */
+  /** The appended batches, indexed by offset because each has one record. */
   readonly written: Uint8Array[]
   /** The sizes of the batches that the log has not admitted yet. */
   readonly staged: number[]

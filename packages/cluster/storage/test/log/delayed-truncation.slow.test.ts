@@ -45,7 +45,7 @@ function durableOffset(): Living {
   return run
 }
 
-/** The log from `durableOffset`, truncated while journal writes fail. */
+/** Creates the same log as `durableOffset`, and truncates it while journal writes fail. */
 function refused(): Living {
   const run = durableOffset()
   run.world.disk.fault = (operation) => (operation === 'write' ? 'ENOSPC' : undefined)
@@ -154,7 +154,8 @@ it('a truncation during a checkpoint of the journal brings no records back that 
     append(run, 5, 2)
     run.world.until(() => run.reports.generation === run.log.generation && run.reports.durableEnd === 55)
     const { journal } = run.directory as unknown as { readonly journal: Journal }
-    // The checkpoint waits for this creation, so that the truncation comes before its sync.
+    // Start creating another log. The checkpoint waits for that, which lets the truncation happen before the
+    // checkpoint's sync.
     const other = {
       topic: 'topic',
       topicId: TOPIC_ID,

@@ -134,7 +134,7 @@ describe('a lack of file handles or memory', () => {
     world.run(70_000_000)
     filler(log, 20)
     const heal = failing(world, 'open', code)
-    // These changes need new segments, and files that are not open any more.
+    // Make changes that must create segments or reopen files, and so run into the failing `open`.
     log.truncate(61)
     expect(() => filler(log, 40)).toThrow(code)
     log.applyRetention(30, 0)

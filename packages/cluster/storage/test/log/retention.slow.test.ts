@@ -7,7 +7,7 @@ import { SimWorld } from '../sim-world.ts'
 const T0 = 1_700_000_000_000
 const FOREVER: LogConfig = { ...SMALL, retentionMs: -1, segmentMs: 2 ** 40, fileDeleteDelayMs: 1000 }
 
-/** Ten segments of ten batches of two records each, a second apart. */
+/** Creates a log of ten segments, each with ten two-record batches. The batches are a second apart. */
 function tenSegments(
   config: Partial<LogConfig> = {},
   options: Partial<LogDirectoryOptions> = {},

@@ -16,7 +16,7 @@ const indexes = ({ world }: Opened): string[] =>
     .filter((path) => path.endsWith('index'))
     .map((path) => path.slice(DIR.length + 1))
 
-/** Segments that begin at offsets 0, 1 and 2 and hold one batch each: none has an entry in its offset index. */
+/** Creates three single-batch segments at offsets 0, 1 and 2, all with an empty offset index. */
 function shortSegments(): { opened: Opened; log: PartitionLog } {
   const opened = openDirectory(new SimWorld(1))
   const { log } = createLog(opened, { ...SMALL, segmentBytes: 500 })

@@ -71,14 +71,15 @@ describe('a reader that borrows from the tail cache', () => {
     expect(Buffer.concat(parts)).toEqual(Buffer.concat(batches(0, 1, 400)))
   })
 
-  // This matters because a fetch reads each partition's first batch, and drops it if it does not fit into the response.
+  // A fetch reads each partition's first batch, and drops it if it does not fit into the response. Such a batch must
+  // not keep its slab in memory.
   it('keeps no memory for what it has read and dropped', async () => {
     const { loans, add, read } = borrower()
     add(0, 2, 600)
     const kept = read(0, 1)
     const dropped = new WeakRef(read(1, 2)[0]?.buffer as ArrayBuffer)
     add(2, 40, 600)
-    // A weak reference holds its target until the end of the turn.
+    // Wait one event loop turn, because a weak reference keeps its target alive until the turn ends.
     await setImmediate()
     setFlagsFromString('--expose-gc')
     const collect = runInNewContext('gc') as () => void

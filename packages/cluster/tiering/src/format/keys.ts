@@ -7,7 +7,7 @@ export const TOPICS_PREFIX = 'topics/'
 /** The kinds of objects under a partition's prefix. Each has its own nested prefix. */
 export type ObjectKind = 'segment' | 'manifest' | 'page'
 
-/** The leader epoch of an object's writer, and the head version that the object was written for. */
+/** The leader epoch in which an object was written, and the tier head version that it was written for. */
 export interface ObjectOrigin {
   readonly leaderEpoch: number
   readonly version: number
@@ -37,7 +37,7 @@ export function partitionPrefix(partition: TieredPartition): string {
   return `${topicPrefix(partition)}${partition.partition}/`
 }
 
-/** Returns the full key for an object name found in a head, manifest or page. */
+/** Returns the full key for an object name found in a tier head, manifest or manifest page. */
 export function objectKey(partition: TieredPartition, name: string): string {
   return partitionPrefix(partition) + name
 }

@@ -14,12 +14,12 @@ const NUMBERS: Readonly<Record<ObjectKind, readonly string[]>> = {
 
 type Fields = Readonly<Record<string, unknown>>
 
-/** A manifest as JSON, with a format version and a checksum. */
+/** Encodes a manifest as JSON, with a format version and a checksum. */
 export function encodeManifest(manifest: Manifest): Uint8Array {
   return encode('manifest', manifest)
 }
 
-/** A page as JSON, with a format version and a checksum. */
+/** Encodes a manifest page as JSON, with a format version and a checksum. */
 export function encodePage(segments: readonly RemoteSegment[]): Uint8Array {
   return encode('page', { segments })
 }

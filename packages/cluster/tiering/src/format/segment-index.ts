@@ -10,7 +10,7 @@ export interface Boundary {
   readonly position: number
 }
 
-/** Whole batches of one leader epoch. A block begins where the one before it ends. */
+/** A run of whole batches from one leader epoch. The blocks of a segment are contiguous. */
 export interface Block {
   endOffset: number
   endPosition: number
@@ -108,7 +108,7 @@ export class SegmentIndex {
     return found
   }
 
-  /** The index of the blocks `[from, below)`. It shares no memory with this one. */
+  /** Returns a copy of the index that covers only the blocks `[from, below)`. */
   slice(from: number, below: number): SegmentIndex {
     const start = { offset: this.offsetOf(from), position: this.positionOf(from) }
     const blocks = new Uint8Array(this.blockTable.subarray(from * ENTRY_BYTES, below * ENTRY_BYTES))

@@ -27,7 +27,7 @@ export interface OwnershipDeps {
   readonly leaseMs: number
 }
 
-/** Requests to the controller. They may have no effect. */
+/** The bucket ownership changes that a broker can propose to the controller. A proposal may have no effect. */
 export interface OwnershipProposals {
   proposeClaim(claim: Uuid): void
   /**
@@ -75,7 +75,7 @@ const FLUSH_US = 1_000_000
  * lease and never raises its generation, so it stays fenced.
  */
 export class BucketOwnership {
-  /** This cluster's claim, as of its last confirmation. */
+  /** This cluster's claim on the bucket, as of the last successful ownership check. */
   owner: Owner | null = null
   private readonly deps: OwnershipDeps
   private readonly controller: OwnershipProposals
@@ -92,7 +92,7 @@ export class BucketOwnership {
   private heartbeatCreatedMs: number | null = null
   /** The generation in which this broker last changed the bucket. Starting the broker counts as a change. */
   private changedGeneration: number | null = null
-  /** The generation in which the last check postponed its heartbeat; null if it did not. */
+  /** The generation in which the last ownership check postponed its heartbeat write, or null if it did not. */
   private postponedGeneration: number | null = null
   private refusal: Refusal | null = null
   /** The counter to use when recreating a missing claim, so that new snapshots sort last. */
@@ -244,16 +244,17 @@ export class BucketOwnership {
           return this.fail(error)
         }
         if (isRecent) return this.grant(listed)
-        // List again, and limit the lease by the heartbeat's send time. Its response may have arrived long after a
-        // restore saw it.
+        // Confirm ownership with another listing, and bound the lease by the time when the heartbeat was sent. The
+        // write may have been acknowledged long after a restoring cluster saw the heartbeat.
         this.list(listed.owner.token, (again) => this.grant(again, sentUs + (leaseMs * 1000) / 3))
       })
     })
   }
 
   /**
-   * Grants the lease without a write, and returns true, if another broker has just written the heartbeat. A second
-   * check follows soon, and writes only if no broker has recorded a later generation meanwhile.
+   * If another broker has just written the heartbeat, grants the lease without writing it again and returns true. A
+   * second ownership check follows soon, and writes the heartbeat unless another broker has recorded a later
+   * generation.
    */
   private shareHeartbeat(listed: Confirmation, heartbeat: Heartbeat): boolean {
     const { image, world, leaseMs } = this.deps
@@ -288,8 +289,8 @@ export class BucketOwnership {
   }
 
   /**
-   * Catches up with the controller, to tell whether this broker is merely lagging or the cluster has lost metadata.
-   * Proposing generation 0 changes nothing, because it is never accepted.
+   * Catches up with the controller, to tell whether this broker is merely lagging or the cluster has lost metadata. It
+   * does so by proposing generation 0, which is never accepted and so changes nothing.
    */
   private catchUp(): void {
     const lagging = 'its metadata is behind that of the bucket, and no controller responds'

@@ -5,7 +5,10 @@ export const OWNERS_PREFIX = 'owners/'
 
 const KEY = /^owners\/(\d{10})-([\w-]{22})(?:\.(\d+)\.(\d+)|\.([\w-]{22}))$/
 
-/** One incarnation of a cluster. Each restore uses a higher counter. If counters are equal, the higher token wins. */
+/**
+ * A cluster that has claimed the bucket. The highest counter wins, and each restore uses a higher one. Ties go to the
+ * higher token.
+ */
 export interface Owner {
   readonly counter: number
   readonly token: Uuid
@@ -35,7 +38,7 @@ export function claimKey(owner: Owner, claim: Uuid): string {
   return `${OWNERS_PREFIX}${ownerName(owner)}.${claim}`
 }
 
-/** The owners in a listing of `OWNERS_PREFIX`, the current one last. */
+/** Parses the bucket's owners from a listing of `OWNERS_PREFIX`. The current owner comes last. */
 export function ownersIn(objects: readonly ObjectEntry[]): readonly ListedOwner[] {
   const owners = new Map<string, Owner & { claims: Uuid[]; legacyHeartbeats: LegacyHeartbeat[] }>()
   for (const { key } of sortedByKey(objects)) {

@@ -23,8 +23,8 @@ export interface LogRange extends OffsetRange {
 }
 
 /**
- * The calls that the broker taking a restore point makes to every broker, in this order. If any call rejects, the cut
- * is abandoned.
+ * The calls that one broker makes to every broker, in this order, to take a restore point. If any call fails, the
+ * attempt is abandoned.
  */
 export interface CutCalls {
   /** Returns a fingerprint of the offsets of all backed-up partitions that the broker leads. */
@@ -43,7 +43,7 @@ export interface CutCalls {
    */
   fill(request: { cut: Uuid; pack: string; ranges: readonly LogRange[] }): Promise<readonly Extent[]>
   store(request: { cut: Uuid; pack: string; key: string }): Promise<void>
-  /** Ends the hold if necessary, and unpins the logs. */
+  /** Unfreezes the high watermarks if they are still frozen, and unpins the logs. */
   end(request: { cut: Uuid }): Promise<void>
 }
 
@@ -57,7 +57,8 @@ export type BrokerCall<Calls extends Record<keyof Calls, (request: never) => Pro
 ) => ReturnType<Calls[Method]>
 
 /**
- * The oldest heads of a partition that restore points refer to. Their objects, and those of all later heads, must stay.
+ * A partition's oldest tier heads that restore points refer to. Their objects, and those of all later heads, must be
+ * kept.
  */
 export interface KeptHeads {
   readonly topicId: Uuid

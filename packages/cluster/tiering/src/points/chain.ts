@@ -34,21 +34,21 @@ export function keptExtents(
   const isSameHistory = isPrefix(live.at(-1), note) || isPrefix(source, note)
   if (live.length > 0 && !isSameHistory) return []
   if (totalSpanBytes(live) > 2 * note.localBytes) return []
-  // Uploading an extent below `purgedEnd` again forces the same for all earlier extents, so do it only if that part is
-  // small.
+  // Keep extents below `purgedEnd` even in a sparse pack, unless that part of the log is small. Uploading one of them
+  // again would require uploading all earlier extents too.
   const isPurged = ({ baseOffset }: Extent): boolean => baseOffset < note.purgedEnd
   const hasSmallBase = totalSpanBytes(live.filter(isPurged)) <= LIMITS.packBytes
   const kept = live
     .slice(0, mergeStart(live, note))
     .filter((extent) => !sparsePacks.has(extent.pack) || (isPurged(extent) && !hasSmallBase))
-  // Drop all extents before a hole in the purged part. They may hold a value whose tombstone, or a transaction whose
-  // marker, the log no longer has.
+  // Drop all extents before a hole below `purgedEnd`. They may hold deleted values or open transactions, whose
+  // tombstones and markers the log can no longer supply.
   const purgedHole = missingRanges(kept, note).findLast(({ from }) => from < note.purgedEnd)
   const result = purgedHole === undefined ? kept : kept.filter(({ baseOffset }) => baseOffset >= purgedHole.below)
   return result.length === chain.length ? chain : result
 }
 
-/** Returns the offset ranges up to the cut that the chain does not cover. */
+/** Returns the offset ranges that the restore point needs and the uploaded extents do not cover. */
 export function missingRanges(chain: readonly Extent[], note: LogSummary): LogRange[] {
   const { topicId, partition } = note
   const ranges: LogRange[] = []

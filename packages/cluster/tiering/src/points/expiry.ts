@@ -9,8 +9,8 @@ import { listPoints, loadPoint } from './reader.ts'
 const ITEMS_PER_STEP = 2000
 
 /**
- * The objects that one owner's retained restore points refer to. Each point uses only its predecessor's objects and new
- * ones, so reading the oldest point is enough.
+ * The objects that one bucket owner's retained restore points refer to. A restore point uses only new objects and its
+ * predecessor's, so it is enough to read the oldest retained one.
  */
 export interface References {
   readonly owner: Owner
@@ -18,7 +18,7 @@ export interface References {
   readonly sequence: number
   /** The names of the oldest retained point's packs and base. */
   readonly names: ReadonlySet<string>
-  /** Its heads, by `partitionIdKey`. */
+  /** The oldest retained restore point's tier heads, keyed by `partitionIdKey`. */
   readonly heads: ReadonlyMap<string, TierHead>
   /** The topics whose remote tier any of the kept points refers to. */
   readonly tieredTopics: ReadonlySet<Uuid>
@@ -27,7 +27,10 @@ export interface References {
 export interface ExpiryOptions {
   readonly owner: Owner
   readonly retentionMs: number
-  /** Whether the store is too full for new points. If so, points from before a restore get no extended retention. */
+  /**
+   * Whether the store is too full for new restore points. If so, those of earlier bucket owners get no extended
+   * retention.
+   */
   readonly isStoreFull?: boolean
   /** Returns the age of a wall time, which is negative if the time is certainly in the future. */
   ageMs(wallMs: number): number

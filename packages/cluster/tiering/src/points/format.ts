@@ -18,8 +18,8 @@ export interface Extent {
 }
 
 /**
- * The offsets of a partition at a cut. They take precedence over the point's metadata, which is captured slightly
- * later.
+ * A partition's offsets at the instant of a restore point. They take precedence over the restore point's metadata,
+ * which is captured slightly later.
  */
 export interface LogBounds {
   readonly topicId: Uuid
@@ -48,7 +48,7 @@ export interface SavedLog extends LogBounds {
 export interface Catalog {
   /** The parts of a metadata snapshot. */
   readonly imageParts: readonly Uint8Array[]
-  /** By `partitionIdKey`. */
+  /** The saved logs, keyed by `partitionIdKey`. */
   readonly logs: ReadonlyMap<string, SavedLog>
 }
 

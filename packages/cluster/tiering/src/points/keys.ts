@@ -13,7 +13,7 @@ export interface ListedPoint extends ObjectEntry {
   readonly owner: Owner
   /** The point's sequence number, one higher than its predecessor's. Each owner starts at 1. */
   readonly sequence: number
-  /** The wall time of the cut. */
+  /** The wall-clock time that the restore point captures. */
   readonly takenMs: number
 }
 
@@ -45,7 +45,7 @@ export function dataKey(owner: Owner, name: string): string {
   return `${DATA_PREFIX}${ownerName(owner)}/${name}`
 }
 
-/** The points in a listing, the newest one last. */
+/** Parses the restore points in a bucket listing, oldest first. */
 export function parsePointListing(objects: readonly ObjectEntry[]): ListedPoint[] {
   const points = objects.flatMap(({ key, bytes }) => {
     const [, counter, token, sequence, takenMs] = POINT_KEY.exec(key) ?? []

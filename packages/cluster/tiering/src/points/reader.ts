@@ -149,8 +149,8 @@ export async function* readLogs(
 }
 
 /**
- * Orders the reads so that each pack is read once, when all its logs have reached it. If no pack is ready, which can
- * happen after extents were rewritten, a pack is read in several parts.
+ * Orders the reads so that each pack is downloaded once, when it holds the next extent of every log in it. Rewritten
+ * extents can make that impossible, and a pack is then read in several parts.
  */
 function* readOrder(logs: readonly SavedLog[]): Iterable<readonly [string, readonly Cursor[]]> {
   const unreached = new Map<string, number>()

@@ -5,7 +5,7 @@ import type { PointWriter } from './writer.ts'
 
 const RANGES_PER_PACK = 2000
 
-/** The uploads of one broker for one cut. */
+/** One broker's uploads for one restore point. */
 export interface PackUpload {
   readonly call: BrokerCall<CutCalls>
   readonly writer: PointWriter

@@ -24,7 +24,7 @@ const SPARSE_SHARE = 1 / 4
 /** The maximum number of sparse packs to rewrite per restore point, which bounds the extra upload. */
 const MAX_SPARSE_PACKS = 256
 
-/** A consistent cut with its metadata. */
+/** The log state and metadata captured for a restore point. */
 export interface PointContent extends Pick<PointHeader, 'retention'> {
   readonly takenMs: number
   readonly notes: readonly LogSummary[]
@@ -34,18 +34,20 @@ export interface PointContent extends Pick<PointHeader, 'retention'> {
 /** The ranges to upload, in order. Ranges in the same list share packs. */
 export interface UploadPlan {
   /**
-   * The ranges with new records. Small logs come first, so that few logs are still waiting when one is deleted or
-   * moved.
+   * The ranges with new records. Small logs come first, which reduces the chance that a log is deleted or moved while
+   * it waits.
    */
   readonly fresh: readonly LogRange[]
   /**
-   * The ranges with old records. They get separate packs, because packs shared with new records would soon be sparse
-   * again.
+   * The ranges of old records that are being uploaded again. They get separate packs, because packs shared with new
+   * records would soon be sparse again.
    */
   readonly moved: readonly LogRange[]
 }
 
-/** Writes the restore points of one owner. Extents uploaded for an abandoned cut are reused for the next. */
+/**
+ * Writes the restore points of one bucket owner. If an attempt is abandoned, the next one reuses its uploaded extents.
+ */
 export class PointWriter {
   readonly owner: Owner
   private readonly bucket: Bucket
@@ -57,9 +59,9 @@ export class PointWriter {
   private base = EMPTY_CATALOG
   /** The total size of the points written since the current base. */
   private deltaBytes = 0
-  /** By `partitionIdKey`. Their extents are in the bucket, but may have holes. */
+  /** Each log's uploaded extents, keyed by `partitionIdKey`. There may be holes between the extents. */
   private logs = new Map<string, SavedLog>()
-  /** By `partitionIdKey`: where the logs ended when their uploads for the next point were last planned. */
+  /** Where each log ended when its uploads were last planned, keyed by `partitionIdKey`. */
   private readonly sources = new Map<string, LogEnd>()
   private sparsePacks: ReadonlySet<string> = new Set()
   private logBytes = 0
@@ -163,7 +165,7 @@ export class PointWriter {
     this.logs.set(key, savedLog(log, withExtent(log.extents, extent)))
   }
 
-  /** Writes the point, once all planned ranges were added. */
+  /** Writes the restore point. Call it after `add` has recorded all planned ranges. */
   async write(content: PointContent): Promise<ListedPoint> {
     const { bucket, owner, sequence } = this
     const { takenMs, retention } = content

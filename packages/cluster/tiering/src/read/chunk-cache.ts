@@ -5,7 +5,7 @@ import type { ChunkFile, ChunkFiles } from './chunk-files.ts'
 import { type Demand, CachePriority } from './demand.ts'
 import type { RemoteLog } from './types.ts'
 
-/** The memory of a `Chunk` besides its index. */
+/** The memory overhead of a `Chunk`, excluding its index. */
 const CHUNK_OBJECT_BYTES = 1024
 
 /** The unit of downloads and of the cache. It has its own part of the index, so reading it needs no other object. */
@@ -149,8 +149,8 @@ export class ChunkCache {
     for (const chunk of this.queued) if (chunk.demand.isAbandoned(nowUs)) this.remove(chunk)
     for (const [log, chunks] of this.byLog) {
       const { logStart, localStart } = log.bounds()
-      // If no offset is remote-only, drop even chunks that overlap the local log. Tiered storage may have been
-      // disabled, and their records would later get new objects.
+      // If the local log has every record, drop all of its chunks. Tiered storage may have been disabled, and enabling
+      // it again would upload the same records as new objects.
       const count = log.isOver() || logStart >= localStart ? chunks.length : findChunkIndex(chunks, logStart)
       for (const chunk of chunks.slice(0, count).toReversed()) this.remove(chunk)
     }

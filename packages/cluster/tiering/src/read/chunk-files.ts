@@ -1,12 +1,15 @@
 import { type DirEntry, type Done, type File, type IoError, LIMITS, type Volume, type World } from '@millrace/base'
 import { call, runTask, type Task, TaskQueue } from './tasks.ts'
 
-/** The disk is left alone for this long after a failure. */
+/** How long the disk cache is disabled after a disk error. */
 const PAUSE_US = 10_000_000
 const READ_TIMEOUT_US = 5_000_000
 /** The limit on concurrent reads. On a hung disk each read blocks a thread, and the logs need threads too. */
 const PARALLEL_READS = 2
-/** In addition to the logs' reserve, the cache leaves this much free, or a tenth of a small file system. */
+/**
+ * The disk space that the cache leaves free on top of the logs' reserve. On a small file system, it leaves a tenth
+ * instead.
+ */
 const HEADROOM_BYTES = 2 ** 30
 
 /** Where the cache keeps its files. */

@@ -22,7 +22,7 @@ export class Demand {
   failures = 0
   retryUs = Number.NEGATIVE_INFINITY
   private requestedUs = Number.NEGATIVE_INFINITY
-  /** The time since which a read has been expected, or null once a reader has reached the end of the chunk. */
+  /** When a reader was first expected to read the chunk, or null once a reader has reached its end. */
   private sinceUs: number | null
 
   constructor(nowUs: number) {

@@ -10,9 +10,7 @@ import type { ReadCounters, RemoteLog } from './types.ts'
 const LOOKUP_TIMEOUT_US = 120_000_000
 /** The fraction of download slots that read-ahead may use. The rest is reserved for waiting readers. */
 const READ_AHEAD_SHARE = 0.75
-/**
- * The chunks that a reader occupies besides its read-ahead: the current chunk, and the previous one until it ages out.
- */
+/** The number of chunks that a reader occupies besides its read-ahead: its current and its previous chunk. */
 const CHUNKS_IN_USE = 2
 
 export interface DownloadDeps {

@@ -11,7 +11,7 @@ import { blocksFor, holeSlice, pendingSlice, sliceBatches } from './slices.ts'
 import { type Task, TaskQueue } from './tasks.ts'
 import type { ReadCounters, ReadStatus, RemoteLog, RemoteRead, RemoteSlice } from './types.ts'
 
-/** The search timeout is below the clients' request timeout, because a search blocks its connection. */
+/** The timeout of a search. It is below the clients' request timeout, because a search blocks its connection. */
 const SEARCH_TIMEOUT_US = 10_000_000
 /** The shorter timeout for searches whose callers can do without the result. */
 const OPTIONAL_TIMEOUT_US = 2_000_000

@@ -63,7 +63,7 @@ export class RemoteSearch {
     return sliceBatches(index, bytes, { offset, maxBytes: bytes.length, below: segment.endOffset })
   }
 
-  /** Repeats a search whose result was deleted meanwhile. */
+  /** Runs a search, and repeats it if the record that it found was deleted meanwhile. */
   private *find(search: (spans: readonly Span[]) => Task<Hit>): Task<Hit> {
     const { log } = this
     this.below = log.bounds().localStart

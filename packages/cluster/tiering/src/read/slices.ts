@@ -17,7 +17,7 @@ export function holeSlice(from: number, below: number): RemoteSlice {
   return { parts: [gap], bytes: gap.length, nextOffset: end, aborted: [] }
 }
 
-/** The block with the offset, and as many of the next ones as the read allows. */
+/** Selects the block that contains the read's offset, and as many following blocks as fit its size limit. */
 export function blocksFor(index: SegmentIndex, { offset, maxBytes }: RemoteRead): SegmentIndex {
   const first = index.blockAt(offset)
   const limit = index.positionOf(first) + maxBytes
@@ -26,7 +26,7 @@ export function blocksFor(index: SegmentIndex, { offset, maxBytes }: RemoteRead)
   return index.slice(first, below)
 }
 
-/** Selects the batches of a read from verified blocks: none that begins at or above `below`. */
+/** Extracts a read's batches from verified blocks, stopping before the first batch at or above `below`. */
 export function sliceBatches(
   blocks: SegmentIndex,
   bytes: Uint8Array,

@@ -49,8 +49,8 @@ export interface TaskQueueOptions {
    */
   readonly renewsDeadline?: boolean
   /**
-   * If set, tasks run in random order. Otherwise a caller that always queues more tasks than can finish in time would
-   * never get the last results.
+   * If set, tasks run in random order. Otherwise, if a caller keeps queuing more tasks than can finish in time, the
+   * same tasks would always time out.
    */
   readonly draw?: Draw
 }

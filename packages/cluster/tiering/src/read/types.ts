@@ -29,7 +29,7 @@ export interface RemoteSlice {
   readonly nextOffset: number
   /** The aborted transactions that overlap the batches, in the order of their markers. */
   readonly aborted: readonly AbortedRange[]
-  /** The slice is empty because the records are not downloaded yet. */
+  /** True if the slice is empty because the records are not downloaded yet. */
   readonly isPending?: boolean
 }
 

@@ -20,7 +20,9 @@ export interface Adoption {
   /** The highest leader epoch found in the snapshot or in any object name. */
   readonly leaderEpoch: number
   readonly lastSegment: RemoteSegment | null
-  /** The segments above `version` that are not adopted, but may have been committed. */
+  /**
+   * The number of segments newer than `version` that the restore does not adopt, although they may have been committed.
+   */
   readonly unlisted: { readonly segments: number; readonly version: number }
   /** Evidence that uploaded records cannot be restored. */
   readonly damage: readonly string[]
@@ -140,8 +142,8 @@ function findManifests(objects: readonly Stored[], known: KnownPartition): reado
 }
 
 /**
- * Whether the object can have been committed after the snapshot. Other objects count only if the snapshot's head refers
- * to them.
+ * Whether an object may have been committed after the cluster snapshot. Older objects are used only if the snapshot's
+ * tier head refers to them.
  */
 function isNewer({ leaderEpoch, version }: ParsedName, known: KnownPartition): boolean {
   return leaderEpoch >= known.leaderEpoch && version > (known.head?.version ?? 0)
@@ -207,8 +209,8 @@ function chooseAdoption(known: KnownPartition, objects: readonly Stored[], candi
 }
 
 /**
- * Whether a candidate is a failed attempt whose objects may be gone: it adds nothing to `chosen`, or it predates a
- * deletion.
+ * Whether a candidate manifest comes from a failed attempt, so that its objects may be gone. That is the case if it has
+ * no records beyond `chosen`, or still lists segments that `chosen` has deleted.
  */
 function isSuperseded(candidate: Candidate, chosen: Candidate): boolean {
   if (candidate === chosen || candidate.manifest === null || chosen.manifest === null) return false
@@ -246,7 +248,7 @@ function buildHead(
   { objects, readable }: { readonly objects: readonly Stored[]; readonly readable: readonly Candidate[] },
 ): TierHead {
   const version = objects.reduce((highest, entry) => Math.max(highest, entry.version), head?.version ?? 0) + RESTORE_GAP
-  // Deleted records stay deleted, whichever manifest is adopted.
+  // Use the highest known start offset, so that deleted records stay deleted whichever manifest is adopted.
   const startOffset = Math.max(head?.startOffset ?? 0, ...readable.map(({ manifest }) => manifest?.startOffset ?? 0))
   if (chosen !== null && chosen.manifest !== null)
     return { ...manifestExtent(chosen.manifest, chosen.name), version, startOffset }

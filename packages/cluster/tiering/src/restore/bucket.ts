@@ -190,7 +190,7 @@ export function damageIn(error: unknown): string {
   throw error
 }
 
-/** Maps the items with a bounded number of calls in progress, and begins no more after the first error. */
+/** Maps the items with limited concurrency. No new call starts after the first error. */
 export async function mapConcurrently<T, R>(items: readonly T[], map: (item: T) => Promise<R>): Promise<R[]> {
   const results: R[] = []
   let next = 0

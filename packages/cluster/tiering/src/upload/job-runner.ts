@@ -34,7 +34,7 @@ export interface RunningJob {
   readonly job: Job
   /** Why the job's last task failed, or null if it succeeded or is no longer needed. */
   readonly failure: string | null
-  /** Queues a task if the job is due and has none. */
+  /** Queues the job's next task if it is due, unless a task is already queued or running. */
   check(): void
   /** Abandons the job and its task. */
   cancel(): void

@@ -47,8 +47,8 @@ export interface LeaderPartition {
 }
 
 /**
- * The rule for local deletions: retention may delete the records below this offset. They are either in a committed
- * manifest, or deleted in both tiers.
+ * Returns the offset below which retention may delete local records. They are either in a committed manifest, or
+ * deleted in both tiers.
  *
  * A completed upload is not enough:
  * 1. The leader uploads offsets 100 to 199, and deletes its local segment. Followers adopt its log start.

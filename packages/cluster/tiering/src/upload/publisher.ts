@@ -19,8 +19,8 @@ interface Draft {
   /** The segments uploaded so far. They are reused if a later step fails. */
   readonly segments: RemoteSegment[]
   /**
-   * The commit to propose, set once the manifest is uploaded. From then on it may take effect at any time, and only the
-   * head shows whether it did.
+   * The commit to propose, set once the manifest is uploaded. It may then take effect at any time, even after an error,
+   * so only the tier head shows whether it did.
    */
   proposal: { readonly commit: TierCommit; readonly replaced: readonly Garbage[] } | null
 }
@@ -49,7 +49,7 @@ export class Publisher implements Job {
   private readonly sweeper: Sweeper
   private readonly events: PublisherEvents
   private draft: Draft | null = null
-  /** The segments below this offset were removed to free space, although the manifest may still list them. */
+  /** The offset below which remote segments were removed to free space. The manifest may still list them. */
   private freedEnd = 0
 
   constructor(led: LeaderPartition, parts: { retention: TierRetention; sweeper: Sweeper; events: PublisherEvents }) {
@@ -223,8 +223,8 @@ export class Publisher implements Job {
   }
 
   /**
-   * Settles a draft once the head has moved past its base version. By then the draft is either committed or never will
-   * be.
+   * Finishes a draft once the tier head is newer than the version that it builds on. By then the draft is either
+   * committed or never will be.
    */
   private resolve({ base, segments, proposal }: Draft): void {
     this.draft = null

@@ -15,7 +15,7 @@ const FIRST_SWEEP_US = 900_000_000
 /** Unfinished uploads are aborted only after this long, to allow for clock skew with the bucket. */
 const UNFINISHED_US = 3_600_000_000
 
-/** An object that no head will refer to again. */
+/** An object that no tier head will refer to again. */
 export interface Garbage {
   readonly name: string
   /** Whether the object is a manifest page whose segments are garbage too. */
@@ -35,9 +35,9 @@ export interface SweeperDeps {
 }
 
 /**
- * Removes a partition's unused objects. Garbage that this leader knows of goes at once, and periodic listings (sweeps)
- * find the rest. Both run in one job, so a manifest is never removed while a sweep is using it. An idle partition is
- * listed only if the inventory disagrees with its head.
+ * Removes a partition's unused objects from the bucket. Garbage that this leader knows about is removed at once, and
+ * periodic listings (sweeps) find the rest. Both run in one job, so a manifest is never removed while a sweep is using
+ * it. An idle partition is swept only if its object count in the `Inventory` disagrees with its tier head.
  */
 export class Sweeper implements Job {
   readonly action = 'remove unused objects from the remote tier'
@@ -53,16 +53,16 @@ export class Sweeper implements Job {
    */
   private readonly retained: (Garbage & { readonly version: number })[] = []
   /**
-   * Triggers a sweep once no restore point has a head below this version, to find objects that were kept but are not in
-   * `retained`.
+   * A sweep runs once no restore point needs a tier head older than this version. It finds objects that were kept for
+   * restore points but are not listed in `retained`.
    */
   private sweepAtVersion: number | null = null
   private sweepAtUs: number
   private requests = 0
   private writingSinceUs: number | null = null
   /**
-   * When the last write ended. It becomes null once a sweep has run late enough to abort any upload that the write left
-   * unfinished.
+   * When the last write to the bucket ended. It is reset to null once a sweep has had the chance to abort any upload
+   * that the write left unfinished.
    */
   private writtenUs: number | null = null
   /** The manifest's page count at the last sweep. It is kept here because a head records only the segment count. */
@@ -124,7 +124,7 @@ export class Sweeper implements Job {
     if (count !== null) yield* this.sweep(count)
   }
 
-  /** The lowest version that a restore point refers to. */
+  /** The lowest tier head version that a restore point refers to. */
   private get keptVersion(): number {
     return Math.min(...(this.led.keptHeads?.() ?? []).map(({ version }) => version))
   }
@@ -226,8 +226,8 @@ export class Sweeper implements Job {
         if (kept.version < head.version) used.push(yield* this.usedNames(kept))
     } catch (error) {
       if (!isLost(error)) throw error
-      // This head's objects are lost: an earlier leader removed them as expired, or they are damaged. Keep every
-      // object, because later points may need any.
+      // This tier head's objects are damaged, or an earlier leader removed them as expired. Keep all objects, because
+      // there is no way to tell which ones later restore points need.
       keptVersion = 0
     }
     return (name) => {

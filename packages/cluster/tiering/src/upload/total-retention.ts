@@ -115,8 +115,8 @@ export class TierRetention {
   }
 
   /**
-   * Whether a long overdue segment suggests that the clock is wrong. An earlier leader would already have deleted it,
-   * unless retention was lowered or the cluster was down.
+   * Whether the oldest segment is so long overdue that the clock is probably wrong. An earlier leader would already
+   * have deleted that segment, unless retention was lowered or the cluster was down.
    */
   private distrustsWallClock(oldest: Expirable | null): boolean {
     return oldest !== null && this.led.isClockNew() && this.isOld(oldest.uploadedMs + OVERDUE_MS)
@@ -127,15 +127,15 @@ export class TierRetention {
     return retentionMs >= 0 && this.led.ageMs(timestamp) > retentionMs
   }
 
-  /** The size of the local segments of which no part is uploaded. */
+  /** The total size of the local segments that lie entirely beyond the remote tier. */
   private bytesAbove({ endOffset }: TierHead): number {
     const segments = this.led.isSuspect() ? [] : this.led.segments()
     return segments.slice(segmentAfter(segments, endOffset - 1)).reduce((sum, { size }) => sum + size, 0)
   }
 
   /**
-   * Returns the new start offset if segments have expired before being uploaded, or else 0. Timestamps need not
-   * increase, so age counts only if all earlier remote records are old too.
+   * Returns the new start offset if local segments have expired before being uploaded, or else 0. Timestamps can be out
+   * of order, so a segment expires by age only if all remote records before it have expired too.
    */
   private localTarget(): number {
     const { led, summary } = this
@@ -163,8 +163,8 @@ function retentionTimestamp({ maxTimestamp, uploadedMs, modifiedMs = uploadedMs 
 }
 
 /**
- * Returns the newest retention timestamp in a manifest. Pages have no upload times, so they use that of the first
- * unpaged segment, which is later.
+ * Returns the newest timestamp in a manifest, for retention. Pages store no upload time, so the upload time of the
+ * first segment after them serves as an upper bound.
  */
 function newestTimestamp({ pages, segments }: Listed): number {
   const pagedMs = segments[0]?.uploadedMs ?? Infinity

@@ -337,7 +337,7 @@ test('a heartbeat that was postponed before an outage does not delay the fence o
   ownership.bucketChanged()
   const before = generations.get(token) ?? 0
   time.pass(15_000)
-  // An idle broker renews the heartbeat.
+  // Simulate another, idle broker that renews the heartbeat without raising the generation.
   const heartbeat = decodeHeartbeat(bucket.objects.get(heartbeatKey(token))!)!
   bucket.objects.set(heartbeatKey(token), encodeHeartbeat({ ...heartbeat, wallMs: time.wallMs() }))
   time.pass(15_000)

@@ -150,7 +150,7 @@ export class Model {
   private owner = { counter: 1, token: ZERO_UUID }
   private readonly random: SeededRandom
   private writer: PointWriter
-  /** The content of each log, by the time of the cut. */
+  /** The expected content of each log, keyed by the time of the restore point. */
   private readonly cuts = new Map<number, readonly string[]>()
 
   constructor(seed: number) {

@@ -101,7 +101,10 @@ function checkSlice(
     )
 }
 
-/** Runs a random search. Its result must match some start and end that the log had while it ran. */
+/**
+ * Runs a random search. The log may change meanwhile, so the result must be correct for some start and end offsets that
+ * it had during the search.
+ */
 function search({ draw, reader }: Rig, log: ModelLog, searches: { open: number; failed: number }): void {
   const before = { start: log.head.startOffset, count: log.records.length }
   const like =

@@ -19,7 +19,7 @@ export class IdExpiry {
   private readonly config: TransactionsConfig
   private readonly all: ReadonlyMap<string, Transaction>
   private loadedMs = 0
-  /** The ids that the check in progress has not seen yet. */
+  /** The transactional IDs that the running expiry check has not visited yet. */
   private left: Iterator<Transaction, undefined> | null = null
 
   constructor(config: TransactionsConfig, all: ReadonlyMap<string, Transaction>) {

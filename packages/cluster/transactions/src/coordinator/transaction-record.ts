@@ -117,7 +117,9 @@ export function encodeTransactionRecord({ transactionalId, state }: TransactionR
   }
 }
 
-/** Returns null for record types of newer brokers. Throws `DecodeError` if the bytes are invalid. */
+/**
+ * Decodes a record, or returns null for a record type of a newer broker. Throws `DecodeError` if the bytes are invalid.
+ */
 export function decodeTransactionRecord(key: Uint8Array, value: Uint8Array | null): TransactionRecord | null {
   const reader = new Reader(key)
   if (reader.int16() !== KEY.type) return null

@@ -210,12 +210,12 @@ class Shard implements TransactionShard {
     if (isKnown && !isRetry && !transaction.matchesProducer(request)) return errorResult(ErrorCode.PRODUCER_FENCED)
     if (!transaction.isOpen) return this.bumpEpoch(transaction, request, out)
     if (!transaction.isEnding) {
-      // This is a delayed duplicate that nobody is waiting for. The producer got the original response, because it has
-      // begun a transaction in the new epoch.
+      // A retry during an open transaction is a delayed duplicate, and can safely be rejected. The producer must have
+      // received the original response, because it has begun a transaction in the new epoch.
       if (isRetry) return errorResult(ErrorCode.PRODUCER_FENCED)
       this.prepare(transaction, isKnown ? ABORT : ABORT_AND_FENCE, out)
     } else if (!isKnown && transaction.isAbortingWithoutFence) this.fence(transaction, out)
-    // The client retries, and gets its epoch when the markers are written.
+    // Make the client retry. It gets its new epoch once the markers are written.
     return errorResult(ErrorCode.CONCURRENT_TRANSACTIONS)
   }
 
@@ -374,10 +374,10 @@ class Shard implements TransactionShard {
   }
 
   /**
-   * Markers are written once the decision is committed, and only if the state is still the same. Otherwise:
+   * Requests the transaction markers once the decision is committed, but only if the state is still the same.
+   * Otherwise:
    *
-   * 1. The markers of a commit are slow, so a tick requests them again. That request waits for the records of other
-   *    ids.
+   * 1. The markers of a commit are slow, so a tick requests them again. That request waits for other IDs' records.
    * 2. The first markers arrive. The transaction completes, and the producer begins its next one in the same epoch.
    * 3. The second markers are written, and commit a part of the next transaction.
    */

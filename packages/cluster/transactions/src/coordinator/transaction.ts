@@ -68,7 +68,7 @@ export class Transaction implements TransactionView {
     return this.current.startMs
   }
 
-  /** Call this when the transaction begins or is taken over. */
+  /** Starts the timeout clock. Call it when the transaction begins, or when this coordinator takes it over. */
   knownSince(nowMs: number): void {
     this.beganMs = nowMs - (this.current.openMs ?? 0)
   }
@@ -94,7 +94,7 @@ export class Transaction implements TransactionView {
     return this.current.status === TransactionStatus.Ongoing || this.isEnding
   }
 
-  /** The outcome is decided, and its markers are being written. */
+  /** Whether the transaction's outcome is decided and its markers are being written. */
   get isEnding(): boolean {
     const { status } = this.current
     return status === TransactionStatus.PrepareCommit || status === TransactionStatus.PrepareAbort

@@ -94,8 +94,8 @@ class VerifiedTable implements OpenSourceTable {
     while (chunk !== null) {
       const { events, rows, until, isLast } = chunk
       yield rows.map(({ key, row }) => ({ record: this.toRecord(events, row), place: JSON.stringify(key) }))
-      // Limit the request based on the last chunk: if rows are large, those that do not fit would be transferred for
-      // nothing.
+      // Request at most twice as many rows as the last chunk held. Rows beyond the memory limit would be transferred
+      // and then discarded.
       const size = Math.min(MAX_ROWS, 2 * rows.length)
       chunk = isLast ? null : await this.chunk({ after: rows.at(-1)?.key ?? null, until, size })
     }

@@ -40,8 +40,8 @@ export interface Credentials {
 }
 
 /**
- * Matches a password that contains `/` or `?`, which a URL parser would take as the end of the host. If only digits
- * precede that character, they are a port, not a password.
+ * Matches a password that contains `/` or `?`, which a URL parser would take as the end of the host. It does not match
+ * `host:5432/`, where the digits are a port.
  */
 const PASSWORD = /(?<=^\/\/[^/?@:[]*:)(?!\d*(?:[/?]|$))[^@/?]*[/?][^@]*(?=@)/
 

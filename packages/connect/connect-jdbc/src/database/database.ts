@@ -78,9 +78,9 @@ export type SqlValue = string | number | bigint | boolean | Uint8Array | null | 
 export type ReadValue = string | Uint8Array | null | readonly ReadValue[]
 
 /**
- * What is done with rows:
+ * The action to apply to each row:
  *
- * | | a row with its key exists | there is none |
+ * | | the key exists | the key does not exist |
  * |---|---|---|
  * | `insert` | rejected | inserted |
  * | `upsert` | updated | inserted |
@@ -118,7 +118,7 @@ export interface Reference {
 
 export interface Read {
   readonly sql: string
-  /** The select list. Additional columns may follow, which are read as text. */
+  /** The first columns that the query selects. Any further columns are read as text. */
   readonly columns: readonly Column[]
   readonly pageRows: number
 }
@@ -167,7 +167,10 @@ export interface Database {
   has(key: Omit<Write, 'action'>): Promise<boolean>
   /** Deletes all rows, as a part of the transaction. */
   empty(table: TableName): Promise<void>
-  /** The statement that changes the type of a column and nothing else; null if the database has no such type. */
+  /**
+   * Returns the statement that widens a column and keeps its other attributes, or null if the database has no suitable
+   * type.
+   */
   widenSql(table: TableName, column: Column, wider: WiderType): Promise<string | null>
   /**
    * Whether the error is a foreign key or unique index violation. Such a row may succeed after other rows have changed.
@@ -186,7 +189,7 @@ export interface Database {
   now(): Promise<string>
   /** Returns an SQL expression that makes a timestamp column compare chronologically. */
   timeExpression(column: Column): string
-  /** The type for a new column. */
+  /** Returns the SQL type for a new column that stores values of this schema. */
   typeFor(schema: Schema, isKey: boolean): string
   /** The literal for a `DEFAULT` clause; null if the server does not support defaults for such a column. */
   defaultSql(value: SqlValue, column: Column): string | null

@@ -45,7 +45,7 @@ const SETUP_ERRORS = new Set([
   1195,
 ])
 
-/** The error number of the server; null for connection errors. */
+/** Returns the MySQL error number, or null for a connection error. */
 export function errorNumber(error: unknown): number | null {
   const { errno, sqlState } = error as { readonly errno?: number; readonly sqlState?: string }
   return errno !== undefined && errno > 0 && sqlState !== undefined ? errno : null

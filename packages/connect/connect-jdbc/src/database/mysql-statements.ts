@@ -52,8 +52,8 @@ export function buildStatement(
         return `UPDATE ${to} SET ${set.join()} WHERE ${sameSql(key, literals)}`
       })
     case 'add': {
-      // MySQL rejects an insert that omits a required column even if it inserts no row. So pass an explicit NULL for
-      // such columns.
+      // Pass an explicit NULL for required columns that the write omits. Otherwise MySQL rejects the INSERT even when
+      // it inserts no row.
       const omitted = required.filter((name) => !columns.some((column) => column.name === name))
       const inserted = writableColumns(all)
       const names = [...inserted.map(({ name }) => name), ...omitted.map((name) => database.quote(name))].join()
@@ -109,7 +109,7 @@ function sameSql(key: readonly WrittenColumn[], literals: readonly string[]): st
     .join(' AND ')
 }
 
-/** Selects a row if the table has the key. */
+/** Builds a query that checks whether a row with the given key exists. */
 export function existsSql(database: Database, { table, columns, rows: [row = []] }: Omit<Write, 'action'>): string {
   return `SELECT 1 FROM ${tableSql(database, table)} WHERE ${sameSql(writtenColumns(database, columns), rowLiterals(row, columns))} LIMIT 1`
 }
@@ -124,7 +124,7 @@ export function statementTexts(
   return joinWithin(texts, between, maxBytes - Buffer.byteLength(start + end)).map((text) => start + text + end)
 }
 
-/** Joins texts into parts of less than `maxBytes`. A larger text is a part of its own. */
+/** Joins texts into parts smaller than `maxBytes`. A text that exceeds the limit becomes a separate part. */
 export function joinWithin(texts: readonly string[], separator: string, maxBytes: number): readonly string[] {
   const parts: string[][] = []
   let bytes = Infinity
@@ -145,7 +145,7 @@ function rowLiterals(values: readonly SqlValue[], columns: readonly Column[]): r
   return values.map((value, at) => literal(value, columns[at] as Column))
 }
 
-/** A statement for each row, all of which are sent at once. */
+/** Builds a multi-statement request with one statement per row. */
 function statements(row: Statement['row']): Statement {
   return { start: '', row, between: ';', end: '' }
 }

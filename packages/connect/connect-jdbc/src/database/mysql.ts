@@ -56,7 +56,6 @@ function rethrowWithHint(error: unknown): never {
   )
 }
 
-/** A connection to MySQL or MariaDB. */
 class MysqlDatabase implements Database {
   readonly begin = 'BEGIN'
   private readonly connection: mysql.Connection
@@ -64,7 +63,7 @@ class MysqlDatabase implements Database {
   private readonly capabilities: Capabilities
   /** The tables and keys for which this transaction has found a unique index. */
   private readonly checkedKeys = new Set<string>()
-  /** What `target` last read for each table: its columns, and the names of the columns that an insert requires. */
+  /** The result of the last `target` call for each table: the columns, and which of them an insert requires. */
   private readonly targets = new Map<
     string,
     { readonly columns: readonly Column[]; readonly required: readonly string[] }
@@ -90,8 +89,8 @@ class MysqlDatabase implements Database {
           ...(tls.ca !== undefined && { ca: tls.ca }),
         },
       }),
-      // Disabled by default, as in the JDBC driver: the key could come from a man in the middle, who would learn the
-      // password.
+      // Public key retrieval is off by default, as in the JDBC driver. A man in the middle could supply the key and
+      // learn the password.
       allowPublicKeyRetrieval: isTrue(parameters, 'allowPublicKeyRetrieval') === true,
       charset: 'utf8mb4',
       connectTimeout: 30_000,
@@ -175,8 +174,8 @@ class MysqlDatabase implements Database {
   }
 
   /**
-   * Deletes all rows. If only the table references itself, foreign key checks are disabled meanwhile: InnoDB checks
-   * after each row, so it could not delete rows that reference each other.
+   * Deletes all rows. InnoDB checks foreign keys after each row, so it cannot delete rows that reference each other.
+   * The checks are therefore suspended for a self-referencing table that no other table references.
    */
   async empty(table: TableName): Promise<void> {
     const referrers = (await queryRows(this.connection, referencingTablesSql(table))).map(([name]) => String(name))
@@ -252,7 +251,7 @@ class MysqlDatabase implements Database {
     }
   }
 
-  /** Sends the statements in few requests. The server stops at the first error. */
+  /** Sends the statements, several per request. The server stops at the first error. */
   private async run(writes: readonly Write[]): Promise<void> {
     const { maxBytes } = this.capabilities
     const texts = writes.flatMap((write) => {
@@ -311,7 +310,7 @@ class MysqlDatabase implements Database {
     return this.capabilities.hasLongDefaults ? `(${text})` : null
   }
 
-  /** Statements that are still running, for example waiting for row locks, are aborted with the connection. */
+  /** Closes the connection. This aborts statements that are still running, such as those waiting for row locks. */
   async close(): Promise<void> {
     await Promise.race([this.promised.end(), sleep(CLOSE_MS, undefined, { ref: false })]).finally(() =>
       this.connection.destroy(),
@@ -332,8 +331,8 @@ class MysqlDatabase implements Database {
   }
 
   /**
-   * Returns the unique indexes on the key columns. In system-versioned tables, MariaDB adds a time column to each
-   * index.
+   * Returns the unique indexes on the key columns. Ignores the time column that MariaDB adds to each index of a
+   * system-versioned table.
    */
   private async findUniqueIndexes(table: TableName, key: readonly Column[]): Promise<readonly string[]> {
     const rows = await this.show(`SHOW INDEX FROM ${tableSql(this, table)} WHERE Non_unique = 0`)

@@ -17,7 +17,7 @@ interface WrittenColumn {
   readonly value: string
 }
 
-/** The statement takes one array for each column, so that its text is the same for any number of rows. */
+/** Builds a statement that takes one array parameter per column, so its text is the same for any number of rows. */
 export function writeSql(database: Database, { action, table, columns, keyLength }: Write | Search): string {
   const to = tableSql(database, table)
   const all = columns.map((column, at): WrittenColumn => {
@@ -42,8 +42,8 @@ export function writeSql(database: Database, { action, table, columns, keyLength
 }
 
 /**
- * Builds the action of `ON CONFLICT`. If there is no column to update but the key compares loosely, it assigns a key
- * column to itself, so that the statement still reveals whether the keys match exactly.
+ * Builds the action of `ON CONFLICT`. Under some collations, a different key can cause the conflict. To detect that
+ * even when there is nothing to update, the action assigns a key column to itself.
  */
 function conflictSql(key: readonly WrittenColumn[], others: readonly WrittenColumn[]): string {
   const loose = key.filter(({ column }) => column.isLoose)

@@ -1,7 +1,7 @@
 import { DATE, DECIMAL, type Schema, TIME, TIMESTAMP } from '@millrace/connect'
 import { bitsType } from './database.ts'
 
-/** The type for a new column. */
+/** Returns the PostgreSQL type for a new column that stores values of this schema. */
 export function newType(schema: Schema): string {
   if (schema.type === 'array') return `${newType(schema.values as Schema)}[]`
   return bitsType(schema, MAX_BITS) ?? NAMED_TYPES[schema.name ?? ''] ?? TYPES[schema.type]

@@ -70,7 +70,7 @@ const PIPELINE_DEPTH = 256
 const CLOSE_MS = 200
 
 class PostgresDatabase implements Database {
-  // The timeout keeps a stalled worker's locks from blocking the task that takes over.
+  // If a worker stalls, the timeout releases its locks, so that the task that takes over is not blocked.
   readonly begin = `BEGIN; SET LOCAL idle_in_transaction_session_timeout = '5min'`
   private readonly client: Client
 
@@ -236,7 +236,7 @@ class PostgresDatabase implements Database {
     return `'${plainText(value).replaceAll("'", "''")}'`
   }
 
-  /** Statements that are still running, for example waiting for row locks, are aborted with the connection. */
+  /** Closes the connection. This aborts statements that are still running, such as those waiting for row locks. */
   async close(): Promise<void> {
     await Promise.race([this.client.end(), sleep(CLOSE_MS, undefined, { ref: false })])
     this.client.connection.stream.destroy()
@@ -372,7 +372,7 @@ const arrayOf = (parsers.getTypeParser as (type: number) => (text: string) => re
 
 function readValue(value: string | null, column: Column | undefined): ReadValue {
   if (value === null) return null
-  // Connect schemas have no multidimensional arrays: they are flattened.
+  // Flatten multidimensional arrays, because Connect schemas cannot describe them.
   if (column?.kind === 'array')
     return arrayOf(value)
       .flat(MAX_DIMENSIONS)

@@ -55,7 +55,7 @@ export class Session {
     return error instanceof RefusedError ? 'refused' : this.driver.classifyError(error)
   }
 
-  /** Retries a step while the database is unavailable, or it conflicts with other transactions. */
+  /** Runs a step, and retries it if the database is unavailable or the step conflicts with another transaction. */
   async withRetries<T>(
     step: (database: Database) => Promise<T>,
     { max, backoffMs, signal, failed }: RetryOptions,
@@ -79,7 +79,7 @@ export class Session {
   async close(): Promise<void> {
     const { database } = this
     this.database = null
-    // Closing a lost connection may fail, which makes no difference.
+    // Ignore errors, because the connection may already be lost.
     await database?.close().catch(() => undefined)
   }
 }

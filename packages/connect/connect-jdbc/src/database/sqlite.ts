@@ -23,7 +23,7 @@ import {
   writableColumns,
 } from './database.ts'
 
-/** SQLite runs in this process: its calls are synchronous. */
+/** A connection to SQLite. The database runs in this process, so its calls are synchronous. */
 class SqliteDatabase implements Database {
   // Take the write lock up front. A deferred transaction could fail because another connection has written since it
   // began.
@@ -303,7 +303,7 @@ function toColumn({ name, type, notnull, pk, hidden }: Record<string, unknown>):
     ...(Number(hidden) > HIDDEN && { isComputed: true as const }),
   }
   if (kind === 'decimal' && digits !== undefined) return { ...base, size: Number(digits), scale: Number(scale) }
-  // Most applications write times without fractional seconds.
+  // Assume whole seconds, because most applications write times without a fraction.
   if (kind === 'timestamp' || kind === 'time') return { ...base, scale: 0 }
   return size === undefined ? base : { ...base, size }
 }

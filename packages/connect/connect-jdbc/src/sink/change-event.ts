@@ -10,7 +10,7 @@ export interface ChangeEvent {
   readonly row: Fields | null
   /** The schema of the row; null for plain JSON. */
   readonly schema: Schema | null
-  /** The row before the change, where the source knows it. */
+  /** The row before the change, if the source provides it. */
   readonly before: Fields | null
   /** The `source` block of a Debezium change event. */
   readonly source: Fields | null

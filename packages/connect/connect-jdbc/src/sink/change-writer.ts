@@ -18,13 +18,13 @@ export interface Change extends ChangeRecords {
   readonly table: TableName
   readonly operation: 'write' | 'delete' | 'truncate'
   readonly row: Row
-  /** The keys that the row had before, the latest first. */
+  /** The row's previous keys, most recent first. */
   readonly oldKeys: readonly Row[]
   /** Whether the row's key has changed. This can be true even if the old key is unknown. */
   readonly hasMoved: boolean
   /** Whether the source may have sent this change before. */
   readonly mayBeDuplicate?: boolean
-  /** The changes that were merged into this one while they were waiting, in order. */
+  /** For a merged change, the original changes in order. Changes to a row are merged while they await a retry. */
   readonly parts?: readonly Change[]
 }
 
@@ -52,7 +52,7 @@ export interface WriteOptions {
 
 /** Writes changes in an open transaction, with the same result as applying them in order. */
 export class ChangeWriter {
-  /** The number of inserts that were skipped, because the source has repeated them. */
+  /** The number of inserts that were skipped as duplicates from the source. */
   duplicates = 0
   private readonly database: Database
   private readonly options: WriteOptions
@@ -142,8 +142,8 @@ export class ChangeWriter {
     if (operation !== 'truncate' && (row.keyLength === 0 || this.options.mode === 'insert')) return false
     if (this.database.isRowConflict(error)) return true
     if (!isPartial(row)) return false
-    // A redelivered change that lacks a large value fails if a later change has already removed its row, so let it wait
-    // too.
+    // A change that omits a large value cannot be written if its row is missing. Let it wait too: it may be a
+    // redelivery, and a later change may already have removed the row.
     return (await this.hasAny(table, [row, ...oldKeys])) === false
   }
 
@@ -157,8 +157,8 @@ export class ChangeWriter {
   }
 
   /**
-   * Retries the waiting changes that must precede this change. Any that still fail are merged into it or rejected.
-   * Returns the change to write.
+   * Retries the waiting changes to the rows that `given` affects. A change that fails again is rejected or merged into
+   * `given`. Returns the change to write.
    */
   private async withWaiting(given: Change): Promise<Change> {
     let change = given
@@ -193,7 +193,7 @@ export class ChangeWriter {
     return this.attempt(changes, () => this.write(changes))
   }
 
-  /** Resolves with the error if the database rejects the work, which is then rolled back. */
+  /** Runs `work`. If the database rejects it, rolls it back and returns the error. Returns null on success. */
   private async attempt(changes: readonly Change[], work: () => Promise<void>): Promise<Error | null> {
     try {
       await inSavepoint(this.database, work)

@@ -19,7 +19,7 @@ export function toCell(value: SqlValue | undefined, column: Column): Cell {
 const MAX_DIMENSIONS = 6
 
 function normalizeText(text: string, { kind, type, size, keepsDigits }: Column): string {
-  // SQLite stores such a small decimal as a float, and returns it in exponent notation.
+  // SQLite stores a decimal below 0.000001 as a float and returns it in exponent notation, so use that notation.
   if (keepsDigits && kind === 'decimal' && /^-?0\.0{6}\d+$/.test(text) && isFloat(text, 64)) return String(Number(text))
   switch (kind) {
     case 'boolean':
@@ -79,7 +79,7 @@ function countDecimals(text: string): number {
   return /\.(\d*)/.exec(text)?.[1]?.length ?? 0
 }
 
-/** Whether the database returns a value of the column as it was written, so that it can identify a row. */
+/** Whether the column returns its values exactly as they were written. Only such columns can identify a row. */
 export function isExact({ kind, type }: Column): boolean {
   if (kind === 'other') return type === 'uuid'
   return kind !== 'interval' && kind !== 'array' && type !== 'geometry' && !/time ?(tz|with time)/.test(type)

@@ -38,7 +38,10 @@ export const jdbcSink: SinkConnector<typeof SINK_KEYS> = {
   createTask: () => new JdbcSinkTask(),
 }
 
-/** How long the delete half of a key change waits for the create half, which a filter may have dropped. */
+/**
+ * How long a key change's delete event waits for the matching create event. The wait is limited because a filter may
+ * have dropped the create event.
+ */
 const KEY_CHANGE_MS = 5 * 60_000
 /** How long stopping a task waits for the database. */
 const STOP_MS = 2_000
@@ -51,10 +54,7 @@ class JdbcSinkTask implements SinkTask<SinkConfig> {
   private writer!: RecordWriter
   /** The next offset of each partition, keyed by the partition object that its records share. */
   private readonly stored = new Map<TopicPartition, number>()
-  /**
-   * The records that a call stored before it failed. They are skipped on redelivery, so that they are not inserted
-   * twice.
-   */
+  /** The records that a failed `put` had already stored. They are skipped on redelivery to avoid duplicate inserts. */
   private readonly done = new Set<SinkRecord>()
   /** The delete records of each key change whose create record has not arrived yet. */
   private readonly held = new Map<TopicPartition, { readonly records: readonly SinkRecord[]; readonly dueMs: number }>()

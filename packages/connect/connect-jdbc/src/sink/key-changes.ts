@@ -11,7 +11,10 @@ export interface ParsedRecord {
   readonly event: ChangeEvent
   /** For a key change, the record that deletes the old key. */
   readonly left?: SinkRecord | undefined
-  /** Whether this may be a duplicate: it creates a row at the same source log position as the previous change. */
+  /**
+   * Whether the record may be a duplicate, because it creates a row at the same source log position as the previous
+   * change.
+   */
   readonly mayBeDuplicate?: boolean
 }
 
@@ -60,8 +63,8 @@ export function joinKeyChanges(
 }
 
 /**
- * Joins the halves of key changes that span two partitions, unless a record between them has the old or new key.
- * Neither half may have been applied yet.
+ * Joins a key change's delete and create events when they are in different partitions. Both must still be unapplied,
+ * and no record between them may have the old or new key.
  */
 export function joinAcross(steps: readonly ParsedRecord[]): readonly ParsedRecord[] {
   const deletions = Map.groupBy(
@@ -96,7 +99,7 @@ function isSameChange(one: ParsedRecord, other: ParsedRecord): boolean {
   return one.event.source !== null && isDeepStrictEqual(one.event.source, other.event.source)
 }
 
-/** The records at the end of each partition whose key change is not complete. */
+/** Returns the trailing records of each partition that belong to an unfinished key change. */
 export function incompleteKeyChanges(
   records: readonly SinkRecord[],
   whole: ReadonlySet<TopicPartition>,
@@ -106,15 +109,18 @@ export function incompleteKeyChanges(
     const halves = own.slice(own.findLastIndex((record) => !isOldKeyHalf(record)) + 1)
     const key = halves.at(-1)?.key.value
     const start = halves.findLastIndex((half) => !isDeepStrictEqual(half.key.value, key)) + 1
-    // A source may restart in the middle of a key change and resume at an earlier key change. Hold back both, because
-    // only the second reveals that the first was abandoned.
+    // A source may restart in the middle of one key change and resume at an earlier one. Hold back both key changes,
+    // because only the replayed one reveals that the interrupted one was abandoned.
     const positions = halves.map(tryParsePosition)
     const last = positions.findLast((position) => position !== null) ?? null
     return halves.slice(positions.findIndex((position, at) => at === start || isBefore(last, position)))
   })
 }
 
-/** Returns null for an unparsable record, which is rejected later, when the batch is stored. */
+/**
+ * Returns a record's source log position, or null if it cannot be parsed. A malformed record is rejected later, when
+ * its batch is stored.
+ */
 function tryParsePosition({ value }: SinkRecord): LogPosition | null {
   try {
     return parseLogPosition(changeEvent(value))

@@ -26,7 +26,7 @@ const INT64: Schema = Object.freeze({ type: 'int64' })
 
 const MAX_SHAPES = 1_000
 
-/** Determines the columns of records, cached for all records of the same shape. */
+/** Determines which columns a record writes to. The result is cached per record shape. */
 export class Layouts {
   private readonly settings: SinkSettings
   /** The cached layouts, keyed by key schema, value schema and topic. */

@@ -133,7 +133,7 @@ export class Progress {
     this.invalidate()
   }
 
-  /** Skips the steps that were already applied, and records the others in the open transaction. */
+  /** Filters out the records that were already applied, and writes the new checkpoints in the open transaction. */
   async advance(
     database: Database,
     steps: readonly ParsedRecord[],
@@ -312,7 +312,7 @@ function after(
   const found = parseLogPosition(event)
   if (found !== null && isBefore(found, last.position) && !wasOvertaken(last.recent, step, found))
     return { applied: { ...read, skipsTombstone: event.operation === 'delete' }, isDuplicate: true }
-  // Once a record is applied, all later records must be applied too, even those that were applied before.
+  // The position may move backwards here. After an old change is applied, all later changes must be applied again.
   const position = advancePosition(found, last.position)
   const recent = found === null ? last.recent : withChange(last.recent, step, found)
   return { applied: { ...read, position, recent, skipsTombstone: false }, isDuplicate: false }

@@ -17,7 +17,7 @@ export interface Overflow {
 /** Checks a value against its column. Returns null if the value fits without loss. */
 export type RangeCheck = (value: SqlValue) => Overflow | null
 
-/** The check for the values of a field; null where there is nothing to check. */
+/** Creates the range check for a field's values, or returns null if no check is needed. */
 export function createRangeCheck(schema: Schema | null, column: Column): RangeCheck | null {
   if (column.keepsDigits === true) return /^(integer|decimal|float)$/.test(column.kind) ? sqliteNumber : null
   switch (column.kind) {
@@ -96,8 +96,8 @@ function exactCheck(schema: Schema | null, { kind, size, scale = 0 }: Column): R
 }
 
 /**
- * Whether a value at the edge of a column's range fits, where a float comparison is too imprecise. 64-bit integers are
- * left to the database, which knows whether the column is signed.
+ * Whether a column can hold a value that is too close to its limit for a float comparison. 64-bit integers are left to
+ * the database, which knows whether the column is signed.
  */
 function holdsAtEdge(value: SqlValue, of: { kind: string; size: number; whole: number; point: number }): boolean {
   if (of.kind === 'decimal') return of.point <= of.whole
@@ -125,7 +125,7 @@ function nearestFloat(value: SqlValue, bits: number): number {
   return bits === 32 ? Math.fround(Number(value)) : Number(value)
 }
 
-/** Whether the nearest float equals the value, or round-trips all of its digits. */
+/** Whether the value can be stored as a float of this width without losing digits. */
 export function isFloat(value: SqlValue, bits: number): boolean {
   const nearest = nearestFloat(value, bits)
   if (nearest === value) return true

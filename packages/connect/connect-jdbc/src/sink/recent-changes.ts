@@ -1,5 +1,5 @@
-// An old log position proves that a record is a duplicate only if the source never keeps writing after a failed record.
-// Not every worker guarantees that, so a partition's checkpoint also lists its most recent changes.
+// A record with an old log position is not always a duplicate: some workers keep writing after a record fails, so that
+// record arrives late. To tell the two cases apart, a partition's checkpoint also lists its most recent changes.
 import { crc32 } from 'node:zlib'
 import type { SinkRecord } from '@millrace/connect'
 import type { ParsedRecord } from './key-changes.ts'
@@ -32,7 +32,7 @@ export function withChange(
   return { since: known.olderEnd, older: newer, olderEnd: position, newer: '' }
 }
 
-/** Whether the sink has certainly not received this change, although it has received later ones. */
+/** Whether this change is known to be late: the sink has received later changes, but never this one. */
 export function wasOvertaken(
   recent: RecentChanges | undefined,
   { record }: ParsedRecord,
@@ -42,7 +42,7 @@ export function wasOvertaken(
   return !(recent.older + recent.newer).includes(digest(record, position))
 }
 
-/** The rows of one statement may share a position, so the digest includes the key. */
+/** Hashes a change's position and key. The key is needed because the rows of one statement may share a position. */
 function digest({ key: { value } }: SinkRecord, { transaction, inner }: LogPosition): string {
   const key: readonly unknown[] = typeof value === 'object' && value !== null ? Object.values(value) : [value]
   return crc32([transaction, inner, ...key].join())

@@ -232,7 +232,10 @@ export class RecordWriter {
     return { targets, order: new WriteOrder(constraints) }
   }
 
-  /** Whether a duplicate would fail or lose a value, even in a table without constraints. */
+  /**
+   * Whether duplicates must be skipped even in a table without constraints, because replaying them would fail or lose a
+   * value.
+   */
   private needsDeduplication(steps: readonly ParsedRecord[]): boolean {
     const { mode, keyMode } = this.settings
     if (keyMode === 'none') return false
@@ -240,9 +243,10 @@ export class RecordWriter {
   }
 
   /**
-   * Returns an error that aborts the transaction so that a table can be created or altered. Each table change is tried
-   * once per batch. If it fails or does not help, the records that need it are rejected, unless the table itself is
-   * missing.
+   * Returns an error that aborts the transaction so that a table can be created or altered.
+   *
+   * Each schema change is tried once per batch. If a record still needs the change afterwards, the record is rejected.
+   * A table that cannot be created is an error for the whole batch.
    */
   private leaveTransaction(database: Database, { tried }: Batch, { change, message }: NeedsChange): Error {
     const name = changeName(change)
@@ -289,7 +293,7 @@ export class RecordWriter {
     throw error instanceof SetupError ? error : new Interruption((error as Error).message, { cause: error })
   }
 
-  /** The delete event of a rejected key change is not applied either, so the dead letter queue needs both events. */
+  /** Rejects a change. For a key change, neither event is applied, so both go to the dead letter queue. */
   private async reject({ record, left }: ChangeRecords, error: Error): Promise<void> {
     if (left !== undefined) await this.reject({ record: left }, error)
     if (this.rejected.has(record)) return

@@ -44,7 +44,7 @@ export class TableBatch {
     this.mode = mode
   }
 
-  /** Whether the batch can take this change after the others. */
+  /** Whether this change can be appended to the batch. */
   continues(operation: 'write' | 'delete', row: Row): boolean {
     const { last } = this
     if (last === null) return true
@@ -98,7 +98,7 @@ export class TableBatch {
     return [...this.toWrites(mode, whole), ...actions.flatMap((action) => this.toWrites(action, partial))]
   }
 
-  /** Returns one statement for all rows with the same columns. */
+  /** Groups the rows by their columns, and returns one statement per group. */
   private toWrites(action: Action, rows: readonly Row[]): readonly Write[] {
     if (rows.length === 0) return []
     return byColumns(rows).flatMap(([{ columns, keyLength }, group]) => {
@@ -119,7 +119,8 @@ export class TableBatch {
   private getKeyChange(row: Row): KeyChange {
     const key = rowKey(row)
     const change = this.changes.get(key) ?? { deleted: null, rows: [] }
-    // Move the entry to the end, so that the latest change wins even among keys that only the database treats as equal.
+    // Move the entry to the end. The database may treat two different keys as equal, and the latest change must win
+    // then.
     this.changes.delete(key)
     this.changes.set(key, change)
     return change

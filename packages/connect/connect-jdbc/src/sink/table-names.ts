@@ -16,7 +16,8 @@ export class TableNames {
   }
 
   /**
-   * Returns the record's table. Returns null for a tombstone after a delete if the name format needs a change event.
+   * Returns the record's table. Returns null for a tombstone if `table.name.format` uses the `source` block, which
+   * tombstones lack.
    */
   of(record: SinkRecord, source: Fields | null): TableName | null {
     const { topic } = record

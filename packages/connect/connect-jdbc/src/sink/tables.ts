@@ -65,7 +65,7 @@ export class Tables {
   private async widen(database: Database, { table, column, wider }: TableChange & { kind: 'widen' }): Promise<void> {
     const sql = await database.widenSql(table, column, wider)
     if (sql === null) throw new RefusedError('the database has no type that is wide enough.')
-    // If somebody has changed the column meanwhile, the statement could make it narrower.
+    // Skip a column that was altered in the meantime, because the statement could now make it narrower.
     if (!isDeepStrictEqual(findColumn((await database.target(table)) ?? [], column.name), column)) return
     await database.execute(sql)
     this.log.info({ sql }, 'table changed')

@@ -154,7 +154,9 @@ export class JdbcVerifier implements SinkVerifier {
     return target
   }
 
-  /** Fields without a column are skipped: the column may have been dropped since. */
+  /**
+   * Maps record fields to table columns. Fields without a column are skipped, because the column may have been dropped.
+   */
   private bind(target: Target, { fields, keyLength }: Layout): Binding | string {
     if (target.columns === null) return 'it does not exist'
     const all = fields.map((field) => ({ field, column: findColumn(target.columns ?? [], field.name) }))
@@ -175,10 +177,7 @@ export class JdbcVerifier implements SinkVerifier {
     return { parts, columns }
   }
 
-  /**
-   * Reads a table in key ranges if its key sorts the same way as it compares with literals. Otherwise reads it in one
-   * query.
-   */
+  /** Reads a table in key ranges. Falls back to a single query if ORDER BY and `>` may order the keys differently. */
   private async *pages(
     table: TableName,
     columns: readonly Column[],
@@ -238,8 +237,8 @@ function estimateSize(value: ReadValue): number {
 }
 
 /**
- * Whether a column sorts the same way as it compares. A MySQL ENUM does not: it sorts by number but compares as text.
- * It appears here as type `text` without `isLoose`.
+ * Whether ORDER BY and `>` order a column's values the same way. They do not for a MySQL ENUM, which sorts by number
+ * but compares as text. An ENUM appears here as type `text` without `isLoose`.
  */
 function isOrdered({ kind, type, isLoose }: Column): boolean {
   return kind === 'integer' || type === 'uuid' || (kind === 'text' && (isLoose === true || type !== 'text'))

@@ -1,11 +1,11 @@
-// The order of the statements of a transaction. Records keep their order only where a constraint could notice:
+// Orders the statements of a transaction. Changes keep their original order only where a constraint depends on it:
 //
-// | The table has                        | Its changes keep their order                                         |
-// |--------------------------------------|----------------------------------------------------------------------|
-// | only its key                         | within each row                                                      |
-// | a second unique index                | within the table                                                     |
-// | foreign keys                         | within the table; parents go first, unless they take a value away    |
-// | triggers, or a cycle of foreign keys | across all tables                                                    |
+// | The table has | Its changes keep their order |
+// |---|---|
+// | only its key | within each row |
+// | a second unique index | within the table |
+// | foreign keys | within the table; parents go first, unless they remove a referenced value |
+// | triggers, or a cycle of foreign keys | across all tables |
 import { getOrInsert } from '@millrace/base'
 import type { Constraints, Reference, TableName, Write } from '../database/database.ts'
 import { plainName } from '../database/table-name.ts'

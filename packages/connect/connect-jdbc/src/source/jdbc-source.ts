@@ -113,7 +113,7 @@ class JdbcSourceTask implements SourceTask<SourceConfig> {
   private async hasChanged(): Promise<boolean> {
     const { session, current } = this
     if (session === null || current === null) return false
-    // A failed query may have closed its connection.
+    // Reconnect, because a failed query may have closed the connection.
     await session.close()
     return session
       .open()

@@ -85,7 +85,8 @@ export async function committedPosition(
     : [toSourcePartition(selection, false)]
   for (const partition of partitions) {
     const found = await offset(partition)
-    // An empty offset means the start of the table, unless `bulk` mode wrote it.
+    // An empty offset means the start of the table. Ignore those written in `bulk` mode, whose partition has no
+    // `protocol`.
     if (found !== null && (Object.keys(found).length > 0 || 'protocol' in partition))
       return { position: parsePosition(found), landmarks: parseLandmarks(found) }
   }

@@ -106,7 +106,7 @@ function integer(value: ReadValue): number | bigint {
   return Number.isSafeInteger(number) ? number : BigInt(String(value))
 }
 
-/** MySQL's BIGINT UNSIGNED exceeds the range of int64. */
+/** The fallback for MySQL BIGINT UNSIGNED values that exceed the range of int64. */
 const UNSIGNED: Larger = {
   isNeeded: (value) => value.length > MAX_DIGITS && BigInt(value) >= 2n ** 63n,
   conversion: {
@@ -161,7 +161,9 @@ function timeOfDay(value: ReadValue): number {
   return (sign === '-' ? -1 : 1) * (ms + Number(fraction.padEnd(3, '0').slice(0, 3)))
 }
 
-/** MySQL's TIME reaches 838 hours, but milliseconds in an int32 reach only 596 hours. */
+/**
+ * The fallback for long MySQL TIME values. TIME reaches 838 hours, but milliseconds in an int32 reach only 596 hours.
+ */
 const LONG_TIME: Larger = {
   isNeeded: (value) => /^-?\d{3}:/.test(value) && Math.abs(timeOfDay(value)) > MAX_INT32,
   conversion: {

@@ -2,7 +2,10 @@ import { type Landmark, type Landmarks, NO_LANDMARKS } from './landmarks.ts'
 
 /** Looks up rows by their incrementing and timestamp columns. */
 export interface RowFinder {
-  /** Returns the first or last row of the table, or of the part already read, after skipping `skipped` rows. */
+  /**
+   * Returns the first or last row, after skipping `skipped` rows. `among` selects the whole table or only the rows
+   * already read.
+   */
   edge(end: 'first' | 'last', among: 'all' | 'read', skipped?: number): Promise<Landmark | null>
   /** Whether the table has this row, unchanged. */
   has(landmark: Landmark): Promise<boolean>
@@ -24,8 +27,8 @@ export interface CheckContext {
 }
 
 /**
- * How many rows before the last row the other landmarks lie. They are spread out because the newest rows change most
- * often.
+ * The distances of the earlier landmarks from the last row, in rows. They are spread out because the newest rows change
+ * most often.
  */
 const DISTANCES = [1, 16, 256]
 

@@ -100,8 +100,7 @@ export class TableReader {
   }
 
   /**
-   * The source partition and the position at which the table begins, so that a restart before the first row resumes
-   * there.
+   * The position at which reading starts. It is stored so that a task that restarts before its first row resumes there.
    */
   get start(): SourcePosition {
     return { sourcePartition: toSourcePartition(this.selection, false), sourceOffset: this.offset }
@@ -111,7 +110,9 @@ export class TableReader {
     return { ...toOffset(this.position), ...this.landmarksOffset }
   }
 
-  /** Landmarks apply neither to a query, which has no identity, nor to `bulk` mode, which has no position. */
+  /**
+   * Whether landmarks are used. They need a table identity and a position, so custom queries and `bulk` mode have none.
+   */
   private get hasLandmarks(): boolean {
     return isTable(this.selection) && this.config.mode !== 'bulk'
   }
@@ -254,7 +255,8 @@ export class TableReader {
       // Take landmarks only at page boundaries, because hashing every row would be too slow.
       if (this.hasLandmarks && (at === 0 || this.landmarks.first === null))
         this.mark(landmarksAfter(this.landmarks, passed && toLandmark(passed, columns), toLandmark(row, columns)))
-      // Rows that share a timestamp are read again together, unless an incrementing column distinguishes them.
+      // Without an incrementing column, advance the position only after the last row with this timestamp. A restart
+      // then rereads all rows that share the timestamp.
       if (offsetColumns.number !== null || next?.time !== row.time || next === null) {
         this.position = positionAt(row, zone)
         passed = row
@@ -316,8 +318,8 @@ export class TableReader {
   }
 
   /**
-   * Returns the condition that excludes rows that are too recent. Until a timestamp has passed at the column's
-   * precision, new rows can still get the same timestamp.
+   * Returns the condition that excludes rows that are too recent. For example, if the column stores whole seconds, more
+   * rows with the same timestamp can appear until the current second ends.
    */
   private async lateRows(
     database: Database,
@@ -373,7 +375,7 @@ function toRow(values: readonly ReadValue[], width: number, { number, times }: O
   return { values: values.slice(0, width), time, number: number === null ? null : (more.at(-1) ?? null) }
 }
 
-/** Columns with a time zone are compared in UTC. */
+/** Returns the time zone for timestamp comparisons. It is UTC for columns that have a time zone. */
 function comparisonZone({ times: [first] }: OffsetColumns, config: SourceConfig): string {
   return first?.kind === 'instant' ? 'UTC' : config['db.timezone']
 }

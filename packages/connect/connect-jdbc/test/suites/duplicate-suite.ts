@@ -99,7 +99,7 @@ export function describeDuplicates(open: () => Promise<TestDatabase>): void {
       ['failed_over', 2],
     ])('is valid for the records that the topic %s shares with its origin', async (table, endOffset) => {
       const { records, expected } = await create(table, [1, 2, 3, 4, 5])
-      // Without log positions, only offsets reveal a duplicate.
+      // Remove the log positions, so that the sink can detect duplicates only by their offsets.
       const all = records.map((record) => withSource(record, { connector: 'other' }))
       await using before = await runSink(jdbcSink, config('insert'))
       await before.put(from(0, all.slice(0, 3)))
@@ -148,7 +148,8 @@ export function describeDuplicates(open: () => Promise<TestDatabase>): void {
       await before.put(from(4, [sentBack(letter)]))
       expect(before.rejected.map(({ record }) => record.offset)).toEqual(stage === 'sink' ? [1, 4] : [4])
       await database.query(`DELETE FROM ${table} WHERE id = 2`)
-      // The source repeats a change after the dead letter, and the second task reads both again.
+      // Deliver the dead letter and a repeated change to two tasks in turn. The first task sees one duplicate, and the
+      // second sees two.
       for (const duplicates of [1, 2]) {
         await using run = await runSink(jdbcSink, own)
         await run.put(from(5, [sentBack(letter), records[2] as RecordToPut]))

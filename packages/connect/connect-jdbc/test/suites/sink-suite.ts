@@ -270,7 +270,7 @@ export function describeSink(open: () => Promise<TestDatabase>): void {
       await run.put([1, 2, 3, 4].map((id) => keyed(topic, id, change(schema, 'r', after(id, `doc ${id}`, 'new')))))
       const unavailable = '__debezium_unavailable_value'
       await run.put([
-        // The change did not touch the large value, which must stay.
+        // This update omits the unchanged large value, which the table must keep.
         keyed(topic, 1, change(schema, 'u', after(1, unavailable, 'paid'))),
         keyed(topic, 2, change(schema, 'u', after(2, 'new doc', 'paid'))),
         keyed(topic, 2, change(schema, 'u', after(2, unavailable, 'sent'))),

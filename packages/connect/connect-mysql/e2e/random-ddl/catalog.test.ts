@@ -1,8 +1,8 @@
-// Runs random migrations. After each one, it inserts a row and takes a snapshot, which describes the row from the
-// catalog.
+// Runs random migrations. After each one, the test inserts a row and takes a snapshot, which provides the expected key,
+// schema and values from the catalog.
 //
-// The connector reads the binlog only after the last migration, when the catalog can no longer help, and restarts along
-// the way. Its keys, schemas and rows must match the snapshots.
+// The connector reads the binlog only after the last migration, so it cannot rely on the catalog. It also restarts
+// along the way. Its records must match the snapshots.
 import type { SourceRecord, SourceRun } from '@millrace/connect'
 import { HAS_SERVERS } from '@millrace/test-servers'
 import type { Connection, RowDataPacket } from 'mysql2/promise'

@@ -30,7 +30,7 @@ export class ByteReader {
     return this.bytes.readUInt32LE(this.advance(4))
   }
 
-  /** An unsigned integer of 1 to 6 bytes. */
+  /** Reads an unsigned little-endian integer of 1 to 6 bytes. */
   uint(size: number): number {
     return this.bytes.readUIntLE(this.advance(size), size)
   }
@@ -69,7 +69,7 @@ export class ByteReader {
     return Number(this.u64())
   }
 
-  /** A view of the next bytes, not a copy. */
+  /** Returns the next bytes as a view, without copying them. */
   slice(size: number): Buffer {
     const start = this.advance(size)
     return this.bytes.subarray(start, start + size)

@@ -99,7 +99,7 @@ class Transaction {
     this.bytes = 0
     const outcome = new Outcome()
     for await (const events of rereadBinlog(this.file, this.position)) {
-      // The stream starts with events that describe the file, followed by the transaction's events.
+      // The first events only describe the binlog file. The transaction's events follow them.
       for (const { data } of events) if (!outcome.isDone) outcome.add(data)
       if (outcome.isDone) break
     }

@@ -22,7 +22,7 @@ export interface DumpOptions {
   readonly serverId: number
   /** How often an idle server sends a heartbeat. The connection is considered lost after three intervals. */
   readonly heartbeatMs: number
-  /** Whether to request the SQL statement that produced each row event. MariaDB sends it only on request. */
+  /** Whether to ask for the SQL statement behind each row event, which MariaDB omits by default. */
   readonly withStatements: boolean
   readonly charsets: Charsets
 }

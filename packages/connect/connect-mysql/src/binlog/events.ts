@@ -41,8 +41,8 @@ export type EventData =
       readonly committedUs: number
       readonly isStandalone: boolean
       /**
-       * MariaDB only: whether the next statement left its table unchanged, because a two-phase `ALTER TABLE` has only
-       * started or has failed.
+       * MariaDB only: whether the next statement left its table unchanged. This marks the start or failure of a
+       * two-phase `ALTER TABLE`.
        */
       readonly isWithoutEffect?: boolean
     }
@@ -94,7 +94,7 @@ export class EventDecoder {
     this.hasChecksums = hasChecksums
   }
 
-  /** Throws if the checksum is invalid. */
+  /** Decodes an event. Throws if its checksum is invalid. */
   read(bytes: Buffer): BinlogEvent {
     const reader = new ByteReader(bytes)
     const header = readHeader(reader)

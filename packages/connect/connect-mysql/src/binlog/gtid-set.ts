@@ -6,7 +6,7 @@ import { getOrInsert } from '@millrace/base'
  */
 export interface GtidSet {
   add(gtid: string): void
-  /** Whether it contains all transactions of the other set. */
+  /** Whether this set contains all transactions of the other set. */
   hasAll(other: GtidSet): boolean
   toString(): string
 }

@@ -4,9 +4,7 @@ import { type JsonNode, readJson } from './json.ts'
 const REPLACE = 0
 const INSERT = 1
 
-/**
- * The value after an update that is logged as a diff from the previous value (`binlog_row_value_options=PARTIAL_JSON`).
- */
+/** Applies JSON diffs to the previous value. MySQL logs such diffs with `binlog_row_value_options=PARTIAL_JSON`. */
 export function applyJsonDiffs(before: JsonNode, diffs: ByteReader): JsonNode {
   const copy = structuredClone(before)
   // Wrap the root in an array, so that a diff with the path `$` can replace the whole value.

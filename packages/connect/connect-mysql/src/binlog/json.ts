@@ -51,10 +51,7 @@ export function comparedJson(text: string): string {
     .replaceAll(QUERIED_BYTES, (_all, base64: string) => `"${base64.replaceAll('\\n', '')}"`)
 }
 
-/**
- * The index of the quote that closes a string. A regular expression would need a stack entry for each character of a
- * long one.
- */
+/** Returns the index of a string's closing quote. A regular expression could overflow the stack on a long string. */
 function endOfString(text: string, from: number): number {
   for (let end = text.indexOf('"', from); ; end = text.indexOf('"', end + 1)) {
     let backslashes = 0

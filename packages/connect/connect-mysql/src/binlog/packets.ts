@@ -4,7 +4,7 @@ import { asLostConnection } from '../server/errors.ts'
 
 const MAX_PAYLOAD_BYTES = 0xffffff
 
-/** A command to the server, with its packet header. */
+/** Adds the packet header to a command. */
 export function commandPacket(payload: Buffer): Buffer {
   const header = Buffer.alloc(4)
   header.writeUIntLE(payload.length, 0, 3)
@@ -12,9 +12,8 @@ export function commandPacket(payload: Buffer): Buffer {
 }
 
 /**
- * The packets that the server sends, without their headers. The socket is read only while the caller waits for more,
- * which applies backpressure to the server. Returns when the server closes the connection, and throws on an idle
- * timeout.
+ * Yields the server's packets without their headers. The socket is read only on demand, which applies backpressure to
+ * the server. Ends when the server closes the connection, and throws on an idle timeout.
  */
 export async function* packets(socket: Duplex, idleTimeoutMs: number): AsyncGenerator<readonly Buffer[], void, void> {
   const buffer = new PacketBuffer()

@@ -71,7 +71,7 @@ export interface RowChange {
   readonly after: RowValues | null
 }
 
-/** How the values of one version of a table are read. */
+/** The value readers for one version of a table. */
 export interface RowReader {
   readonly columns: readonly ValueReader[]
   /** The indexes of the JSON columns. */
@@ -103,7 +103,10 @@ function readRow(from: ByteReader, present: Buffer, columns: readonly ValueReade
 
 const HAS_DIFFS = 1
 
-/** Updates with `binlog_row_value_options=PARTIAL_JSON`: a JSON value may be a diff from the before image. */
+/**
+ * Decodes updates logged with `binlog_row_value_options=PARTIAL_JSON`, where a JSON value may be a diff from the before
+ * image.
+ */
 class PartialRows {
   private readonly table: RowReader
   /** The column readers, which return JSON values as trees so that diffs can be applied. */

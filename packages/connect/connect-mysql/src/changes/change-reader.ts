@@ -67,7 +67,6 @@ const SECOND = 1_000_000
 /** Converts binlog events to records, starting at a position. */
 export class ChangeReader {
   readonly snapshot: IncrementalSnapshot
-  /** The number of heartbeats so far. */
   heartbeats = 0
   private readonly deps: ReaderDeps
   private readonly cursor: LogCursor
@@ -283,8 +282,8 @@ export class ChangeReader {
     const source = (path: Path, snapshot: string): Row => this.buildSource(header, { path, snapshot, row: 0 })
     for (const table of tables)
       for await (const records of deps.replaced.resync(table, { coordinates, position, source })) {
-        // `CREATE TABLE … SELECT` precedes its rows. If any of those rows was delivered before a restart, so was the
-        // truncate event.
+        // Do not repeat the truncate event when resuming within `CREATE TABLE … SELECT`. The event precedes the rows,
+        // so it was delivered before the restart.
         if (cursor.isResumed) continue
         this.items.push(...(cursor.isWithinTransaction ? records : asTransaction(records)))
         if (this.items.length > 0) yield this.take()
@@ -337,7 +336,7 @@ export class ChangeReader {
     cursor.next(skipped === Infinity ? 0 : row)
   }
 
-  /** The signaling table, if the rows belong to it. */
+  /** Returns the event's table if it is the signaling table, and null otherwise. */
   private signals({ table }: RowsEvent): KnownTable | null {
     const known = this.tables.get(table)
     return known !== null && this.deps.events.signals.has(known.table.path) ? known : null

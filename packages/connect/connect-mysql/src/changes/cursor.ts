@@ -25,8 +25,8 @@ export class LogCursor {
   private readonly isMariaDb: boolean
   private done: GtidSet | null
   /**
-   * The resume position inside a partially delivered transaction. It is used once, for the transaction with the same
-   * GTID. If it has no GTID, it applies to the next transaction.
+   * The resume position inside a partially delivered transaction. It applies once: to the transaction with the same
+   * GTID or, without GTIDs, to the next transaction.
    */
   private partial: BinlogPosition | null
   private skipped: Skipped = NOTHING
@@ -72,7 +72,7 @@ export class LogCursor {
     return after.toString()
   }
 
-  /** How many rows of the next event were already delivered. Infinity if the whole event was. */
+  /** How many rows of the next event were already delivered, or Infinity for all of them. */
   get skippedRows(): number {
     if (this.skipped.rows > 0) return Math.max(0, this.skipped.rows - (this.rows ?? 0))
     const event = this.event ?? 0

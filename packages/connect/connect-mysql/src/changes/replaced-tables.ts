@@ -73,7 +73,7 @@ export class ReplacedTables {
     await this.deps.setStatus(null)
   }
 
-  /** Restarts the reread of a table that loses its key before its last chunk. */
+  /** Restarts an unfinished reread if the table has lost its key, because reading in chunks needs a key. */
   private async *onAltered(change: TableChange, cause: Cause): Records {
     if (!this.deps.rereads.has(change.path) || !(await this.isKeyless(change.path))) return
     yield* this.read(change, cause, { truncates: true, withRows: true })
@@ -81,7 +81,8 @@ export class ReplacedTables {
   }
 
   private async isKeyless(path: Path): Promise<boolean> {
-    // The lock waits for the statement to complete, because it reaches the binlog before its result is visible.
+    // A DDL statement reaches the binlog before its result is visible. Take the metadata lock to wait for it to
+    // complete.
     await lockMetadata(this.deps.catalog, path)
     const [now] = await readTables(this.deps.catalog, path)
     return now?.shape.key.length === 0
@@ -106,8 +107,8 @@ export class ReplacedTables {
     const isLocked = !catalog.isMariaDb && withRows && isKeyless
     await using view = await openView(this.deps, { tables: (database) => readTables(database, path), isLocked })
     const isCovered = await this.storeColumns(change, { view, coordinates: cause.coordinates, withRows })
-    // Also truncate when a keyless table is read again, because its rows would not overwrite those of the interrupted
-    // attempt.
+    // Also truncate before repeating an interrupted read of a keyless table. Without keys, the rows would be
+    // duplicated.
     if (truncates || (withRows && isKeyless && change.isRepeated))
       yield this.truncation(path, change.shape ?? view.tables[0]?.shape ?? versions.known(path), cause)
     if (!withRows && !(isCovered && snapshotFilter(context.config, events)(change))) return
@@ -123,11 +124,11 @@ export class ReplacedTables {
   }
 
   /**
-   * Stores the table's columns as the view sees them. Returns whether the view's rows supersede earlier changes, which
-   * are then skipped.
+   * Stores the table's columns as of the snapshot view. Returns whether to skip the table's changes from before the
+   * view, whose rows already reflect them.
    *
-   * That is the case if the columns of those changes are unknown, or if the table has no key by which consumers could
-   * detect duplicates.
+   * They are skipped if their columns are unknown, or if the table has no key by which consumers could detect
+   * duplicates.
    */
   private async storeColumns(
     { path, shape: known }: TableChange,
@@ -154,7 +155,7 @@ export class ReplacedTables {
     return this.records(table, { after: null, source: cause.source(path, 'false') }, cause)
   }
 
-  /** The record of a row, or a truncate event if there is no row. */
+  /** Builds the record for a row, or a truncate event if no row is given. */
   private records(
     table: CapturedTable,
     { after, source }: { readonly after: Row | null; readonly source: Row },

@@ -25,12 +25,12 @@ const DELAY_MS = 500
 const RETRY_MS = 3_000
 const STATUS_MS = 1_000
 
-/** The fields of an offset that `Rereads` has written. */
+/** Extracts the fields that belong to `Rereads` from an offset. */
 export function rereadFields(offset: SourceMap): SourceMap {
   return typeof offset[FIELD] === 'string' ? { [FIELD]: offset[FIELD] } : {}
 }
 
-/** The tables that are left to read at an offset. */
+/** Restores the state of the unfinished rereads from an offset. */
 export function rereadsAt(offset: SourceMap, log: Logger): IncrementalSnapshot {
   return new IncrementalSnapshot(JSON.parse(String(offset[FIELD] ?? '{}')) as SourceMap, log)
 }
@@ -39,8 +39,8 @@ export function rereadsAt(offset: SourceMap, log: Logger): IncrementalSnapshot {
  * Rereads replaced tables in chunks while streaming continues. This is an incremental snapshot that uses binlog
  * positions as watermarks instead of signals.
  *
- * A chunk includes all changes streamed before it was read. It is held until streaming reaches the position where the
- * binlog ended after the read, and rows that change in between are dropped from it.
+ * A chunk reflects all changes streamed so far. After it is read, the current end of the binlog becomes its high
+ * watermark. The chunk is held until streaming gets there, and rows that change in the meantime are dropped from it.
  */
 export class Rereads {
   /** The underlying incremental snapshot. The caller must notify it of changed rows and altered tables. */

@@ -59,7 +59,7 @@ const CHANGE = struct(
   VERSION,
 )
 
-/** A table as a DDL statement left it. */
+/** The state of a table after a DDL statement. */
 interface TableChange {
   readonly type: 'CREATE' | 'ALTER' | 'DROP'
   readonly path: Path

@@ -11,7 +11,7 @@ const WARNINGS = {
     'changes of a new table were skipped up to a snapshot of its rows, because their columns are unknown without binlog_row_metadata=FULL',
 }
 
-/** A warning names at most this many tables, the most recent ones. */
+/** The maximum number of tables named in a warning. The most recent ones are shown. */
 const MAX_NAMES = 10
 
 /**

@@ -33,7 +33,7 @@ export function errorCode(error: unknown): string {
   return (error as { readonly code?: string } | null)?.code ?? ''
 }
 
-/** Whether the connection failed, rather than the operation on it. */
+/** Whether the error is a connection failure rather than a failed statement. */
 function isConnectionLost(error: unknown): boolean {
   const { errno, message = '' } = (error ?? {}) as { readonly errno?: number; readonly message?: string }
   if (errorCode(error) === 'HANDSHAKE_SSL_ERROR') return BROKEN_HANDSHAKE.test(message)

@@ -10,8 +10,8 @@ export async function currentPosition(database: Database): Promise<BinlogPositio
 }
 
 /**
- * Like `currentPosition`, but cheap, because MariaDB need not search its file. The GTIDs may be a little ahead of the
- * position.
+ * A cheaper `currentPosition` that does not make MariaDB search its binlog file. The GTIDs may be slightly ahead of the
+ * file position.
  */
 export async function loggedEnd(database: Database): Promise<BinlogPosition> {
   if (!database.isMariaDb) return currentPosition(database)

@@ -1,5 +1,5 @@
-// A server writes a transaction into the binlog before other sessions can see it. In between it may sync a disk, or
-// wait for a semi-synchronous replica.
+// Helpers that wait for logged transactions to become visible. A server writes a transaction to the binlog before other
+// sessions can see it. In between, it may sync a disk or wait for a semi-synchronous replica.
 import { type Logger, pause } from '@millrace/connect'
 import { type BinlogPosition, isReached, startPosition } from '../binlog/position.ts'
 import type { Database } from './connection.ts'
@@ -18,8 +18,8 @@ const SHORT_WAIT_MS = 1_000
 const POLL_MS = 10
 
 /**
- * Begins a transaction, and returns a binlog position up to which it sees all changes. Set `hasLock` if the tables to
- * read are already locked.
+ * Begins a transaction that sees all changes up to the returned binlog position. Set `hasLock` if the tables to read
+ * are already locked.
  */
 export async function beginView(
   database: Database,
@@ -36,8 +36,8 @@ export async function beginView(
     return startPosition(file, position, await gtidsAt(database, { file, position, executed: '' }))
   }
   const position = await currentPosition(database)
-  // No wait is needed with GTIDs, which list only visible transactions, or with a lock, which already waited for
-  // commits.
+  // Wait only if there are neither GTIDs nor a lock. The GTID set lists only visible transactions, and taking the lock
+  // has already waited for pending commits.
   if (position.gtids === null && !hasLock) await awaitCommits(database, context)
   await begin()
   return position
@@ -80,7 +80,7 @@ async function awaitCommits(database: Database, context: WaitContext): Promise<v
 /** The XA transactions that are prepared. Their rows are in the binlog, but not visible until they are committed. */
 export async function preparedTransactions(database: Database): Promise<readonly string[]> {
   const rows = await database.rows<{ readonly data: unknown }>('XA RECOVER').catch((error: unknown) => {
-    // MySQL lists them only for users with the XA_RECOVER_ADMIN privilege.
+    // MySQL lists XA transactions only for users with the XA_RECOVER_ADMIN privilege.
     if (['ER_XAER_RMERR', 'ER_SPECIFIC_ACCESS_DENIED_ERROR'].includes(errorCode(error))) return []
     throw error
   })
@@ -122,15 +122,15 @@ async function waitFor(isDone: () => Promise<boolean>, { signal }: WaitContext, 
   return true
 }
 
-/** Returns a check for whether all currently listed transactions have left the list. */
+/** Lists transactions now, and returns a function that checks whether all of them have finished. */
 async function completionCheck(list: () => Promise<readonly string[]>): Promise<() => Promise<boolean>> {
   const first = new Set(await list())
   return async () => first.size === 0 || !(await list()).some((transaction) => first.has(transaction))
 }
 
 /**
- * Returns a check for whether the commits now in progress have completed. Without GTIDs, commits cannot be identified,
- * only counted.
+ * Returns a function that checks whether the commits now in progress have completed. Without GTIDs, it can only count
+ * commits, not identify them.
  */
 export async function commitsInProgress(database: Database): Promise<() => Promise<boolean>> {
   if (!(await usesGtids(database))) {

@@ -4,7 +4,7 @@ import { quotedName } from '../tables/catalog.ts'
 import type { ColumnShape, TableShape } from '../tables/shape.ts'
 import { selectList } from './columns.ts'
 
-/** The SQL to read a key column as text, and to compare the column with such a text. */
+/** The SQL fragments that read a key column as text, and compare the column with a value read that way. */
 interface KeyColumn {
   readonly compared: string
   readonly text: string
@@ -37,7 +37,7 @@ function keyColumn({ name, type }: ColumnShape): KeyColumn {
   return { compared: column, text: column, literal: (value) => `_utf8mb4 ${toHex(value, 'utf8')}` }
 }
 
-/** A condition for the rows with these keys. */
+/** Builds an SQL condition that matches the rows with these keys. */
 export function amongKeys({ columns, key }: TableShape, keys: readonly RowKey[]): string {
   const parts = key.flatMap((name) => columns.find((column) => column.name === name) ?? []).map(keyColumn)
   const rows = keys.map((values) => `(${parts.map(({ literal }, at) => literal(values[at] ?? '')).join()})`)

@@ -90,8 +90,8 @@ export class Snapshot {
   }
 
   /**
-   * Whether the snapshot may have missed a table's rows, because the statement replaced the table after the snapshot
-   * began but before it was read.
+   * Whether the statement ran between the start of the snapshot and the end of this table's read. If it replaced the
+   * table, the snapshot may have missed rows.
    */
   hasMissed(path: Path, statement: BinlogCoordinates): boolean {
     const end = this.ends.get(path.join('.'))
@@ -140,8 +140,8 @@ export class Snapshot {
   }
 
   /**
-   * Returns the position where streaming starts. After an interrupted snapshot, this is that snapshot's position,
-   * because it may have emitted rows that have since been deleted.
+   * Returns the position where streaming starts. If an earlier snapshot was interrupted, streaming starts at its
+   * position, so that deletes of the rows it emitted are not missed.
    */
   private async start(database: Database): Promise<BinlogPosition> {
     const { since, context } = this.deps

@@ -60,7 +60,7 @@ function missingColumnsError(path: Path, cause: Error): Error {
   })
 }
 
-/** Reads the columns only once the table is locked against DDL, so that they match the rows. */
+/** Locks a table against DDL, then reads its columns and rows. The lock ensures that they match. */
 async function* heldRows(
   database: Database,
   path: Path,

@@ -36,7 +36,7 @@ interface Draft {
   readonly keys: (() => void)[]
 }
 
-/** What a table looks like after `CREATE TABLE` with these parts. */
+/** Returns the table structure that `CREATE TABLE` with these definitions produces. */
 export function createdShape(parts: readonly (readonly Token[])[], charset: string | null): TableShape | null {
   if (parts.length === 0) return null
   const added = parts.map((part) => [{ kind: 'word', text: 'ADD' } as const, ...part])
@@ -45,8 +45,8 @@ export function createdShape(parts: readonly (readonly Token[])[], charset: stri
 }
 
 /**
- * A table after `ALTER TABLE` with these clauses. A column's character set is null if it inherits an unknown table
- * default.
+ * Returns a table's structure after these `ALTER TABLE` clauses. A column's character set is null if it inherits an
+ * unknown table default.
  */
 export function applyAlter(shape: TableShape, clauses: readonly (readonly Token[])[]): TableShape {
   const columns = shape.columns.map((column): DraftColumn => ({ old: column.name, now: column }))
@@ -100,8 +100,8 @@ function skipColumn(from: Tokens): boolean {
 }
 
 /**
- * The keywords that start something other than a column. On their own, `period`, `system` and `vector` are valid column
- * names.
+ * The keywords that start a definition other than a column. `period`, `system` and `vector` alone do not count, because
+ * they are valid column names.
  */
 const NO_COLUMN = [
   'INDEX',
@@ -180,13 +180,13 @@ function setKey(draft: Draft, from: Tokens): void {
   for (const column of draft.key) column.now = { ...column.now, isOptional: false }
 }
 
-/** A table without a primary key is identified by its first unique key on NOT NULL columns. */
+/** Handles a new unique index. It becomes the table's key if there is none yet and all its columns are NOT NULL. */
 function addUnique(draft: Draft, from: Tokens): void {
   const columns = keyColumns(draft, from)
   if (draft.key.length === 0 && columns.every(({ now }) => !now.isOptional)) draft.key = columns
 }
 
-/** Column names in statements are case-insensitive. */
+/** Finds a column by name, ignoring case as the server does. */
 function columnIndex(columns: readonly DraftColumn[], name: string): number {
   return columns.findIndex(({ now }) => now.name.toLowerCase() === name.toLowerCase())
 }
@@ -262,7 +262,7 @@ function changeCharset(draft: Draft, from: Tokens): void {
   draft.charset = found === 'default' ? null : found
   if (!converts) return
   const { charset } = draft
-  // Defer the conversion, so that it includes columns that the same statement adds.
+  // Defer the conversion, so that it also covers columns added later in this statement.
   draft.keys.push(() => {
     for (const column of draft.columns) {
       const { name } = parseType(column.now.type)

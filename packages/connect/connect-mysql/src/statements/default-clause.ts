@@ -52,7 +52,7 @@ function fromBytes(bytes: Buffer, type: SqlType): string {
   return bytes.toString(hasBinaryDefault(type) ? 'latin1' : 'utf8')
 }
 
-/** The bytes of `0x6162` or `0b101`. */
+/** Decodes a hex or binary literal, such as `0x6162` or `0b101`. */
 function literalBytes(literal: string): Buffer {
   const digits = literal.slice(2)
   return hexBytes(/^0x/i.test(literal) ? digits : BigInt(`0b0${digits}`).toString(16))

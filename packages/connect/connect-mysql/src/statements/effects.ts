@@ -18,7 +18,7 @@ import { Tokens } from './tokens.ts'
 export interface Effect {
   readonly kind: 'altered' | 'created' | 'moved' | 'refilled' | 'reduced' | 'gone'
   readonly path: Path
-  /** The table that the columns come from, by its name before the statement. */
+  /** The table that supplies the columns, under the name that it had before the statement. */
   readonly from: Path | null
   /** Derives the new columns from those of `from`; null if they are unknown. */
   readonly shape: (before: TableShape | null) => TableShape | null

@@ -7,8 +7,8 @@ const MODIFIERS = ['LOW_PRIORITY', 'HIGH_PRIORITY', 'DELAYED', 'QUICK', 'IGNORE'
 const AFTER_TABLE = ['SET', 'WHERE', 'ORDER', 'LIMIT', 'PARTITION', 'RETURNING', 'FOR']
 
 /**
- * The table whose rows a statement changes: `unknown` if its text is ambiguous, and null if it changes no rows. Such
- * statements are in the binlog instead of the rows when a session has `binlog_format=STATEMENT` or `MIXED`.
+ * Returns the table whose rows a statement changes, `unknown` if that is ambiguous, or null if it changes no rows.
+ * Sessions with `binlog_format=STATEMENT` or `MIXED` log such statements instead of row events.
  */
 export function changedTable(sql: string, database: string, runsComment: RunsComment): Path | 'unknown' | null {
   const from = new Tokens(tokenize(sql.slice(0, 10_000), runsComment))

@@ -35,7 +35,7 @@ export interface Dialect {
   readonly hasLowercaseNames?: boolean
 }
 
-/** The statement of an event, with names as the server stores them; null if it changes no table. */
+/** Parses a query event's statement, and normalizes names as the server does. Returns null if it changes no table. */
 export function parseQueryEvent(
   query: { readonly sql: string; readonly database: string; readonly hasLiteralBackslashes?: true },
   { runsComment, hasLowercaseNames }: Dialect,
@@ -47,7 +47,7 @@ export function parseQueryEvent(
 
 const CHANGING = /\b(?:create|alter|drop|rename|truncate)\b/i
 
-/** Parses a statement that was run in a database; null if it changes no table. */
+/** Parses a statement, with `database` as the default database. Returns null if it changes no table. */
 export function readStatement(sql: string, database: string, runsComment: RunsComment): Statement | null {
   if (!CHANGING.test(sql.slice(0, 10_000))) return null
   const from = new Tokens(tokenize(sql, runsComment))
@@ -141,10 +141,7 @@ function rename(from: Tokens, table: () => Path): Statement {
   return { kind: 'rename', pairs }
 }
 
-/**
- * With `lower_case_table_names=1` the server stores database and table names in lowercase, however a statement spells
- * them.
- */
+/** Lowercases a statement's database and table names, as the server does with `lower_case_table_names=1`. */
 export function withLowercaseNames(statement: Statement): Statement {
   const lowercase = ([database, table]: Path): Path => [database.toLowerCase(), table.toLowerCase()]
   switch (statement.kind) {

@@ -52,7 +52,7 @@ function rowAfter(table: CapturedTable, before: RowValues | null, after: RowValu
   )
 }
 
-/** How to decode the rows that follow a table map. */
+/** Creates the decoder for the rows that follow a table map. */
 export function rowReader(shape: TableShape, map: TableMap, charsets: Charsets): RowReader {
   const columns = map.columns.map((mapped, at) => {
     const column = shape.columns[at]

@@ -33,7 +33,7 @@ const SRID_BYTES = 4
 const X_AT = 5
 const Y_AT = 13
 
-/** MySQL stores the SRID before the well-known binary (WKB) data; 0 means none. */
+/** Converts geometry values. MySQL stores the SRID (0 for none), followed by well-known binary (WKB). */
 export function geometryType(name: string): ValueType<Buffer> {
   const parts = (bytes: Buffer): { readonly wkb: Buffer; readonly srid: number | null } => ({
     wkb: bytes.subarray(SRID_BYTES),

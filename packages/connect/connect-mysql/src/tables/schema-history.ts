@@ -21,7 +21,8 @@ export interface Version extends TableShape {
   /** Set if another connector read the binlog up to here, so the topic may already have rows for this table name. */
   readonly isAssumed?: true
   /**
-   * Set if the table's rows were reread at `since`. They supersede all its changes between this position and `since`.
+   * Set if the table was reread at `since`. The changes between `covers` and `since` are then skipped, because the
+   * reread rows reflect them.
    */
   readonly covers?: BinlogCoordinates
 }
@@ -71,7 +72,6 @@ export class SchemaHistory {
     return Array.from(this.tables.keys(), parsePath)
   }
 
-  /** Returns all versions of a table. */
   of(path: Path): readonly Version[] {
     return this.tables.get(path.join('.')) ?? []
   }
@@ -115,8 +115,8 @@ export class SchemaHistory {
   }
 
   /**
-   * Called when GTID tracking starts. Gives earlier versions an empty GTID set, so that they still count as earlier on
-   * a server with different file numbers.
+   * Called when GTID tracking starts. Gives the existing versions an empty GTID set, so that they still sort first
+   * after a failover to a server with different binlog file numbers.
    */
   beginGtids(coordinates: BinlogCoordinates): void {
     const isEarlier = ({ since }: Version): boolean => since.gtids === null && isReached(since, coordinates)

@@ -128,7 +128,7 @@ const STORED: Readonly<Record<string, string>> = {
   inet4: 'string',
 }
 
-/** How the server stores the type, in a form that can be compared with {@link storedAs}. */
+/** Returns a type's storage format, for comparison with the result of {@link storedAs}. */
 export function storageType(type: SqlType): string {
   const [first = 0, second = 0] = type.sizes
   if (type.name === 'decimal') return `decimal ${first} ${second}`
@@ -146,8 +146,8 @@ const OLD_TIMES: Readonly<Record<number, string>> = {
 }
 
 /**
- * How a column in a table map is stored. MariaDB's compressed columns are treated like ordinary ones, but have one more
- * byte.
+ * Returns the storage format of a column in a table map. MariaDB's compressed columns count as ordinary columns,
+ * although they have an extra byte.
  */
 export function storedAs({ type, meta }: MappedColumn): string {
   if (type === TYPE.varcharCompressed) return 'varchar'

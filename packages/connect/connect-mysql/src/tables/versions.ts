@@ -94,7 +94,7 @@ export class TableVersions {
     this.history.beginGtids(coordinates)
   }
 
-  /** Records that a table's rows, which were read at `to`, supersede its changes after `from`. */
+  /** Records that a table was reread at `to`, so that its changes between `from` and `to` are skipped. */
   cover(
     path: Path,
     shape: TableShape | null,
@@ -167,7 +167,7 @@ export class TableVersions {
     })
   }
 
-  /** The last version before the statement that ends at a position. */
+  /** Returns a table's version just before the statement that ends at `coordinates`. */
   private before(path: Path, coordinates: BinlogCoordinates): Version | undefined {
     return this.history.until(path, coordinates).findLast(({ since }) => !isSameCoordinates(since, coordinates))
   }
@@ -217,8 +217,8 @@ function isSameShape(one: TableShape, other: TableShape): boolean {
 }
 
 /**
- * The candidate versions for rows after a statement, the likeliest first: the current table, or the one derived from
- * the statement.
+ * Returns the table versions that may apply after a DDL statement, likeliest first. The candidates are the current
+ * table and the version derived from the statement.
  */
 function candidates(
   current: TableShape | null,
@@ -230,8 +230,9 @@ function candidates(
   // take the key from the server, which alone knows which unique index it uses.
   if (hasSameColumns(current, expected))
     return [expected.hasPrimaryKey ? expected : { ...toShape(expected), key: current.key }, current]
-  // Usually prefer the version derived from DDL. The current table may be a later version with the same storage types,
-  // or have newer defaults. It wins only if the binlog has column names and its unique key is needed.
+  // Prefer the version derived from DDL, because the current table may be a later version that also fits the table map.
+  // The exception is a table without a primary key when the binlog has column names: only the current table shows which
+  // unique key applies.
   return map.key === null || expected.hasPrimaryKey ? [expected, current] : [current, expected]
 }
 

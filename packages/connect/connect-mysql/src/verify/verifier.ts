@@ -17,7 +17,7 @@ type Context = SourceContext<MySqlConfig>
 
 const LOCK_SECONDS = 60
 
-/** Reads the tables of a connector for a verification. */
+/** Reads the connector's tables for `millrace connector verify`. */
 export class MySqlVerifier implements SourceVerifier {
   readonly repairProblem: string | null
   readonly comparedJson = comparedJson

@@ -37,9 +37,8 @@ export interface ReaderDeps extends LoggedTablesDeps {
 }
 
 /**
- * The records of the last change, held back until it is known whether they end their transaction. They are returned
- * together because they have no position between them: after a crash or a lost connection, a partial delivery would be
- * duplicated.
+ * The records of the last change, held back until it is known whether they end the transaction. They must be returned
+ * together: a restart cannot resume between them, so a partial delivery would cause duplicates.
  */
 interface HeldChange {
   readonly records: readonly SourceRecord[]
@@ -78,7 +77,7 @@ export class ChangeReader {
     const { config, position } = deps
     this.deps = deps
     this.cursor = new LogCursor(position)
-    // -1 forces an offset to be reported. Without a snapshot, no record would otherwise store the list of tables.
+    // -1 forces an initial offset, which stores the table list even if there is no snapshot record to carry it.
     this.reportedLsn = position.tables === undefined ? position.committed : -1
     this.tables = new LoggedTables(deps, position)
     this.snapshot = new IncrementalSnapshot(position.progress, deps.log)

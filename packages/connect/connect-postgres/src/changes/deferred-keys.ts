@@ -1,8 +1,9 @@
-// With a deferrable key, `UPDATE steps SET place = place + 1` moves row 1 to key 2 before row 2 has left it. The usual
-// delete event for the old key of row 2 would then remove row 1 from every copy of the table.
+// With a deferrable key, two rows can briefly share a key: `UPDATE steps SET place = place + 1` moves row 1 to key 2
+// while row 2 is still there. The usual delete event for row 2's old key would then remove row 1 from every downstream
+// copy.
 //
-// If a row takes a key and leaves it again, the WAL does not show whether another row has had that key all along. Such
-// a key is suspect: it gets its delete event, and is then read from the table.
+// If a row moves to a key and away again, the WAL does not show whether another row still has that key. Such a key is
+// called suspect. It gets its delete event, and is then reread from the table.
 import { isDeepStrictEqual } from 'node:util'
 import { serialize } from 'node:v8'
 import { getOrInsert } from '@millrace/base'
@@ -18,7 +19,7 @@ const KEY_OVERHEAD_BYTES = 200
 const MAX_SUSPECTS = 10_000
 
 interface WrittenKey {
-  /** The rows that the transaction has written and that still have the key, in the order of their changes. */
+  /** The rows written by this transaction that currently have this key, in the order of their changes. */
   readonly rows: Row[]
   /**
    * Whether `rows` lists every row with this key. That is known once the transaction has changed the key's original
@@ -107,7 +108,7 @@ export class DeferredKeys {
 
   private writtenTable(name: string, events: TableEvents): WrittenTable {
     const table = getOrInsert(this.written, name, () => ({ events, keys: new Map(), hasForgotten: false }))
-    // Rows of different table versions cannot be compared.
+    // Forget the tracked rows after a schema change, because rows of different table versions cannot be compared.
     if (table.events !== events) forget(table)
     table.events = events
     if (this.bytes > MAX_BYTES) {

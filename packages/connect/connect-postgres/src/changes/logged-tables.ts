@@ -83,8 +83,8 @@ export class LoggedTables {
     const { table, name } = description
     const { overlap } = this.deps
     const isRepeated = commitLsn < overlap.lsn
-    // Changes from before the snapshot converge on its rows only if the topic gets all of them. So note when they are
-    // logged under a different table name.
+    // A replay of changes from before the snapshot restores the snapshot's rows only if the topic gets every change. So
+    // record it if a replayed change has a different table name, and thus misses the topic.
     if (isRepeated) this.topics.leave(id, name)
     else this.topics.observeChange(id, name, description)
     if (name === null) return table
@@ -175,8 +175,8 @@ class EnumLabels {
   }
 
   /**
-   * Records a row's labels, and returns whether any is new. A label counts as new only once, because the catalog will
-   * never list it if it has since been renamed.
+   * Records a row's enum labels, and returns whether any is new. Each label is reported only once, because a label that
+   * has since been renamed will never appear in the catalog.
    */
   add(row: Row | null): boolean {
     let isNew = false

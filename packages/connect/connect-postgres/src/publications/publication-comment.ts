@@ -14,12 +14,12 @@ interface FoundPublication {
   readonly comment: string | null
 }
 
-/** The comment of a publication; undefined if it does not exist. */
+/** Returns a publication's comment, or undefined if the publication does not exist. */
 export async function readComment(sql: Client, publication: string): Promise<string | null | undefined> {
   return (await find(sql, publication))?.comment
 }
 
-/** The prefix of the comment of a publication that a connector manages. */
+/** Returns the comment prefix that marks a publication as managed by the connector with this slot. */
 export function ownerText(slot: string): string {
   return `${OWNER} ${slot}`
 }

@@ -49,7 +49,7 @@ export function readOrigin(reader: ByteReader): { readonly originLsn: number; re
   return { originLsn: reader.int64(), origin: reader.text() }
 }
 
-/** A Relation message, which describes a table. */
+/** Reads a Relation message, which describes a table. */
 export function readTable(reader: ByteReader): LoggedTable {
   const id = reader.uint32()
   const path = [reader.text() || 'pg_catalog', reader.text()] as const

@@ -65,7 +65,7 @@ export function toOffset(position: Position): SourceMap {
   return offset
 }
 
-/** The offset of a record of a snapshot that is not complete. After a restart, the snapshot starts again. */
+/** Returns the offset for records of an unfinished snapshot. A task that restarts from it repeats the snapshot. */
 export function snapshotOffset(position: Position): SourceMap {
   const { lsn_commit: _, lsn_proc: __, ...rest } = toOffset(position)
   return { ...rest, snapshot: 'INITIAL', last_snapshot_record: false, snapshot_completed: false }

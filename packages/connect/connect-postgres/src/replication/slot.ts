@@ -49,10 +49,7 @@ export async function findSlot(sql: Client, name: string): Promise<Slot | null> 
   }
 }
 
-/**
- * Keeps a slot without a consumer from reaching its idle timeout. Advancing it to its current position resets the
- * timer.
- */
+/** Resets the idle timeout of a slot that has no consumer, by advancing the slot to its current position. */
 export async function keepSlot(sql: Client, name: string): Promise<void> {
   await sql.query(
     queryWithTimeout(
@@ -78,7 +75,7 @@ export async function identifySystem(replication: Client): Promise<Server> {
 }
 
 export interface CreatedSlot {
-  /** The snapshot has what was committed before this LSN, and the slot sends what is committed after it. */
+  /** The LSN that separates snapshot and stream. Earlier commits are in the snapshot, and the slot sends later ones. */
   readonly start: number
   /**
    * The name of the exported snapshot. Other transactions can import it until this connection runs its next command.
@@ -105,7 +102,7 @@ export async function createSlot(
   return { start: parseLsn(row.consistent_point), snapshot: row.snapshot_name }
 }
 
-/** Describes which transactions another process waits for; null if it does not wait. */
+/** Describes the transactions that block a backend process, or returns null if it is not blocked. */
 export async function describeBlockers(sql: Client, pid: number): Promise<string | null> {
   const { rows } = await sql.query<{ pid: number; since: Date | null }>(
     'SELECT pid, xact_start AS since FROM pg_stat_activity WHERE pid = ANY (pg_blocking_pids($1)) ORDER BY xact_start',
@@ -117,8 +114,8 @@ export async function describeBlockers(sql: Client, pid: number): Promise<string
 }
 
 /**
- * Returns the reason why the slot lacks changes after a position, or null if it has them all. Rejects with a retriable
- * error while a standby is behind the position.
+ * Checks that the slot still has all changes after a position. Returns null if so, and otherwise the reason. Rejects
+ * with a retriable error while a standby is behind the position.
  */
 export async function gapAfter(
   position: Position,
@@ -133,7 +130,7 @@ export async function gapAfter(
   if (identity === null) return null
   if (identity.systemId !== server.systemId)
     return `the offset is from the database system ${identity.systemId}, and this is ${server.systemId}`
-  // A restarted standby accepts connections before it has replayed all the WAL that it had already sent, so retry.
+  // Retry, because a restarted standby accepts connections before it has replayed all the WAL that it sent earlier.
   if (server.end < position.committed && server.isStandby)
     throw new LostConnection(`The standby is at ${formatLsn(server.end)}, and has not reached the offset ${at} yet.`)
   if (server.end < position.committed) return `the WAL ends at ${formatLsn(server.end)}, before the offset ${at}`

@@ -70,7 +70,7 @@ export class CopyReader implements Submittable {
     this.wake()
   }
 
-  /** Sends a message to the server, which START_REPLICATION allows. */
+  /** Sends a message to the server. Only a START_REPLICATION stream allows this. */
   send(message: Buffer): void {
     if (this.result === null) (this.connection as CopyConnection | null)?.sendCopyFromChunk(message)
   }

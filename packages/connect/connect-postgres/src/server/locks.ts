@@ -15,8 +15,8 @@ export const SHORT_LOCKS = `SET LOCAL lock_timeout = ${SHORT_LOCK_MS}`
 export const IDLE_TIMEOUT = 'SET LOCAL idle_in_transaction_session_timeout = 1000'
 
 /**
- * Runs `work` in a transaction with short lock timeouts that does not wait for synchronous standbys, so it blocks
- * nobody for long. Returns null if a lock is unavailable.
+ * Runs `work` in a transaction that blocks other sessions only briefly: it uses short lock timeouts, and does not wait
+ * for synchronous standbys. Returns null if a lock is unavailable.
  */
 export async function unlessLocked<Result>(sql: Client, work: () => Promise<Result>): Promise<Result | null> {
   await sql.query(queryWithTimeout(`BEGIN; ${SHORT_LOCKS}; SET LOCAL synchronous_commit = local`))

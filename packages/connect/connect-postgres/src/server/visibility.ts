@@ -1,5 +1,5 @@
-// PostgreSQL writes a commit to the WAL, and waits for the disk and for synchronous standbys, before the changes become
-// visible. It holds its locks until then.
+// A commit is in the WAL before its changes are visible. In between, PostgreSQL waits for the disk and for synchronous
+// standbys, and the transaction keeps its locks.
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Client } from 'pg'
 import { queryWithTimeout } from './connection.ts'
@@ -21,8 +21,8 @@ export async function unseenTransactions(sql: Client): Promise<(transaction: num
 }
 
 /**
- * Returns the transactions that may already be in the WAL but are not visible yet. It must also work for users who may
- * not see other sessions' activity.
+ * Returns the transactions that may already be in the WAL but are not visible yet. The query needs no privilege to see
+ * other sessions' activity.
  */
 export async function committingTransactions(sql: Client): Promise<readonly number[]> {
   const { rows } = await sql.query<{ id: string }>(

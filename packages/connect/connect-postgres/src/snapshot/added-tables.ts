@@ -302,7 +302,8 @@ export class AddedTables {
     log.tables.deferred.clearSuspects(tableKey(open.table.path))
     if (!open.isPartial) {
       log.tables.topics.follow(open.table)
-      // Wait for a later LSN, because the offsets before and after the table's last row have the same LSN.
+      // Require an offset past this LSN. The LSN itself does not prove that the last row is stored, because earlier
+      // rows carry it too.
       this.unconfirmed = [...this.unconfirmed, { id: open.table.id, lsn: log.position.committed + 1 }]
     }
     log.noteTables()

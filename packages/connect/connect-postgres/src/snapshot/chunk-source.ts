@@ -46,7 +46,7 @@ interface OpenTable {
 interface Shape {
   /** The table with all its columns, published or not. */
   readonly table: LoggedTable
-  /** A token that changes whenever the publications, or their entries for the table, change. */
+  /** A token that changes whenever the publications or their entries for this table change. */
   readonly publications: unknown
 }
 

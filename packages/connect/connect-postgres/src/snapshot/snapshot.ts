@@ -65,7 +65,7 @@ interface AllTables {
 }
 
 interface AddedTable {
-  /** The only table to read: one that was added after streaming of the other tables began. */
+  /** The single table to read, which was added after streaming began. */
   readonly later: PublishedTable
 }
 
@@ -82,7 +82,7 @@ interface OpenTable {
 
 /** Reads all rows as of one point in time, table by table. `bufferBytes` limits its memory. */
 export class Snapshot {
-  /** The task status: what it is reading. */
+  /** The task's status text, which names the table being read. */
   status = 'starting the snapshot'
   /** Whether all rows have been returned. */
   isComplete = false
@@ -213,8 +213,8 @@ export class Snapshot {
       )
       return null
     }
-    // Emit the rows under the name that the table had at the snapshot. A new name gets them when streaming reaches the
-    // rename.
+    // Emit the rows under the table's name at the time of the snapshot. If it was renamed since, the new topic gets the
+    // rows when streaming reaches the rename.
     const { path } = chosen
     this.status = `snapshot: reading ${path.join('.')} after ${this.marked.count} rows`
     const described = await describeTable(present, chosen)
@@ -310,7 +310,10 @@ async function currentReader(owner: ConnectContext, table: PublishedTable): Prom
   }
 }
 
-/** The files of a table and its partitions, as the connection sees them. A table that is rewritten gets new ones. */
+/**
+ * Returns the file nodes of a table and its partitions, as this connection sees them. They change when the table is
+ * rewritten.
+ */
 async function readFileNodes(sql: Client, { id }: PublishedTable): Promise<string> {
   const { rows } = await sql.query<{ files: string }>(
     `SELECT string_agg(oid || ':' || relfilenode, ' ' ORDER BY oid) AS files FROM pg_class

@@ -29,7 +29,7 @@ export interface CatalogState {
   /** The captured tables. */
   readonly tables: readonly CurrentTable[]
   readonly options: PartitionOptions
-  /** The tables that are not yet in the right one of the connector's publications, or are still unread. */
+  /** The tables that are missing from their intended publication, or whose rows are still unread. */
   readonly misplaced: readonly Placement[]
 }
 
@@ -40,7 +40,8 @@ export interface UnreadTable extends Pick<TableRequest, 'table' | 'publish'> {
 }
 
 /**
- * Compares the database's tables with those that the topics were filled from, to find tables whose rows are missing.
+ * Finds tables whose rows are missing from their topics, by comparing the catalog with the tables that the topics were
+ * filled from.
  */
 export class TableSearch {
   private readonly deps: SearchDeps

@@ -15,7 +15,7 @@ export interface TableRequest {
   readonly publish: (() => Promise<void>) | null
 }
 
-/** A connection that sees the changes of a table that were committed before `lsn`, and no others. */
+/** A connection whose snapshot has exactly those changes to a table that committed before `lsn`. */
 export interface TableSnapshot {
   readonly reader: Client
   readonly lsn: number
@@ -104,8 +104,8 @@ async function fromSlot(owner: ConnectContext, { lockMs }: TableRequest, begin: 
 }
 
 /**
- * Returns the end of the WAL. It also assigns a transaction ID, so that the commit advances the WAL past this position,
- * which may not be flushed yet.
+ * Returns the current end of the WAL, which may not be flushed yet. It also allocates a transaction ID, so that the
+ * resulting commit record lets streaming advance past that position.
  */
 export async function markLog(sql: Client): Promise<number> {
   const { rows } = await sql.query<{ lsn: string }>(

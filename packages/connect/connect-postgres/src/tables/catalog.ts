@@ -28,7 +28,7 @@ export interface LoggedTable {
   readonly columns: readonly LoggedColumn[]
 }
 
-/** The key that a table had at the last position. */
+/** A table's key as of the last streamed position. */
 export interface EarlierKey {
   readonly columns: readonly string[]
   /** The transaction that is currently being streamed. */
@@ -186,8 +186,8 @@ function resolveKey(table: LoggedTable, present: Present, earlier: EarlierKey | 
 }
 
 /**
- * Whether the earlier key still applies, because the change predates the table's current key or the removal of its key.
- * Transaction IDs are compared with 32-bit wraparound.
+ * Whether the earlier key applies to this change. It does if the change was made before the key was replaced or
+ * dropped. Transaction IDs are compared with 32-bit wraparound.
  */
 function isValid({ transaction, isFirst }: EarlierKey, { key, isGone }: Present): boolean {
   if (isGone || key === undefined) return isGone || isFirst

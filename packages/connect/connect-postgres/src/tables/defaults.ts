@@ -5,9 +5,7 @@ import type { ColumnType, PostgresType } from './column-types.ts'
 const CONSTANT = /^\(*(?:'((?:[^']|'')*)'|(-?[\d.]+))\)*(?:::(?:[\w. ]|"[^"]*"|\([\d,]+\))+\)*)*$/
 const FUNCTION = /^\(?[\w.]+\(.*\)|^(?:current_(?:timestamp|time|date)|localtime(?:stamp)?)$/is
 
-/**
- * The schema default for a computed column default, such as `now()` or the next number of a sequence, as in Debezium.
- */
+/** The placeholder defaults that Debezium puts in the schema for computed defaults, such as `now()` or a sequence. */
 const COMPUTED: Readonly<Record<string, string>> = {
   bool: 'f',
   int2: '0',

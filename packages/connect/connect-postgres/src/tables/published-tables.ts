@@ -105,7 +105,7 @@ export function isOfOtherTable(error: unknown): boolean {
   return error instanceof DatabaseError && error.message.includes(OTHER_TABLE)
 }
 
-/** Whether the table's name still refers to it now, regardless of the connection's snapshot. */
+/** Whether the table still has this name in the current catalog, regardless of the connection's snapshot. */
 export async function hasName(sql: Client, table: Pick<PublishedTable, 'id' | 'path'>): Promise<boolean> {
   const { rows } = await sql.query<{ id: number | null }>('SELECT to_regclass($1)::oid AS id', [qualifiedName(table)])
   return rows[0]?.id === table.id

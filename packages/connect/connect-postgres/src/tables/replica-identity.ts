@@ -1,4 +1,4 @@
-/** The SQL condition that a table has an index that identifies its rows in the WAL. */
+/** The SQL condition that a table has a replica identity index. */
 export const IDENTITY_INDEX = (table: string): string =>
   `EXISTS (SELECT 1 FROM pg_index WHERE indrelid = ${table}.oid AND indisvalid AND indimmediate
      AND CASE ${table}.relreplident WHEN 'd' THEN indisprimary WHEN 'i' THEN indisreplident ELSE false END)`

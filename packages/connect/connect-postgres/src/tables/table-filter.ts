@@ -5,7 +5,7 @@ import { queryWithTimeout } from '../server/connection.ts'
 import { IS_USER_TABLE } from './catalog.ts'
 import type { CurrentTable } from './current-tables.ts'
 
-/** Whether a table is captured. */
+/** Returns a predicate for the captured tables. */
 export function tableFilter(
   config: PostgresConfig,
   events: ChangeEvents,

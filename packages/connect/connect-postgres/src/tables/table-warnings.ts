@@ -3,7 +3,7 @@ import type { Logger } from '@millrace/connect'
 /** The maximum number of tables named in the status. */
 const MAX_NAMES = 10
 
-/** Warns in the log and the status about topics whose replay would not reproduce their tables. */
+/** Warns, in the log and the task status, about topics that no longer match their tables. */
 export class TableWarnings {
   private readonly log: Logger
   private former: readonly string[] = []

@@ -42,8 +42,8 @@ export class TopicTables {
   private written: string | null
 
   /**
-   * `text` is null for offsets from Debezium and earlier releases. The current tables are then assumed to match their
-   * topics.
+   * Restores the mapping from an offset. `text` is null for offsets from Debezium and earlier releases, in which case
+   * the topics are assumed to match the current tables.
    */
   constructor(text: string | null) {
     this.written = text

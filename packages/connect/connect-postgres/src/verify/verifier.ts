@@ -29,7 +29,7 @@ const PLAIN_TABLES = `SELECT nspname AS schema, relname AS name FROM pg_class JO
 
 type Context = SourceContext<PostgresConfig>
 
-/** Reads the tables of a connector for a verification. It leaves the slot and the publications as they are. */
+/** Reads the connector's tables for `millrace connector verify`. It does not modify the slot or the publications. */
 export class PostgresVerifier implements SourceVerifier {
   readonly repairProblem: string | null
   readonly placeholder: string
@@ -60,7 +60,7 @@ export class PostgresVerifier implements SourceVerifier {
     const names = new Set(published.map(({ path }) => path.join('.')))
     this.ids = published.map(({ id }) => id)
     const database = this.database(publications)
-    // Without an include list, a publication that the user manages serves as the list.
+    // If there is no include list and the user manages the publication, only the published tables count as captured.
     const isListed = publications.own !== null || this.context.config['table.include.list'].length > 0
     const { rows } = await this.sql.query<{ schema: string; name: string }>(queryWithTimeout(PLAIN_TABLES))
     for (const { schema, name } of rows) if (isListed && this.isRead([schema, name])) names.add(`${schema}.${name}`)

@@ -2,7 +2,10 @@ import type { Data, Schema } from '@millrace/connect'
 
 const OPTIONAL_BYTES: Schema = Object.freeze({ type: 'bytes', optional: true })
 
-/** Represents a null key or value. If the format needs a schema and the converter gave none, it uses optional bytes. */
+/**
+ * Returns the data to store for a null key or value. If the format needs a schema and there is none, optional bytes are
+ * used.
+ */
 export function storedNull({ hasSchema }: Format, schema: Schema | null): Data {
   return { schema: schema ?? (hasSchema ? OPTIONAL_BYTES : null), value: null }
 }
@@ -36,7 +39,7 @@ export interface Format {
   readonly hasSchema: boolean
   /** Whether each record must be a struct, as a row of a table. Default: no. */
   readonly needsStructs?: boolean
-  /** Whether a whole record can be null, in a file of any schema. Default: no. */
+  /** Whether the format can store a null record, whatever the file's schema. Default: no. */
   readonly storesNull?: boolean
   /** Creates the encoder for a new file whose records all have this schema. Pass null for schemaless records. */
   encoder(schema: Schema | null): Encoder

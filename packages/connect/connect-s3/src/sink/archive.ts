@@ -7,7 +7,7 @@ import type { SinkConfig } from './sink-config.ts'
 /** Identifies a topic's objects, which may share a directory with those of an earlier topic of the same name. */
 export interface Archive {
   readonly topicId: string
-  /** See `ObjectName`. */
+  /** The name suffix that distinguishes a recreated topic's objects. Empty for the original topic. */
   readonly mark: string
 }
 
@@ -70,8 +70,8 @@ async function findMark(
     if (found.some(({ mark }) => mark === own)) return own
     const [first] = found
     if (first === undefined) continue
-    // Prefer an object without a suffix. It may belong to this topic after an undelete, even if a later topic's objects
-    // are listed first.
+    // Check an object without a suffix first. If this topic was undeleted, it may own those objects, even though the
+    // listing starts with objects of a later topic with the same name.
     const { Key } = found.find(({ mark }) => mark === '') ?? first
     const { Metadata = {} } = await client.send(new HeadObjectCommand({ Bucket, Key }))
     const known = Metadata[TOPIC_ID]

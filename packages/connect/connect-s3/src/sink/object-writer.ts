@@ -62,7 +62,7 @@ export class ObjectWriter {
     return this.deps.encoder.heldBytes + this.chunkBytes
   }
 
-  /** Whether the object is near S3's limit on parts, with just enough left for its buffered data. */
+  /** Whether the object must be finished, because S3's part limit leaves only enough parts for its buffered data. */
   get isFull(): boolean {
     return this.sent.length >= MAX_PARTS - LAST_PARTS
   }
@@ -204,7 +204,6 @@ export class ObjectWriter {
     await uploads.send(0, (client, signal) => client.send(tag, signal), signals)
   }
 
-  /** Takes the next bytes out of the chunks. */
   private takeBytes(bytes: number): Buffer {
     const taken: Uint8Array[] = []
     let missing = bytes

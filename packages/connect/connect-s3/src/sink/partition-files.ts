@@ -47,13 +47,13 @@ interface Rotated {
 }
 
 /**
- * Writes the objects of one topic partition. All open objects are rotated together, so that everything before one
- * offset is stored and can be committed.
+ * Writes the objects of one topic partition. All open objects are rotated together, as one generation, so that
+ * everything before one offset is stored and can be committed.
  *
  * After a crash, the records since the committed offset are redelivered. An object is named after its first record, so
- * it overwrites the object that started with the same record. This avoids duplicates even if the new objects end
- * elsewhere, provided that at most one generation of uncommitted objects is visible. So each generation is published
- * only after the previous one's offset is committed.
+ * it overwrites the object that started with the same record, even if the two end at different offsets. This prevents
+ * duplicates only if at most one uncommitted generation is visible. So each generation is published only after the
+ * previous generation's offset is committed.
  */
 export class PartitionFiles {
   /** The offset after the last accepted record. */
@@ -144,8 +144,8 @@ export class PartitionFiles {
   }
 
   /**
-   * Rotates the open objects and moves back to an earlier offset. Until those objects are committed, it returns false
-   * without moving, because new objects could overwrite them.
+   * Rotates the open objects and moves back to an earlier offset. Returns false without moving if the rotated objects
+   * are not committed yet, because new objects could overwrite them.
    */
   rewind(offset: number): boolean {
     this.end()

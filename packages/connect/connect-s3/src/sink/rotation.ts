@@ -1,7 +1,7 @@
 import type { SinkConfig } from './sink-config.ts'
 import { parseTimezone } from './partitioner.ts'
 
-/** What determines when the open objects of a partition are rotated. */
+/** The state that decides when a partition's open objects are rotated. */
 export interface Progress {
   readonly records: number
   /** When the first record arrived. */
@@ -12,7 +12,7 @@ export interface Progress {
   readonly latestDirMs: number
 }
 
-/** The rotation policy of objects. */
+/** Decides when open objects are rotated. */
 export class Rotation {
   private readonly flushSize: number
   private readonly intervalMs: number

@@ -274,7 +274,7 @@ function retriable(message: string): Error {
   return Object.assign(new Error(message), { retriable: true })
 }
 
-/** The part size is limited so that this many open objects can each buffer a full part in the task's memory. */
+/** The number of open objects that must fit in the task's memory with a full part each. This limits the part size. */
 const OPEN_OBJECTS = 32
 
 function objectSettings(context: SinkContext<SinkConfig>): FilesDeps['objects'] {
@@ -295,9 +295,8 @@ function objectSettings(context: SinkContext<SinkConfig>): FilesDeps['objects'] 
 }
 
 /**
- * Aborts the incomplete multipart uploads left by previous owners of these partitions, which would cost money while
- * staying invisible. This also fences a task that has not noticed losing a partition, because it can no longer complete
- * its uploads.
+ * Aborts the incomplete multipart uploads of these partitions' previous owners. Such uploads are invisible, but still
+ * billed. Aborting them also fences a previous owner that is still running, because it can no longer complete them.
  */
 async function abortIncompleteUploads(
   partitions: readonly TopicPartition[],

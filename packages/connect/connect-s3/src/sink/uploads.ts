@@ -18,7 +18,7 @@ export interface UploadsDeps {
   readonly client: S3Client
   readonly failed: (reason: string) => void
   readonly recovered: () => void
-  /** See `SinkContext`. */
+  /** Resolves once the task is known to still own its partitions. See `SinkContext.certainty`. */
   readonly certainty: () => Promise<void>
 }
 

@@ -45,8 +45,8 @@ export const readAvro: Reader = async function* (file) {
     fromAvroSchema(parseExactly(avro) as AvroSchema),
     types.parse(JSON.parse(avro), types.newRegistry()),
   ]
-  // The sink makes the schema optional only to store tombstones and missing keys. Undo that, so that restored records
-  // keep their registry schema.
+  // The sink made the schema optional in order to store tombstones and missing keys. Make it required again, so that
+  // restored records keep their registry schema.
   const schema = file.isOfSink && stored.optional === true ? { ...stored, optional: false } : stored
   while (await bytes.hasMore()) {
     const count = await bytes.long()

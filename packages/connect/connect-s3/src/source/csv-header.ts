@@ -1,4 +1,4 @@
-/** What the first lines of a CSV file reveal about it. */
+/** The format of a CSV file, as detected from its first lines. */
 export interface CsvDialect {
   readonly delimiter: string
   readonly recordDelimiters: string[]
@@ -68,7 +68,7 @@ function detectSeparator(header: string, row: string | undefined): string {
   return first?.one ?? ','
 }
 
-/** Whether, with this separator, quotes enclose only whole fields. */
+/** Whether splitting at this separator leaves quotes only around whole fields. */
 function hasWholeFields(line: string, separator: string): boolean {
   return line.split(separator).every((field) => !field.includes('"') || field.trim() === '""')
 }

@@ -15,8 +15,8 @@ const MAX_KNOWN = 16
 export class CsvTable {
   private readonly names: readonly string[]
   /**
-   * The cached column sets, keyed by the unnamed column that has a value. Some applications write the row index in such
-   * a column.
+   * The cached column sets. A column without a header, such as a row index, is included only in rows where it has a
+   * value. The cache key is that column's position.
    */
   private readonly columns = new Map<number | undefined, Columns>()
 

@@ -54,7 +54,7 @@ export function keyPrefix({ 'topics.dir': root, 'directory.delim': slash }: Sour
   return root === '' ? '' : root.replace(/\/$/, '') + slash
 }
 
-/** Whether an object belongs to a task, whatever its topic is. */
+/** Returns a predicate for the objects assigned to a task, regardless of their topic. */
 export function isInShard(config: SourceConfig, { number, count }: Shard): (key: string) => boolean {
   return (key) => {
     const name = config.mode === 'GENERIC' ? null : parseObjectName(key, config)

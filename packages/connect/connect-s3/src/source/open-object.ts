@@ -14,17 +14,17 @@ export type ObjectOffset = Lineage & {
 }
 
 /**
- * Identifies an object's content, and stays the same when the sink replaces the object with one that starts with the
- * same records. Empty for objects not written by the sink, and in offsets from older releases.
+ * Identifies an object across rewrites: it stays the same if the sink overwrites the object with one that starts with
+ * the same records. Empty for objects that the sink did not write, and in offsets from older releases.
  */
 type Lineage = {
-  /** The id of the topic that the records are from, if the object records it. */
+  /** The ID of the records' original topic, if the object stores it. */
   readonly topicId?: string
   /** The checksum of the first record. */
   readonly first?: number
 }
 
-/** The metadata of an object about its records. */
+/** The metadata that an object stores about its records. */
 export interface ObjectMetadata {
   offsets: string
   topicId: string
@@ -118,8 +118,8 @@ function computeLineage(decode: () => StoredRecord | null, { topicId }: ObjectMe
 }
 
 /**
- * Whether an object continues the one that was read before. Topic IDs take precedence over checksums, because a
- * rewritten record can differ, for example if a transformation adds a timestamp.
+ * Whether an object is a rewrite of the one read before, so that reading can resume in it. Topic IDs take precedence
+ * over checksums, because a rewritten record can differ, for example if a transformation adds a timestamp.
  */
 function continues(now: Lineage, before: Lineage): boolean {
   if (now.topicId !== undefined && before.topicId !== undefined) return now.topicId === before.topicId

@@ -164,7 +164,7 @@ function isList({ converted_type, logical_type }: SchemaElement): boolean {
 }
 
 function isMap({ converted_type, logical_type, repetition_type }: SchemaElement): boolean {
-  // Old writers put the annotation for map entries on the map itself.
+  // Old writers annotate the map itself with MAP_KEY_VALUE, instead of its entries.
   return (
     converted_type === 'MAP' ||
     logical_type?.type === 'MAP' ||
@@ -173,8 +173,8 @@ function isMap({ converted_type, logical_type, repetition_type }: SchemaElement)
 }
 
 /**
- * Whether the repeated element of a list is the item, and not a wrapper: Parquet's backward-compatibility rules for
- * lists.
+ * Whether a list's repeated element is the item itself rather than a wrapper, according to Parquet's
+ * backward-compatibility rules.
  */
 function isItem({ num_children: children = 0, name }: SchemaElement, list: string): boolean {
   return children !== 1 || name === 'array' || name === `${list}_tuple`
@@ -207,7 +207,7 @@ const LEAVES: Readonly<Record<string, SchemaType>> = {
 }
 const TEXTS = ['UTF8', 'STRING', 'UUID']
 
-/** A repeated field without a list annotation is a list, too. */
+/** Converts a Parquet field to a Connect schema. A repeated field becomes an array, even without a list annotation. */
 function toSchema(tree: SchemaTree): Schema {
   return tree.element.repetition_type === 'REPEATED' ? { type: 'array', values: schemaOfOne(tree) } : schemaOfOne(tree)
 }

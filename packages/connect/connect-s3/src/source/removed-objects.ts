@@ -20,8 +20,8 @@ export class RemovedObjects {
   }
 
   /**
-   * Returns offset removals for the objects missing from two consecutive scans. Waiting for a second scan avoids
-   * rereading everything after a brief mistake with the bucket.
+   * Returns offset removals for the objects missing from two consecutive scans. The second scan avoids rereading
+   * everything if the objects were only briefly missing.
    */
   async after(search: ReadonlySet<string>): Promise<readonly SourceRemoval[]> {
     const { 's3.bucket.name': bucket } = this.context.config

@@ -200,7 +200,10 @@ class S3SourceTask implements SourceTask<SourceConfig> {
     return batch
   }
 
-  /** The open object with the next record of the partition. Objects that begin before that record are opened first. */
+  /**
+   * Returns the open object that has the partition's next record. First opens any objects that start before that
+   * record.
+   */
   private async earliest(): Promise<OpenObject> {
     for (;;) {
       let first = this.open[0] as OpenObject

@@ -73,7 +73,7 @@ export class ThriftReader {
     while (this.byte() >= 0x80) if (this.at - start > MAX_LONG_BYTES) throw corrupt()
   }
 
-  /** A varint; 32 bits, as in hyparquet. */
+  /** Reads a varint, limited to 32 bits as in hyparquet. */
   varint(): number {
     let value = 0
     for (let shift = 0; ; shift += 7) {

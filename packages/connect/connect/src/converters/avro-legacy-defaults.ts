@@ -1,6 +1,8 @@
 // Earlier releases wrote struct, array and map defaults in JsonConverter's format, with bytes and decimals in Base64.
-// That is also a valid Avro default, but with a different meaning. So fields now get a marker wherever the two formats
-// differ, and an unmarked field written by a converter is read in the legacy format.
+// Such a default is valid Avro, but has a different meaning there.
+//
+// Wherever the two formats differ, the converter now adds a marker to the field. If a converter wrote a field without
+// the marker, its default is read in the legacy format.
 import { isDeepStrictEqual } from 'node:util'
 import type { Schema } from '../schema.ts'
 import { DataError } from './data-error.ts'
@@ -9,7 +11,7 @@ import { decodeValue, encodeValue } from './json-values.ts'
 
 const FORMAT = 'millrace.default.format'
 
-/** Returns the marker property for a field if `json`, its default in Avro's format, differs from the legacy format. */
+/** Returns the marker property that a field needs if its Avro default (`json`) differs from the legacy format. */
 export function defaultMark(schema: Schema, json: unknown): object {
   return isContainer(schema) && !isLegacyForm(schema, schema.default, json) ? { [FORMAT]: 'avro' } : {}
 }

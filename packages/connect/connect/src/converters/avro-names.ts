@@ -27,8 +27,8 @@ export function avroTypeName(name: string): string {
 }
 
 /**
- * Avro names may contain only ASCII letters, digits and underscores, and must not start with a digit. Other characters
- * are replaced as in Confluent's converter with `scrub.invalid.names=true`.
+ * Replaces invalid characters as Confluent's converter does with `scrub.invalid.names=true`. Avro names may contain
+ * only ASCII letters, digits and underscores, and must not start with a digit.
  */
 function sanitizeName(name: string): string {
   const valid = name.replaceAll(/\W/gu, (character) =>

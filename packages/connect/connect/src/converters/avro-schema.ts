@@ -20,7 +20,7 @@ import { DataError } from './data-error.ts'
 import { LongNumber, parseToWrite } from './json-text.ts'
 import { encodeValue } from './json-values.ts'
 
-/** A schema in Avro's JSON. The properties `connect.…` are those of Confluent's converter. */
+/** An Avro schema in JSON form, with the `connect.…` properties of Confluent's converter. */
 export type AvroSchema = string | readonly AvroSchema[] | AvroType
 
 export interface AvroType {
@@ -199,7 +199,8 @@ function isFreeName(name: string | undefined, of: string): boolean {
 
 function fieldType(schema: Schema, names: NamingContext): { readonly type: AvroSchema; readonly default?: unknown } {
   const { default: given, optional } = schema
-  // Omit a union's default. It sets an optional field, and Avro allows only null there in a default.
+  // Omit a union's default. It would set one of the union struct's optional fields, and in an Avro default those must
+  // be null.
   if (given === undefined || given === null || isUnionSchema(schema))
     return { type: optionalAvro(schema, names), ...(optional === true && { default: null }) }
   // Put null last, because Avro requires the default to match a union's first type.
@@ -253,7 +254,10 @@ interface NamedTypes {
   readonly parsed: KnownTypes
 }
 
-/** The parsed Avro types for each `known` map. A schema shares that map with the schemas it references. */
+/**
+ * Caches the parsed Avro types for each `known` map passed to `fromAvroSchema`. A schema and its references share one
+ * map.
+ */
 const parsedTypes = new WeakMap<object, KnownTypes>()
 
 /**
@@ -266,8 +270,8 @@ export function fromAvroSchema(avro: AvroSchema, known = new Map<string, Schema>
   try {
     parseType(parseToWrite(text), parsed)
   } catch (error) {
-    // Tolerate an invalid schema: the one in a Parquet file can have names that Avro forbids. Its defaults came from a
-    // Connect schema, so they need no check.
+    // Tolerate an invalid schema, because schemas stored in Parquet files can have names that Avro forbids. Their
+    // defaults came from a Connect schema, and need no check.
     if (!(error instanceof InvalidSchema)) throw error
   }
   return connectSchema(avro, { schemas: known, parsed }, namespace)
@@ -358,8 +362,8 @@ function listSchema(item: Schema): Schema {
 
 function recordSchema(avro: AvroType, full: string, known: NamedTypes): Schema {
   const { fields = [] } = avro
-  // Recognize generated names by their full name, because a registry omits a nested type's namespace if it matches the
-  // enclosing one.
+  // Match generated record names against the full name. The declared name is not enough, because a registry omits a
+  // nested type's namespace if it equals the enclosing one.
   const name =
     isFreeName(full, DEFAULT_RECORD_NAME) || isFreeName(full, MAP_ENTRY) ? full : (ownName(avro) ?? DEFAULT_RECORD_NAME)
   const enclosingNamespace = namespace(full)

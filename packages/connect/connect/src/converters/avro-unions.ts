@@ -57,7 +57,7 @@ function schemaKind({ type, name, keys }: Schema): Kind {
   if (name === RECURSIVE.name) return 'object'
   if (type === 'string' || type === 'boolean' || type === 'bytes' || type === 'array') return type
   if (type === 'struct') return 'object'
-  // Maps whose keys are not strings are lists of entries.
+  // A map with non-string keys is encoded as a list of entries.
   if (type === 'map') return keys?.type === 'string' && keys.optional !== true ? 'object' : 'array'
   return 'number'
 }

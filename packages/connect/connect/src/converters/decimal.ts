@@ -40,7 +40,7 @@ const DECIMAL_TEXT = /^([+-]?)(\d*)(?:\.(\d*))?$/
 /** Matches scientific notation as Java and JavaScript write it, such as `1.0E-7`. */
 const WITH_EXPONENT = /^([+-]?)(\d+)(?:\.(\d*))?e([+-]?\d{1,4})$/i
 
-/** The unscaled value, in the two's complement that Java's `BigInteger` writes. */
+/** Encodes a decimal's unscaled value in two's complement, as Java's `BigInteger` does. */
 export function decimalBytes(text: string, scale: number): Uint8Array {
   requireScale(scale)
   if (text.length > MAX_DIGITS + '-.'.length) throw tooLongError()

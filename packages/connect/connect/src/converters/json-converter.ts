@@ -38,8 +38,8 @@ const MIDDLE = ',"payload":'
 const MAX_PREFIXES = 32
 
 /**
- * The text of a record before its payload. It is the same for all records with one schema, so the schema is parsed only
- * once.
+ * The JSON text that precedes a record's payload. It is identical for all records with the same schema, so caching it
+ * avoids parsing the schema again.
  */
 interface KnownPrefix {
   readonly text: string

@@ -14,8 +14,8 @@ export interface JsonReader {
 type Read = (json: unknown) => unknown
 
 /**
- * Reads the values of a schema that was made from a JSON schema. A missing property is null, as in Confluent's
- * converter.
+ * Creates a value reader for a Connect schema that was converted from a JSON schema. As in Confluent's converter, a
+ * missing property is read as null.
  */
 export function createReader(schema: Schema, nullOptions: NullOptions): JsonReader {
   const read = readWithoutNull(schema, nullOptions)

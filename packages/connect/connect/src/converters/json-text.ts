@@ -12,13 +12,13 @@ export function textJson(text: string): string {
     .replaceAll(/[\ud800-\udfff]/g, (half) => `\\u${half.charCodeAt(0).toString(16).toUpperCase()}`)
 }
 
-/** JSON of a 64-bit float, in Java's form, such as `1.0E10`. */
+/** Formats a 64-bit float as JSON in Java's notation, such as `1.0E10`. */
 export function doubleJson(value: number): string {
   if (!Number.isFinite(value)) return `"${value}"`
   return javaNumber(value, Math.abs(value).toExponential())
 }
 
-/** JSON of a 32-bit float, with the fewest digits that identify it. */
+/** Formats a 32-bit float as JSON, with the fewest digits that identify it. */
 export function floatJson(value: number): string {
   const rounded = Math.fround(value)
   if (!Number.isFinite(rounded)) return `"${rounded}"`
@@ -27,7 +27,7 @@ export function floatJson(value: number): string {
   return javaNumber(rounded, Math.abs(rounded).toExponential(digits))
 }
 
-/** JSON of a number without a schema. */
+/** Formats a schemaless number as JSON. */
 export function numberJson(value: number): string {
   return Number.isSafeInteger(value) && !Object.is(value, -0) ? String(value) : doubleJson(value)
 }

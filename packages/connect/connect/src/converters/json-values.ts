@@ -18,7 +18,7 @@ type Decoder = (json: unknown) => unknown
 const encoders = new WeakMap<ValueOptions, WeakMap<Schema, Encoder>>()
 const decoders = new WeakMap<ValueOptions, WeakMap<Schema, Decoder>>()
 
-/** The JSON of a value. Throws `DataError` if it does not fit the schema. */
+/** Serializes a value as JSON. Throws `DataError` if it does not fit the schema. */
 export function encodeValue(schema: Schema | null, value: unknown, options = DEFAULT_OPTIONS): string {
   return schema === null ? anyJson(value) : getEncoder(schema, options)(value)
 }
@@ -82,7 +82,10 @@ function integerEncoder(type: keyof typeof INTEGERS): Encoder {
   }
 }
 
-/** Encodes small integers. The range check avoids `bigint`, which would dominate the encoding time. */
+/**
+ * Encodes integers of up to 32 bits. The range check uses plain numbers, because `bigint` would dominate the encoding
+ * time.
+ */
 function smallIntegerEncoder(type: 'int8' | 'int16' | 'int32'): Encoder {
   const limit = 2 ** (INTEGERS[type] - 1)
   return (value) => {
@@ -155,7 +158,7 @@ function hasTextKeys(keys: Schema | undefined): boolean {
   return keys?.type === 'string'
 }
 
-/** JSON of a value without a schema. */
+/** Serializes a schemaless value as JSON. */
 export function anyJson(value: unknown): string {
   switch (typeof value) {
     case 'string':

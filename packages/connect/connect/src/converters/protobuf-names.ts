@@ -3,7 +3,7 @@ import type { Schema } from '../schema.ts'
 
 const OWN = 'io.confluent.connect.protobuf.'
 
-/** Parameters in which Confluent's converter preserves what a Connect schema cannot represent. */
+/** The schema parameters in which Confluent's converter stores Protobuf details that Connect types cannot express. */
 export const TAG = `${OWN}Tag`
 export const TYPE = `${OWN}Type`
 export const ENUM = `${OWN}Enum`

@@ -93,7 +93,6 @@ class MessageReaders {
       })
   }
 
-  /** Reads a field from its message. */
   private field(field: Field): Reader {
     const { schema, read } = this.value(field)
     const { name } = field
@@ -169,7 +168,7 @@ class MessageReaders {
     const symbols = Object.entries(type.values).map(([symbol, number]) => [`${ENUM}.${symbol}`, String(number)])
     const parameters = { [ENUM]: name, ...(Object.fromEntries(symbols) as Parameters) }
     if (this.options.intForEnums) return { schema: { type: 'int32', name, parameters }, read: (number) => number }
-    // An unknown enum number comes from a newer schema, and is read as its digits.
+    // An unknown enum number comes from a newer schema. Return the number as a string.
     const read = (number: unknown): unknown => type.valuesById[number as number] ?? String(number)
     return { schema: { type: 'string', name, parameters }, read }
   }
@@ -270,7 +269,7 @@ const SCALARS: Readonly<Record<string, Schema['type']>> = {
   string: 'string',
   bytes: 'bytes',
 }
-/** The Protobuf types that a converter writes by default when several map to the same Connect type. */
+/** The default Protobuf type that a converter writes for each Connect type. */
 const USUAL = new Set(['int32', 'int64', 'float', 'double', 'bool', 'string', 'bytes'])
 
 function scalarReader(type: string, params: Parameters): Reader {

@@ -76,7 +76,7 @@ function buildWrapper(schema: Schema): ProtoText {
 
 const UNNAMED = 'ConnectDefault'
 
-/** The messages that are in scope: those of the enclosing message, and of all outer ones. */
+/** The message types in scope: those declared in any enclosing message. */
 interface Scope {
   /** The corresponding message in the subject's latest version, if any. */
   readonly known: Type | null
@@ -243,7 +243,7 @@ function upperCamel(name: string): string {
 }
 
 /**
- * Assigns field numbers. A schema that came from Protobuf brings its own. Otherwise, existing fields keep their
+ * Assigns field numbers. A schema converted from Protobuf already has them. Otherwise, existing fields keep their
  * numbers, so that old records stay readable, and new fields are numbered in order.
  */
 function assignFieldNumbers(members: readonly Member[], known: Type | null): readonly number[] {
@@ -263,7 +263,7 @@ function assignFieldNumbers(members: readonly Member[], known: Type | null): rea
   return given.map((number) => number ?? nextNumber(() => ++last))
 }
 
-/** The numbers from 19,000 to 19,999 are reserved by Protobuf. */
+/** Returns the next field number, skipping Protobuf's reserved range of 19,000 to 19,999. */
 function nextNumber(next: () => number): number {
   let number = next()
   while (number >= 19_000 && number < 20_000) number = next()

@@ -7,7 +7,7 @@ import { type Member, messageMembers } from './protobuf-schema.ts'
 import { LOGICAL_MESSAGES } from './protobuf-times.ts'
 
 export interface WriteOptions extends NullOptions {
-  /** A null in a list becomes the zero value of its type, instead of failing the record. */
+  /** Whether a null list element becomes its type's zero value, instead of failing the record. */
   readonly zeroForNullElements: boolean
 }
 
@@ -78,7 +78,6 @@ function rejectNullElement(): never {
   )
 }
 
-/** The zero value of the type of a field. */
 function zeroValue(field: Field): () => unknown {
   const isMessage = messageType(field) !== null
   return () => (isMessage ? {} : (field.typeDefault as unknown))
@@ -102,7 +101,10 @@ function entrySchema(keys: Schema, values: Schema): Schema {
   return { type: 'struct', fields }
 }
 
-/** Writes a native `map<…>` field, which occurs only in schemas that no converter generated. */
+/**
+ * Writes a native `map<…>` field. Converters never generate such fields, so they occur only in externally registered
+ * schemas.
+ */
 function plainMapWriter(values: Schema, field: Field, nullOptions: WriteOptions): Write {
   const { keyType } = field as Field & { readonly keyType?: string }
   if (!field.map || keyType === undefined) return refuse({ type: 'map' }, field)

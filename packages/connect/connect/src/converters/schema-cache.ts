@@ -1,6 +1,6 @@
 import { getOrInsert } from '@millrace/base'
 
-/** Caches what is derived from a schema for a topic. Failures are not cached. */
+/** Caches derived values by schema and topic. Failures are not cached. */
 export class SchemaCache<K extends object, V> {
   private readonly values = new WeakMap<K, Map<string, V>>()
   private readonly loading = new WeakMap<K, Map<string, Promise<V>>>()

@@ -28,8 +28,8 @@ const LOOKBEHIND_BYTES = 2
 const NOT_UTF_8 = 'lines that are not in UTF-8 are read as Windows-1252'
 
 /**
- * Reads the lines of a text file, and continues as the file grows, is truncated or is replaced. Its offsets are those
- * of Kafka's FileStreamSource.
+ * Reads the lines of a text file, and keeps following it if it grows, is truncated or is replaced. Its offsets are
+ * compatible with Kafka's FileStreamSource.
  */
 export const fileSource: SourceConnector<typeof CONFIG> = {
   kind: 'source',
@@ -51,7 +51,7 @@ class FileSourceTask implements SourceTask<ConfigOf<typeof CONFIG>> {
   private file: FileHandle | null = null
   /** The first bytes of the file. */
   private head = Buffer.alloc(0)
-  /** What was read from the file, from `bufferStart` on. */
+  /** The buffered file content, starting at `bufferStart`. */
   private buffer = Buffer.alloc(0)
   /** Where the next line begins. */
   private position = 0

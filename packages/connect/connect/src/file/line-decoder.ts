@@ -29,8 +29,8 @@ export class LineDecoder {
   }
 
   /**
-   * The line that begins at `start`; null if it is incomplete. `bytes` must include the code unit before it, which may
-   * be the first half of a CR LF.
+   * Returns the line that begins at `start`, or null if it is incomplete. `bytes` must include the preceding code unit,
+   * which may be the CR of a CRLF.
    */
   line(bytes: Buffer, start: number): Line | null {
     const from = this.afterLineEnd(bytes, start)
@@ -61,8 +61,8 @@ export class LineDecoder {
 }
 
 /**
- * Whether an invalid line is damaged UTF-8 rather than Windows-1252. Loggers can truncate a line in mid-character, but
- * its other characters still decode, which is rare for Windows-1252 text.
+ * Whether an invalid line is damaged UTF-8 rather than Windows-1252. If a logger truncated the line in mid-character,
+ * its other non-ASCII characters still decode as UTF-8. Windows-1252 characters rarely do.
  */
 function isDamagedUtf8(line: Buffer): boolean {
   const beyondAscii = line.toString().replaceAll(/\p{ASCII}+/gu, '')

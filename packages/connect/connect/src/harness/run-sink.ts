@@ -35,7 +35,7 @@ export interface RecordToPut {
   readonly headers?: readonly Header[]
 }
 
-/** The first task of a sink connector, which runs without a cluster. */
+/** A sink connector's first task, running without a cluster. */
 export interface SinkRun extends AsyncDisposable {
   readonly reports: TaskReports
   /** @deprecated Use `reports`. */

@@ -7,7 +7,7 @@ import { ErrorHandling } from '../tasks/error-handling.ts'
 
 /** Options of the harness. */
 export interface HarnessOptions {
-  /** The most tasks that the connector may divide its work among, like `tasks.max`. Default 1. */
+  /** The maximum number of tasks, like `tasks.max`. Default 1. */
   readonly tasksMax?: number
   /** Receives what the tasks log, with the level and the message first. Default: nothing is logged. */
   readonly log?: (level: string, event: string, fields: object) => void

@@ -279,7 +279,7 @@ function toInstanceState({ state, worker_id, trace, detail }: Omit<Status, 'gene
   return { state, worker_id, ...(typeof trace === 'string' && { trace }), ...(detail !== undefined && { detail }) }
 }
 
-/** Returns the status with the instances that this request restarts marked as restarting. */
+/** Returns the status with the requested connector and tasks marked as restarting. */
 function markRestarting(status: ConnectorState, { includeTasks, onlyFailed }: RestartRequest): ConnectorState {
   const changed = <Part extends InstanceState>(part: Part): Part =>
     onlyFailed && part.state !== 'FAILED' ? part : { ...part, state: 'RESTARTING' }

@@ -13,7 +13,9 @@ import { toKeyDefinition, unknownClass, validateConfig, withoutClass } from './v
 
 const HEADER_CONVERTER = 'org.apache.kafka.connect.storage.SimpleHeaderConverter'
 
-/** The available connectors, converters, transformations and predicates, and their settings. */
+/**
+ * Adds the routes that list the available connectors, converters, transformations and predicates, and their settings.
+ */
 export function addPluginRoutes({ server, worker }: RouteDeps): void {
   server.get('/connector-plugins', async (request) => {
     const connectors = (await worker.plugins.all()).map((connector) => ({

@@ -26,8 +26,8 @@ import type { RouteDeps, Handler } from './route-deps.ts'
 const FORWARDED = 'x-millrace-forwarded'
 const MAX_BODY_BYTES = 16 << 20
 /**
- * A request that has not fully arrived after this time gets a 408 response, within half a minute. Fastify's default is
- * to wait forever.
+ * The time limit for receiving a request. The 408 response can take up to 30 s longer. By default, Fastify would wait
+ * forever.
  */
 const REQUEST_MS = 30_000
 const FORWARD_TIMEOUT_MS = 90_000

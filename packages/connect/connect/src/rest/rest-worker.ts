@@ -50,7 +50,7 @@ interface RestAssignments {
   /** The URL of the leader; null while there is none. */
   readonly leaderUrl: string | null
   readonly tasks: readonly RestTask[]
-  /** The URL of the worker that has a task; null if none has it. */
+  /** Returns the URL of the worker that owns a task, or null if the task is unassigned. */
   ownerOf(connector: string, task: number): string | null
   /** Returns a task's runner, or null if another worker owns the task. */
   runner(connector: string, task: number): { restart(): void } | null

@@ -16,8 +16,8 @@ const MAX_TIMEOUT_SECONDS = 86_400
 const MAX_CONCURRENT = 4
 
 /**
- * Verifies a connector on this worker. The response has a line of JSON each second, and the verification is canceled
- * when the caller disconnects.
+ * Adds the route that verifies a connector on this worker. It streams one line of JSON per second, and cancels the
+ * verification if the caller disconnects.
  */
 export function addVerifyRoutes({ server, worker }: RouteDeps): void {
   let running = 0

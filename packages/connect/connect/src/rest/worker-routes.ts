@@ -6,13 +6,13 @@ import type { RestWorker } from './rest-worker.ts'
 const API_VERSION = '4.3.1'
 
 const HEALTHY = { status: 'healthy', message: 'Worker has completed startup and is ready to handle requests.' }
-/** Probes are not authenticated, so the response does not include the error. */
+/** The response to a failed health probe. It omits the error, because probes are not authenticated. */
 const UNHEALTHY = {
   status: 'unhealthy',
   message: 'Worker has failed and runs no tasks. Check its log, and restart it.',
 }
 
-/** The version, health and metrics of the worker. */
+/** Adds the routes for the worker's version, health and metrics. */
 export function addWorkerRoutes({ server, worker }: RouteDeps): void {
   server.get('/', async () => {
     const { clusterId } = await worker.client.admin.describeCluster()

@@ -44,7 +44,7 @@ export function consumerOptions(worker: Properties, connector: Properties): Part
   }
 }
 
-/** How many records a sink gets at once: all that have arrived, unless `max.poll.records` limits them. */
+/** Returns the maximum number of records per `put`. There is no limit unless `max.poll.records` is set. */
 export function maxPollRecords(worker: Properties, connector: Properties): number {
   const text = connector['consumer.override.max.poll.records'] ?? worker['consumer.max.poll.records']
   const max = Number(text ?? Infinity)

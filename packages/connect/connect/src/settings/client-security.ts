@@ -76,8 +76,8 @@ export async function overriddenLogin(base: Login, properties: Properties, prefi
 }
 
 /**
- * Rejects a `bootstrap.servers` override for another cluster, whose credentials must not be sent to the worker's
- * cluster.
+ * Rejects a `bootstrap.servers` override that names another cluster. Otherwise that cluster's credentials would be sent
+ * to the worker's cluster.
  */
 function checkSameCluster({ bootstrap }: ConnectionOptions, properties: Properties, prefix: string): void {
   const key = `${prefix}bootstrap.servers`

@@ -50,7 +50,7 @@ export class ConfigProviders {
     const provider = parts.length === 0 ? undefined : this.providers.get(name)
     // As in Kafka, leave the text unchanged if it names no known provider.
     if (provider === undefined) return reference
-    // The path may be left out. The key may have colons.
+    // The format is `provider:[path:]key`, and the key may contain colons.
     const path = parts.length > 1 ? (parts.shift() ?? '') : ''
     const key = parts.join(':')
     const value = await provider(path, key)

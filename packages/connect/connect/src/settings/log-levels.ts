@@ -35,7 +35,7 @@ export class LogLevels {
     return changed
   }
 
-  /** A logger with this name, which writes only what its level allows. */
+  /** Returns a named logger that filters entries by its current level. */
   logger(name: string, to: Logger): Logger {
     if (!this.levels.has(name)) this.levels.set(name, this.nearest(name))
     return new LeveledLogger(to, (level) => LEVELS.indexOf(level) >= LEVELS.indexOf(this.nearest(name).level))

@@ -44,7 +44,7 @@ function passwordRanges(text: string): readonly (readonly [start: number, end: n
   return inOrder.filter(([start], at) => at === 0 || start >= (inOrder[at - 1]?.[1] ?? 0))
 }
 
-/** The text without the passwords of its URLs. */
+/** Redacts the passwords of all URLs in the text. */
 export function withoutPasswords(text: string): string {
   let [shown, end] = ['', 0]
   for (const [start, next] of passwordRanges(text)) {

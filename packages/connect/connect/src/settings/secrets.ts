@@ -10,8 +10,8 @@ const MIN_SUBSTRING_LENGTH = 4
  */
 const LINE = 20
 /**
- * Matches values that are clearly not secrets, as environment variables often hold. Redacting them would make many
- * messages unreadable.
+ * Matches common environment variable values that are clearly not secrets. Redacting them would make many messages
+ * unreadable.
  */
 const PLAIN = /^(?:|true|false|null|\d{1,3})$/i
 
@@ -61,7 +61,7 @@ export class Secrets {
     }
   }
 
-  /** `seen` maps each visited object to its replacement, because references can be cyclic. */
+  /** Redacts a value recursively. `seen` maps each visited object to its replacement, to handle cycles. */
   private redactValue(value: unknown, seen: Map<unknown, unknown>): unknown {
     if (typeof value === 'string') return this.redact(value)
     if (typeof value !== 'object' || value === null) return value

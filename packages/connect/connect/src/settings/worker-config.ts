@@ -344,8 +344,8 @@ function checkSpelling(properties: Properties): void {
 const DISTRIBUTED_KEYS = ['group.id', 'config.storage.topic', 'offset.storage.topic', 'status.storage.topic'] as const
 
 /**
- * Throws if the file configures a connector or a standalone worker, which are easily confused with a distributed
- * worker's file.
+ * Throws if the file configures a connector or a standalone worker. Such files are easily mistaken for a distributed
+ * worker's.
  */
 function checkKind(properties: Properties): void {
   const missing = DISTRIBUTED_KEYS.filter((key) => (properties[key] ?? '') === '')

@@ -173,8 +173,8 @@ export class ConfigStore {
   private applyCommit(name: string, count: number, offset: number): void {
     const entry = this.entry(name)
     const tasks = Array.from({ length: count }, (_, at) => entry.open.get(at) ?? entry.tasks[at])
-    // Compaction may have removed a task configuration of an older commit. Then use none, and the leader rewrites them
-    // all.
+    // If compaction has removed any task configuration of this commit, discard them all. The leader then writes new
+    // ones.
     entry.tasks = tasks.every((task) => task !== undefined) ? tasks : []
     entry.committedAt = offset
     entry.open.clear()
@@ -215,7 +215,10 @@ interface Json {
   readonly 'only-failed'?: boolean
 }
 
-/** Builds a target state record. Workers before Kafka 3.5 do not know STOPPED, so their field says PAUSED instead. */
+/**
+ * Builds a target state record. For STOPPED, the legacy `state` field says PAUSED, because workers before Kafka 3.5 do
+ * not know STOPPED.
+ */
 function targetRecord(name: string, target: TargetState): NewRecord {
   const state = target === 'STOPPED' ? 'PAUSED' : target
   return { key: TARGET + name, value: JSON.stringify({ state, 'state.v2': target }) }

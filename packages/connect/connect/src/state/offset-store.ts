@@ -29,9 +29,9 @@ export class OffsetStore {
   /**
    * Resolves when all offsets in the topic have been read.
    *
-   * An open transaction hides the offsets after it. Offsets are written just before a commit, so a transaction that
-   * stays open was left by a killed worker, and no task may be there to fence it. It is aborted rather than left to
-   * time out.
+   * An open transaction blocks reading. Tasks write offsets just before they commit, so a transaction that stays open
+   * must belong to a killed worker. There may be no new task to fence it, so this method aborts it instead of waiting
+   * for its timeout.
    */
   async readToEnd(): Promise<void> {
     let before: ReadonlySet<string> = new Set()

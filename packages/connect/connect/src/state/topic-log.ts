@@ -79,8 +79,8 @@ export class TopicLog {
   /** Resolves when the records are written to all in-sync replicas, and applied here. */
   async write(records: readonly NewRecord[], producer = this.deps.producer): Promise<void> {
     const { topic } = this
-    // A task is writing offsets, so check for a restore first. These offsets would skip the records that the restore
-    // lost.
+    // Before writing a task's offsets, check that the cluster was not restored. Otherwise the source would skip the
+    // records lost in the restore.
     if (producer !== this.deps.producer) await this.checkHistory()
     const sent = await producer.sendAll(records.map((record) => ({ topic, ...record })))
     await Promise.all(sent.map(({ partition, offset }) => this.waitForOffset(partition, offset + 1)))

@@ -53,8 +53,8 @@ export class DeadLetters {
   }
 
   /**
-   * Like `write`, for a record that the connector itself rejects. The connector might swallow an error, so after a
-   * denial every `flush` rejects too.
+   * Like `write`, but for a record that the connector itself rejects. An authorization error also makes every later
+   * `flush` reject, in case the connector swallows the error.
    */
   async writeTaken(record: ConsumedRecord, error: unknown): Promise<void> {
     await this.write(record, error).catch((problem: unknown) => {

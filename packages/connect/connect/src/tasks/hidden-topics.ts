@@ -1,5 +1,5 @@
-// Brokers omit topics that a user may not describe from their listings. To `topics.regex`, such topics silently look
-// deleted.
+// Detects topics that ACLs hide from a sink's `topics.regex`. Brokers do not list topics that the user may not
+// describe, so those topics look deleted.
 import type { Admin } from '@millrace/client'
 import { grantCommand } from '@millrace/client/internal'
 import type { TaskContext } from '../connector.ts'

@@ -23,8 +23,8 @@ export function hasRejection(error: unknown): error is SendAllError {
 }
 
 /**
- * Skips the records that a failed `sendAll` rejected permanently, and returns the rest. Throws if there are none, or if
- * skipping is not allowed.
+ * After a failed `sendAll`, returns the records that were not permanently rejected. Throws if no record was rejected,
+ * or if skipping is not allowed.
  */
 export function withoutRejected(
   records: readonly ProducerRecord[],

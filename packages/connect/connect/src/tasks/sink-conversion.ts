@@ -13,7 +13,7 @@ export interface SinkConversionDeps extends ConversionDeps {
 /** Turns consumed records into sink records, by applying the converters and then the transformations. */
 export class SinkConversion {
   private readonly deps: SinkConversionDeps
-  /** The records as they were read, for the dead letter queue. */
+  /** The original consumed records, for writing to the dead letter queue. */
   private readonly originals = new WeakMap<SinkRecord, ConsumedRecord>()
 
   constructor(deps: SinkConversionDeps) {

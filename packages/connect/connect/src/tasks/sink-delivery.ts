@@ -45,7 +45,7 @@ export class SinkDelivery<Config> {
   private readonly options: DeliveryOptions
   /** Whether a method has outlasted its grace period. After that, only `stop` is called. */
   private isStuck = false
-  /** How many times the task was removed from the group without being notified yet. */
+  /** The number of removals from the group that have not been reported to the task yet. */
   private unreportedLosses = 0
   private last: Promise<unknown> = Promise.resolve()
   private readonly partitions = new Map<string, Progress>()
@@ -70,14 +70,15 @@ export class SinkDelivery<Config> {
     })
   }
 
-  /** Resets a partition after a seek. Its records that `put` has not accepted yet are ignored. */
+  /** Resets a partition after a seek. Records that `put` has not accepted yet are dropped. */
   restart(source: TopicPartition): Promise<void> {
     return this.after(() => this.begin(source))
   }
 
   /**
-   * Calls the task's `put`, and retries retriable errors. A retry follows a backoff or an offset commit, which a task
-   * with full buffers may be waiting for. Each attempt omits the records of partitions that were lost in the meantime.
+   * Calls the task's `put`, and retries on retriable errors. An offset commit ends the backoff early, because a task
+   * with full buffers may be waiting for it. Each attempt omits the records of partitions that were lost in the
+   * meantime.
    */
   async put(items: readonly SinkItem[]): Promise<void> {
     const { signal } = this.context
@@ -122,8 +123,8 @@ export class SinkDelivery<Config> {
   }
 
   /**
-   * Implements `SinkContext.certainty`. `close` has to wait for a running method, so this is how that method learns of
-   * lost partitions.
+   * Implements `SinkContext.certainty`. A running task method has no other way to learn of lost partitions, because
+   * `close` is called only after that method returns.
    */
   async confirmOwnership(): Promise<void> {
     await this.options.membershipConfirmed()

@@ -147,7 +147,7 @@ export class SinkLoop<Config> {
     if (offsets.length === 0) return
     try {
       await this.consumer.commit(offsets)
-      // A topic can also be recreated during the commit.
+      // Filter again, because a topic can also be recreated during the commit.
       const isReplaced = (key: string): boolean => this.sources.has(key) && this.sources.get(key) !== sources.get(key)
       this.delivery.committed(offsets.filter((entry) => !isReplaced(partitionKey(entry))))
     } catch (error) {
@@ -221,8 +221,8 @@ export class SinkLoop<Config> {
       if (isPaused) this.consumer.pause(topicPartition)
       else this.consumer.resume(topicPartition)
     } catch (error) {
-      // This fails while the partition's start offset is being looked up, which is harmless because nothing is fetched
-      // yet.
+      // Ignore the error that occurs while the partition's start offset is being looked up. Nothing is fetched yet in
+      // that state.
       if (!(error instanceof KafkaError)) throw error
     }
   }
@@ -301,7 +301,7 @@ export class SinkLoop<Config> {
   }
 }
 
-/** How much longer closing the consumer may take than stopping the task. */
+/** The time allowed for closing the consumer, in addition to the task's grace period. */
 const CLOSE_MS = 30_000
 /**
  * The limit on buffered records, enough for the next `put`. It is low because converted records need several times as

@@ -137,8 +137,8 @@ export class AtLeastOnceDelivery implements Delivery {
   }
 
   /**
-   * Skips a failed record if allowed, and returns whether it did. Otherwise fails the task before the producer sends
-   * anything else: if a later record overtook this one, sinks would treat this one as a duplicate.
+   * Skips a failed record if allowed, and returns true. Otherwise fails the task before the producer sends anything
+   * else. If later records were written first, sinks would mistake the retried record for a duplicate.
    */
   private skipOrFail(record: ProducerRecord | undefined, error: Error): boolean {
     try {

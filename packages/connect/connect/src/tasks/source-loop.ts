@@ -9,11 +9,10 @@ export function isRecord(item: SourceItem): item is SourceRecord {
   return 'topic' in item
 }
 
-/** Where the records of a source task go. */
+/** Writes the records of a source task. */
 export interface Delivery {
   /**
-   * Takes what `poll` has returned. Resolves when there is capacity for more, and rejects when a record could not be
-   * written.
+   * Accepts the result of `poll`. Resolves when there is room for more, and rejects if a record could not be written.
    */
   deliver(items: readonly SourceItem[]): Promise<void>
   /** Resolves when everything that was delivered is written and committed, or has failed. */

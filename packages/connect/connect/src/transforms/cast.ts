@@ -22,7 +22,7 @@ const CAST = {
 
 const TARGETS = new Set<string>(['int8', 'int16', 'int32', 'int64', 'float32', 'float64', 'boolean', 'string'])
 
-/** Fields and their new types, or the new type of the whole value. */
+/** What to cast: either individual fields or the whole value. */
 type Spec = { readonly whole: SchemaType } | { readonly fields: ReadonlyMap<string, SchemaType> }
 
 export const cast: TransformClass<typeof CAST> = {

@@ -4,7 +4,7 @@
  */
 export interface DatePattern {
   format(ms: number): string
-  /** Throws for text that does not fit the pattern. */
+  /** Parses a date to epoch milliseconds. Throws if the text does not match the pattern. */
   parse(text: string): number
 }
 

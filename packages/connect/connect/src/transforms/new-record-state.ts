@@ -51,7 +51,7 @@ const MODES: Readonly<Record<Config['delete.tombstone.handling.mode'], DeleteHan
 
 /** A part of the change event that is added to the row. */
 interface Addition {
-  /** The path in the event: `op`, or `source.lsn`. */
+  /** The field's path in the change event, such as `op` or `source.lsn`. */
   readonly path: readonly string[]
   readonly name: string
 }

@@ -115,7 +115,7 @@ export const eventRouter: TransformClass<typeof EVENT_ROUTER> = {
   },
 }
 
-/** Milliseconds for each unit of Debezium's and Kafka Connect's timestamps. */
+/** The length of one unit in milliseconds, for each timestamp type of Debezium and Kafka Connect. */
 const UNITS: Readonly<Record<string, number>> = {
   [TIMESTAMP]: 1,
   'io.debezium.time.Timestamp': 1,

@@ -90,7 +90,7 @@ export const timestampConverter: TransformClass<typeof TIMESTAMP_CONVERTER> = {
   },
 }
 
-/** Milliseconds for each unit of `unix.precision`. */
+/** The length of each `unix.precision` unit in milliseconds. */
 const UNIT_MS = { nanoseconds: 1e-6, microseconds: 1e-3, milliseconds: 1, seconds: 1000 } as const
 
 function createConverter(config: Config): (value: unknown, schema: Schema | null) => unknown {

@@ -15,7 +15,7 @@ export interface TopicChange {
  */
 export interface Sides {
   readonly copy: 'topic' | 'table'
-  /** The records from where the last call stopped to the current end of the topics. */
+  /** Reads the records added to the topics since the last call. */
   records(): AsyncIterable<readonly TopicChange[]>
   tables(): readonly string[]
   /** Waits until the tables reflect the records that were read from the topics. */

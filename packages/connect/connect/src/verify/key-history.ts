@@ -28,11 +28,11 @@ export interface Truncations {
 const EQUAL: Verdict = { kind: 'equal', newColumns: [] }
 
 /**
- * The history of one key in one round: its records from before the table was read (early), its row, and its records
- * since then (late).
+ * Everything that one round saw for one key: its table row, the records from before the table was read (early), and the
+ * records since then (late).
  *
- * The row must match the last early version or a late version. If it matches none and there are no late records, the
- * difference is certain.
+ * The row must match the last early version or any late version. A mismatch is certain only if there are no late
+ * records.
  */
 export class KeyHistory {
   /** The key's latest version in the topic, or null if it has no record. */
@@ -102,7 +102,7 @@ function findCell(row: RowImage | null, name: string): Cell | undefined {
   return row?.cells[row.columns.findIndex((column) => column.name === name)]
 }
 
-/** Takes the values that a record omits from the previous version. */
+/** Fills in the values that a record omits, using the previous version of the row. */
 function fillOmitted({ columns, cells }: RowImage, before: RowImage | null): RowImage {
   const known = (cell: Cell, at: number): Cell => {
     const earlier = cell === false ? findCell(before, columns[at]?.name ?? '') : cell

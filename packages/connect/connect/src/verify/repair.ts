@@ -76,10 +76,10 @@ export class Repair {
   }
 
   /**
-   * Removes surplus keys from a topic, unless they were inserted after the comparison. An insert before the watch began
-   * is in the topic once the task passes the watch signal, and the task itself notices a later insert.
+   * Removes surplus keys from a topic, except those inserted into the table since the comparison. Inserts from before
+   * the key watch began show up in the topic once the task has caught up. The task itself detects later inserts.
    *
-   * Keys whose removal was lost, for example in a task restart, stay in `surplus`.
+   * A key stays in `surplus` if its removal is lost, for example in a task restart.
    */
   private async remove({ name, open, format }: FollowedTable, works: ReadonlyMap<string, Work>): Promise<void> {
     const watch: KeyWatch = await open.watch()

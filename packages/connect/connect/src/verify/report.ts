@@ -1,8 +1,8 @@
 import { getOrInsert } from '@millrace/base'
 
 /**
- * `missing`: the copy lacks the row. `surplus`: only the copy has it. The copy is the topic of a source, or the table
- * of a sink.
+ * How the copy (a source's topic or a sink's table) differs from the original. A `missing` row is only in the original,
+ * and a `surplus` row is only in the copy.
  */
 export type DifferenceKind = 'missing' | 'surplus' | 'changed'
 
@@ -35,7 +35,7 @@ export interface TableReport {
   /** What differed before a repair. */
   readonly beforeRepair?: Differences
   readonly unverified: readonly Unverified[]
-  /** For each column, the number of rows in which it was not compared because the row's last record lacks it. */
+  /** For each column, the number of rows where it was skipped because the latest record lacks that column. */
   readonly newColumns: Readonly<Record<string, number>>
 }
 

@@ -8,7 +8,7 @@ export interface TableRow extends KeyedRow {
   readonly place?: string
 }
 
-/** What a round has found out about a key. */
+/** The result of comparing one key in one round. */
 export interface KeyVerdict {
   readonly table: string
   readonly key: string
@@ -98,7 +98,7 @@ export class Round {
     return this.spill.close()
   }
 
-  /** The verdicts of all keys, or only of the suspects, bucket by bucket. */
+  /** Yields the verdicts bucket by bucket, either for all keys or only for the suspects. */
   async *judge(truncationsOf: (table: string) => Truncations, which: 'all' | 'suspects'): AsyncGenerator<KeyVerdict[]> {
     const names = this.codec.tables.all
     const truncations = names.map((table) => truncationsOf(table))

@@ -114,8 +114,8 @@ export class SinkSides implements Sides {
   }
 
   /**
-   * Returns the topics whose records were all deleted. Only records reveal a table's name, so the report names these
-   * topics instead.
+   * Returns the topics whose records have all been deleted. Their table names cannot be determined without records, so
+   * the report names the topics instead.
    */
   private emptied(): readonly string[] {
     return [...this.topics.shortened].filter((topic) => !this.withRecords.has(topic)).map((topic) => `topic ${topic}`)
@@ -135,7 +135,7 @@ export class SinkSides implements Sides {
   }
 
   /**
-   * Marks a record's effect as unknown. Although it fails now, the sink may have stored it earlier or with other
+   * Marks the effect of a failed record as unknown. The sink may still have stored it, earlier or with different
    * settings.
    */
   private failed(record: ConsumedRecord, error: unknown): readonly SinkChange[] {

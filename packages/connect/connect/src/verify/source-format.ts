@@ -83,7 +83,7 @@ export class SourceFormat {
     return { kind: 'write', table, key: text, row: this.toRowImage(row, null) }
   }
 
-  /** A row of the table as a consumer would get it; null if its key is not wanted. */
+  /** Converts a table row to the form in which a consumer would receive it. Returns null if `wants` rejects its key. */
   async toKeyedRow(record: SourceRecord, wants: (key: string) => boolean): Promise<KeyedRow | null> {
     const made = this.transform(record)
     if (made?.topic !== this.topic) throw new Error(`${CANNOT_FOLLOW}: the topic depends on the row or the change`)

@@ -17,7 +17,7 @@ export interface FollowedTable {
 export interface SourceDeps {
   readonly verifier: SourceVerifier
   readonly conversion: ConversionDeps
-  /** Maps each topic that other source connectors write to the name of one such connector. */
+  /** For each topic that other source connectors write to, the name of one of those connectors. */
   readonly foreignTopics: ReadonlyMap<string, string>
 }
 
@@ -32,7 +32,7 @@ export class SourceSides implements Sides {
   private readonly byTopic = new Map<string, FollowedTable>()
   private readonly problems = new Map<string, string>()
   private readonly withKeyless = new Set<string>()
-  /** A table that could not be opened, so that its topic is not known. */
+  /** The name of a table that could not be opened, and whose topic is therefore unknown. */
   private unopened: string | null = null
 
   private constructor(session: Session, verifier: SourceVerifier) {

@@ -22,7 +22,7 @@ export class Topics {
   private readonly named: () => Iterable<string>
   private readonly streams = new Map<string, Stream>()
 
-  /** `named` returns the wanted topics whose names are known. */
+  /** `named` lists the topics that are wanted by name, so that they can be checked for missing ACLs. */
   constructor(session: Session, isWanted: (topic: string) => boolean, named: () => Iterable<string>) {
     this.named = named
     this.session = session

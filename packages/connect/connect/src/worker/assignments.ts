@@ -124,7 +124,7 @@ export class Assignments {
     return [...this.own.values()]
   }
 
-  /** The URL of the worker that has a task; null if none has it. */
+  /** Returns the URL of the worker that owns a task, or null if the task is unassigned. */
   ownerOf(connector: string, task: number): string | null {
     return (
       this.members.find(({ parts }) => parts.some(({ work, part }) => work === connector && part === task))?.url ?? null
@@ -224,7 +224,7 @@ export class Assignments {
     this.ending.set(key, ended)
     await ended
     this.ending.delete(key)
-    // The task may have been assigned to this worker again while it was stopping.
+    // Reconcile, because the task may have been assigned to this worker again while it was stopping.
     this.reconcile()
   }
 

@@ -26,7 +26,7 @@ export interface PlannerDeps {
   readonly denials: WorkerDenials
   /** Returns the worker ID and group generation to include in status reports. */
   readonly reporter: () => Pick<Status, 'worker_id' | 'generation'>
-  /** See `Assignments.everyoneHasSeen`. */
+  /** Resolves when every worker has read the config topic up to this offset, and stopped its outdated tasks. */
   readonly everyoneHasSeen: (offset: number) => Promise<void>
 }
 

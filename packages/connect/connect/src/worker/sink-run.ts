@@ -14,7 +14,7 @@ import type { RunResources, TaskRunDeps } from './task-context.ts'
 
 const MAX_PREFETCH_BYTES = 32 << 20
 
-/** One run of a sink task, which consumes its topics and delivers the records to it. */
+/** One run of a sink task. It consumes the topics and delivers their records to the task. */
 export class SinkRun<Keys extends ConfigKeys> {
   private readonly deps: TaskRunDeps
   private readonly resources: RunResources

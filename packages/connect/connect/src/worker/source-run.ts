@@ -88,8 +88,8 @@ export class SourceRun<Keys extends ConfigKeys> {
   }
 
   /**
-   * Rejects if the registry still denies the record that ended the last run. Otherwise every retry would duplicate the
-   * uncommitted records before it.
+   * Rejects if the schema registry still denies access for the record that failed the last run. Without this check,
+   * every restart would write the preceding uncommitted records again.
    */
   private async checkSchema(lastError: Error): Promise<void> {
     const conversion = new SourceConversion(this.createConversionDeps())

@@ -224,8 +224,8 @@ async function runTask(run: TaskRunDeps, resources: TaskResources, lastError: un
 }
 
 /**
- * Whether the topic that failed the last run is still denied. Without this check, every retry would duplicate the
- * uncommitted records of the other topics.
+ * Whether writes are still denied on the topic that failed the last run. Without this check, every restart would write
+ * the other topics' uncommitted records again.
  */
 async function isStillDenied(error: unknown, resources: RunResources, signal: AbortSignal): Promise<boolean> {
   const denial = findAuthorizationError(error)
@@ -239,7 +239,7 @@ async function isStillDenied(error: unknown, resources: RunResources, signal: Ab
   return false
 }
 
-/** The error with its causes, as consoles show it. */
+/** Formats an error and its causes as the trace that consoles show. */
 export function formatTrace(error: unknown): string {
   if (!(error instanceof Error)) return String(error)
   const own = error.stack ?? `${error.name}: ${error.message}`

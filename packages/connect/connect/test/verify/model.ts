@@ -66,7 +66,7 @@ export class Model implements Sides {
     this.goOn()
     const unread = this.topic.slice(this.readRecords)
     this.readRecords = this.topic.length
-    // A consumer gets the partitions in any order.
+    // Start at a random partition, because a consumer can receive partitions in any order.
     const first = this.draw(PARTITIONS)
     for (let step = 0; step < PARTITIONS; step++) {
       yield unread.filter(({ at }) => at.stream === (first + step) % PARTITIONS)

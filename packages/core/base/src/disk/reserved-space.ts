@@ -49,7 +49,7 @@ export class ReservedSpace {
     this.disk.open(this.path, 'create', (error, file) => {
       const refused = error ?? this.fill(file)
       if (error === null) file.close(() => undefined)
-      // `release` may have been called meanwhile.
+      // Check the state again, because `release` may have been called while the file was being opened.
       if (refused === null && this.state === 'making') this.state = 'held'
       else this.remove()
       done(refused)

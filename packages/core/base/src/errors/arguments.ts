@@ -98,7 +98,7 @@ export function describeValue(value: unknown): string {
 }
 
 export const text: Validator = { expected: 'a string', fits: (value) => typeof value === 'string' }
-/** A password or another text that must not appear in a message. */
+/** Accepts a password or other text that must not appear in error messages. */
 export const secret: Validator = {
   expected: 'a non-empty string',
   fits: (value) => typeof value === 'string' && value !== '',
@@ -112,7 +112,7 @@ export const simple: Validator = {
   fits: (value) => ['string', 'number', 'boolean'].includes(typeof value),
 }
 
-/** Any number of at least `min`, including infinity. */
+/** Accepts any number of at least `min`, including infinity. */
 export function numberAtLeast(min: number): Validator {
   return { expected: `a number of at least ${min}`, fits: (value) => typeof value === 'number' && value >= min }
 }
@@ -190,7 +190,7 @@ export interface UnknownNames {
   readonly open?: boolean
 }
 
-/** An object with these properties. The compiler checks that `fields` has all properties of the type. */
+/** Accepts an object with these properties. The compiler checks that `fields` covers all properties of the type. */
 export function objectOf<T extends object>(
   expected: string,
   fields: { readonly [Name in keyof Required<T>]: Validator },
@@ -217,7 +217,7 @@ export function objectOf<T extends object>(
   }
 }
 
-/** The hint for an unknown property; null if it may be the application's own. */
+/** Returns the hint for an unknown property, or null if the application may have added it on purpose. */
 function hintFor(name: string, missing: readonly string[], { instead = {}, open }: UnknownNames): string | null {
   if (Object.hasOwn(instead, name)) return `${instead[name]}.`
   const near = nearestName(name, missing)
@@ -237,7 +237,8 @@ function joinPath(path: string, name: string): string {
   return path === '' ? last : `${path}.${last}`
 }
 
-// Released builds of `@millrace/streams` and `@millrace/registry` import these names from the installed client.
+// Keep these old names, which released builds of `@millrace/streams` and `@millrace/registry` import from the installed
+// client.
 export {
   createChecker as checker,
   describeValue as shown,

@@ -10,7 +10,7 @@ export function assert(condition: unknown, message: string): asserts condition {
   if (!condition) throw new BrokenInvariant(message)
 }
 
-/** For the default branch of a switch that handles all cases. */
+/** Throws {@link BrokenInvariant}. Use it in the default branch of an exhaustive switch. */
 export function unreachable(value: never, what: string): never {
   throw new BrokenInvariant(`unexpected ${what}: ${JSON.stringify(value)}`)
 }

@@ -41,7 +41,7 @@ export const LIMIT_TABLE = {
    * several reads.
    */
   offsetScanBytes: limit(MIB, 64),
-  /** Scanning this many bytes costs more than an index lookup. */
+  /** The number of wasted bytes in a read at which it pays to consult the index. */
   wastedReadBytes: limit(64 * KIB, 1),
   /** The read size for checking, copying or salvaging a segment. */
   segmentChunkBytes: limit(MIB, 512),
@@ -57,7 +57,7 @@ export const LIMIT_TABLE = {
    * read the unindexed part.
    */
   unindexedBytes: limit(256 * KIB, 1),
-  /** Reads in a segment of up to this size are fast without an index. */
+  /** The largest segment that is fast enough to read without an index. */
   smallSegmentBytes: limit(2 * MIB, 1),
 
   // Storage: writes and the journal.
@@ -77,7 +77,7 @@ export const LIMIT_TABLE = {
   journalGrowthBytes: limit(MIB, 4 * KIB),
   /** The maximum number of unused journal files that are kept for reuse. */
   journalFreeFiles: limit(6, 0),
-  /** Appends should wait while the journal has more than this to write. */
+  /** The journal backlog above which appends should wait. */
   journalBacklogBytes: limit(32 * MIB, 512),
   /** The maximum bytes of one write to the journal, so that no append waits for a very large one. */
   journalGroupBytes: limit(4 * MIB, 1),
@@ -86,10 +86,11 @@ export const LIMIT_TABLE = {
   /** A large append is split into journal entries of about this size, so that logs can take turns. */
   journalEntryBytes: limit(256 * KIB, 1),
   /**
-   * A log that has this much for one write of the journal syncs it in its segment instead, so that it is written only
-   * once. It is more than the five default batches that a producer has in flight, and less than one nearly full batch
-   * of 128 KiB. A lower threshold does not pay off: syncing appends of 70 KiB takes a third more CPU time and is no
-   * faster.
+   * The size at which a log's pending appends bypass the journal and are synced in the segment, so that they are
+   * written only once.
+   *
+   * The value is above a producer's five default in-flight batches, and below one nearly full 128 KiB batch. A lower
+   * value does not pay off: syncing 70 KiB appends takes a third more CPU time and is no faster.
    */
   largeAppendBytes: limit(96 * KIB, 1),
   /** The minimum size of a disk's window of in-flight bytes. The window can grow to 64 times this size. */
@@ -156,11 +157,11 @@ export const LIMIT_TABLE = {
   backgroundInflateBytes: limit(MIB, 0),
   /** How many segments of a log are renamed for deletion per event loop turn. */
   removedSegments: limit(64, 1),
-  /** The directory of a deleted log is removed file by file if it has more than this many. */
+  /** If a deleted log's directory has more files than this, they are removed one by one. */
   removedDirectoryFiles: limit(256, 0),
   /** The read size for scanning the records of a segment. */
   recordChunkBytes: limit(512 * KIB, 512),
-  /** Bytes that compaction collects before it writes them. */
+  /** The size of compaction's write buffer. */
   compactionWriteBytes: limit(512 * KIB, 1),
   /**
    * The maximum number of segments that compaction merges. Their files are renamed in one turn, which must be short.
@@ -241,8 +242,8 @@ export const LIMIT_TABLE = {
   /** The size of the read cache for all share partitions of a broker. */
   shareCacheBytes: limit(64 * MIB, 1),
   /**
-   * The maximum number of share partition states in one request to a share coordinator. Each can have 20,000 batches of
-   * 20 bytes, and all must fit into one frame.
+   * The maximum number of share partition states in one request to a share coordinator. A state can have 20,000 batches
+   * of 20 bytes each, and the request must fit in one frame.
    */
   shareStatesPerRequest: limit(16, 1),
   /** How many runs of records a share partition writes to the dead letter topic concurrently. */
@@ -257,7 +258,7 @@ export const LIMIT_TABLE = {
   uploads: limit(4, 1),
   /** How many bytes an upload reads from the log at a time. */
   uploadPieceBytes: limit(MIB, 1),
-  /** The size at which a pack of a restore point is full. */
+  /** The size at which a pack (an object that holds log data for restore points) is full. */
   packBytes: limit(16 * MIB, 8 * KIB),
   /** Restore points above this size are stored as differences from a base. */
   unbasedPointBytes: limit(64 * KIB, 0),
@@ -271,7 +272,7 @@ export const LIMIT_TABLE = {
   remoteChunkMemoryBytes: limit(64 * MIB, 1),
   /** The size of one write to the disk cache. Kept small, because a journal write may have to wait for it. */
   remoteCacheWriteBytes: limit(512 * KIB, 512),
-  /** The memory limit that applies separately to manifests, segment indexes and the descriptions of cached chunks. */
+  /** The memory limit for each of three caches: manifests, segment indexes and chunk descriptions. */
   remoteIndexBytes: limit(16 * MIB, 1),
   /** The number of parallel chunk downloads. The same limit applies separately to offset lookups and to searches. */
   remoteDownloads: limit(8, 1),
@@ -306,8 +307,8 @@ export const LIMIT_TABLE = {
    */
   metadataHistoryBytes: limit(16 * MIB, 1),
   /**
-   * In a large cluster, the metadata history holds this many bytes per partition instead. That is about the size of a
-   * snapshot, so a longer history would cost more than sending a snapshot.
+   * The metadata history size per partition, which applies if the total exceeds `metadataHistoryBytes`. The total is
+   * about the size of a snapshot, so replaying a longer history would cost more than sending one.
    */
   metadataHistoryPartitionBytes: limit(128, 0),
   /** The size limit for one metadata message to a broker. Heartbeats use the same connection and must not wait long. */
@@ -317,8 +318,8 @@ export const LIMIT_TABLE = {
   /** How many bytes of metadata are sent to all brokers per event loop turn. */
   metadataSendBytes: limit(2 * MIB, 1),
   /**
-   * The limit on metadata that a broker has received but not applied. Above it, the broker applies as much as it
-   * receives, which slows the sender down.
+   * The limit on metadata that a broker has received but not applied. Above it, the broker applies each frame as it
+   * arrives, which slows the sender down.
    */
   metadataBacklogBytes: limit(32 * MIB, 1),
   /** After this many partition changes, a node leaves further metadata entries for the next event loop turn. */
@@ -331,9 +332,12 @@ export const LIMIT_TABLE = {
   cheapSnapshotBytes: limit(16 * MIB, 1),
   /** How many bytes of metadata may be queued on the connection to a broker. */
   metadataQueuedBytes: limit(256 * KIB, 256),
-  /** How many partitions the active controller handles per event loop turn. A split decision has parts of this size. */
+  /**
+   * How many partitions the active controller handles per event loop turn. Large decisions are split into parts of this
+   * size.
+   */
   decisionPartitions: limit(1000, 1),
-  /** The next part of a split decision waits while this many entries are not committed. */
+  /** The number of uncommitted entries at which the next part of a split decision has to wait. */
   uncommittedParts: limit(16, 1),
   /**
    * Once a cluster has more partitions than this, its controller splits large decisions into parts. Nodes of older
@@ -343,8 +347,8 @@ export const LIMIT_TABLE = {
   /** The total size of the client requests that may be queued in the active controller. */
   waitingDecisionBytes: limit(64 * MIB, 8 * KIB),
   /**
-   * If a broker should lead this many more partitions than it does, leadership moves to it without waiting for the
-   * periodic check.
+   * If a broker lacks this many of its preferred leaderships, they are moved back without waiting for the periodic
+   * check.
    */
   displacedLeaders: limit(100, 1),
   /** How many partitions automatic balancing looks at in one step. */
@@ -355,7 +359,7 @@ export const LIMIT_TABLE = {
   relayAfterUs: limit(SECOND_US, 1),
 
   // The listener.
-  /** A connection that buffers no more than this continues reading while the request budget is exhausted. */
+  /** How many bytes a connection may buffer even while the request budget is exhausted. */
   exemptRequestBytes: limit(32 * KIB, 64),
   /** The memory budget for the responses of all connections. */
   responseBudgetBytes: limit(512 * MIB, 1024),

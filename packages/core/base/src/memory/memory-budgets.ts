@@ -2,7 +2,7 @@
 import { LIMIT_TABLE, overrideLimits } from './limits.ts'
 
 const MIB = 2 ** 20
-/** What a process needs without any load: Node, the code and its heap. */
+/** The memory of an idle process: Node, the code and its heap. */
 const IDLE_BYTES = 128 * MIB
 /**
  * The fraction of memory above `IDLE_BYTES` that goes to budgets. The rest is for partitions, connections and garbage,
@@ -45,9 +45,11 @@ const pool = (of: Pool['of'], bytes: number, weight: number): Pool => ({ of, byt
 const FETCH_BUFFER_BYTES = LIMIT_TABLE.fetchPieceBytes.value
 const SESSION_PARTITION_BYTES = 400
 const REMOTE_INDEX_KINDS = 3
-/** An upload to S3 buffers about 32 MiB, and there is a retry for every two uploads. */
+/**
+ * The memory per parallel upload. An S3 upload buffers about 32 MiB, and one extra retry may run for every two uploads.
+ */
 const UPLOAD_BYTES = 48 * MIB
-/** A parsed schema takes about this much for each character of its text. */
+/** The approximate memory of a parsed schema, in bytes per character of its text. */
 const PARSED_CHARACTER_BYTES = 16
 const QUERY = { count: 4, bytes: 500e6, minBytes: 250e6 }
 /**
@@ -181,7 +183,7 @@ export function limitMemory(limitBytes: number, users: MemoryUsers): Disposable 
 
 /** The V8 heap limits for a process with a memory limit. */
 export interface HeapBudget {
-  /** Half of the memory, which is also what Node chooses for a process that has a container to itself. */
+  /** The maximum heap size: half of the memory, as Node itself chooses for a process that is alone in its container. */
   readonly maxBytes: number
   /**
    * How much the heap may grow before the next full garbage collection, as a percentage of its size after the last one.

@@ -1,6 +1,6 @@
 // Reuses the memory of large network messages. New buffers would cause page faults, and a full garbage collection every
-// few dozen megabytes. Recycling is optional: an owner that is not sure that all views of a message are dead leaves it
-// to the garbage collector.
+// few dozen megabytes. Recycling is optional: if any view of a message may still be in use, leave the message to the
+// garbage collector.
 
 const MIN_POOLED_BYTES = 64 * 1024 + 1
 const MAX_POOLED_BYTES = 2 * 1024 * 1024

@@ -1,6 +1,6 @@
 /** The memory that a component currently retains, and its limit. */
 export interface Retained {
-  /** Each view keeps its whole buffer in memory. */
+  /** The retained views. Each one keeps its whole underlying buffer in memory. */
   readonly views: readonly Uint8Array[]
   readonly limitBytes: number
   /** How many buffers the component may keep beyond its limit, because a single item can exceed the limit. */

@@ -18,6 +18,6 @@ export function jitteredBackoff(
 
 /** Like {@link jitteredBackoff}, but without jitter. */
 export function exponentialBackoff({ first, max }: Omit<BackoffOptions, 'jitter'>, failures: number): number {
-  // 0 times infinity would be NaN.
+  // Handle 0 separately: `2 ** failures` can overflow to infinity, and the product would be NaN.
   return first === 0 ? 0 : Math.min(first * 2 ** failures, max)
 }

@@ -8,7 +8,8 @@ export type HttpCredentials =
 export const HTTP_CHALLENGE = 'Basic realm="millrace", charset="UTF-8"'
 
 /**
- * Reads the header `Authorization`; null if it is missing or has no credentials. `fromBase64` decodes text in UTF-8.
+ * Parses an `Authorization` header. Returns null if it is missing or has no credentials. `fromBase64` must decode to
+ * UTF-8 text.
  */
 export function readHttpCredentials(
   header: string | undefined,

@@ -46,7 +46,7 @@ export function sameAddress(a: string, b: string): boolean {
   return a === b || canonicalAddress(a) === canonicalAddress(b)
 }
 
-/** The eight numbers of an IPv6 address, without brackets and zone; null if it is invalid. */
+/** Parses an IPv6 address into its eight groups, ignoring brackets and zone. Returns null if it is invalid. */
 function parseIpv6Groups(text: string): readonly number[] | null {
   const address = text
     .replace(/^\[(.*)\]$/, '$1')
@@ -64,7 +64,7 @@ function parseIpv6Groups(text: string): readonly number[] | null {
     : null
 }
 
-/** Whether the host is a loopback address. It may be the host of a URL. */
+/** Whether the host is a loopback address. IPv6 addresses may be in brackets, as in URLs. */
 export function isLoopback(host: string): boolean {
   return /^(?:localhost|127\.\d+\.\d+\.\d+|::1)$/i.test(canonicalAddress(host))
 }

@@ -26,7 +26,10 @@ export interface TlsSettings {
   readonly keystore: TlsStore
   /** The trusted CAs. Null if peer certificates are not verified. */
   readonly truststore: TlsStore | null
-  /** `requested`: a client without a certificate is accepted, one with an invalid certificate is not. */
+  /**
+   * Whether clients must present a certificate. With `requested`, a certificate is optional, but an invalid one is
+   * rejected.
+   */
   readonly clientAuth: 'none' | 'requested' | 'required'
   readonly versions: readonly TlsVersion[]
   /** The IANA names of the cipher suites, as in Kafka, or null for the defaults. */
@@ -35,7 +38,7 @@ export interface TlsSettings {
 
 /** How nodes authenticate each other. */
 export interface NodeCertificates {
-  /** Whether the subject of a valid certificate is that of a node. */
+  /** Whether a verified certificate with this subject belongs to a node. */
   isNode(subject: string): boolean
   /** Whether a certificate must be valid for the host to which a node connects. */
   readonly checkHost: boolean

@@ -32,5 +32,5 @@ export function formatDecimal(unscaled: bigint, scale: number, refused: (problem
   return `${unscaled < 0n ? '-' : ''}${digits.slice(0, -scale)}.${digits.slice(-scale)}`
 }
 
-// Released builds of `@millrace/registry` import this name from the installed client.
+// Keep this old name, which released builds of `@millrace/registry` import from the installed client.
 export { formatDecimal as textOf }

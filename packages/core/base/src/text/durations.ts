@@ -77,8 +77,8 @@ const UNIT_MS = [
 ] as const
 
 /**
- * Whether a duration has the unit `M`, which is months in many tools. After hours, as in `1H30M`, it can only be
- * minutes.
+ * Whether a duration uses the ambiguous unit `M`, which means months in many tools. After hours, as in `1H30M`, it
+ * clearly means minutes.
  */
 export function mayMeanMonths(text: string): boolean {
   return /^\s*\d[^hH]*?(?<![a-zA-Z])M(?![a-zA-Z])/.test(text)
@@ -101,5 +101,5 @@ export function parseDuration(text: string): number {
   )
 }
 
-// Released builds of `@millrace/streams` import this name from the installed client.
+// Keep this old name, which released builds of `@millrace/streams` import from the installed client.
 export { parseDurationLiteral as durationLiteralIn }

@@ -1,9 +1,9 @@
-/** TypeScript does not know these functions yet. */
+/** The raw JSON functions, which TypeScript does not declare yet. */
 const { rawJSON, isRawJSON } = JSON as unknown as { rawJSON(text: string): object; isRawJSON(value: unknown): boolean }
 
 /**
- * Parses JSON so that `JSON.stringify` writes every number as it was written, such as a 64-bit ID. Returns undefined
- * for text that is not JSON.
+ * Parses JSON so that `JSON.stringify` reproduces every number exactly, even a 64-bit ID. Returns undefined for invalid
+ * JSON.
  */
 export function parseExactJson(text: string): unknown {
   try {

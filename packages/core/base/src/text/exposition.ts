@@ -19,7 +19,7 @@ export function histogram(name: string, labels: readonly string[], help: string)
 /** The media type of the text that {@link Exposition} writes. */
 export const EXPOSITION_TYPE = 'text/plain; version=0.0.4; charset=utf-8'
 
-/** A value with its labels. Null if it is unknown. */
+/** A metric's labels and value. The value is null if it is unknown. */
 export type MetricSample = readonly [labels: Readonly<Record<string, string | number>>, value: number | null]
 
 /**
@@ -30,8 +30,8 @@ export class Exposition {
   private readonly families = new Map<MetricFamily, string[]>()
 
   /**
-   * Adds a sample. `values` are the values of the family's labels, in the same order; `suffix`
-   * is for summaries and histograms. A sample of null is unknown and left out.
+   * Adds a sample, unless it is null (unknown). `values` are the label values, in the family's label order. `suffix` is
+   * used for summaries and histograms.
    */
   add(
     family: MetricFamily,

@@ -10,7 +10,7 @@ export class Markup {
 /** A value that can be interpolated into HTML. Null and `false` render as nothing, which allows conditional parts. */
 export type MarkupPart = Markup | string | number | null | false | readonly MarkupPart[]
 
-/** Builds markup. Everything that is put into it is escaped, unless it is markup itself. */
+/** A template tag for HTML. Interpolated values are escaped, unless they are already `Markup`. */
 export function html(strings: TemplateStringsArray, ...parts: readonly MarkupPart[]): Markup {
   let text = strings[0] ?? ''
   for (const [at, part] of parts.entries()) text += renderPart(part) + (strings[at + 1] ?? '')

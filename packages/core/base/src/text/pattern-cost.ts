@@ -30,7 +30,7 @@ export function patternCost(text: string): number {
     const [, min, comma, max] = text[at] === '{' ? (REPEATED.exec(text.slice(at, next)) ?? []) : []
     if (text[at] === '(') groups.push({ cost: 0, last: 0 })
     else if (text[at] === ')') {
-      // If there is no opening parenthesis, compiling the expression reports the error.
+      // Tolerate an unmatched closing parenthesis. Compiling the expression reports it later.
       add(groups.length > 1 ? (groups.pop() as Group).cost + 1 : 1)
     } else if (min !== undefined) {
       const times = Math.max(Number(min), Number(max ?? 0))

@@ -6,7 +6,7 @@ const TIMES: Readonly<Record<string, number>> = { ms: 1, seconds: 1_000, minutes
 const TIME = /\.(ms|seconds|minutes|hours)$/
 const BYTES = /\.bytes(\.|$)|\.buffer\.size$/
 const BYTE_RATE = /(_byte_rate|\.throttled\.rate|\.bytes\.per\.second)$/
-/** Kafka uses larger values to mean unlimited. */
+/** The threshold above which a value means "unlimited" in Kafka. */
 const NO_LIMIT = 2 ** 62
 
 /** Why a duration or a size is refused. `problem` continues a sentence that begins with the value. */

@@ -12,11 +12,14 @@ const DAY = String.raw`(?<day>\d\d?)`
 const WEEKDAY = '(?:(?:mon|tue|wed|thu|fri|sat|sun),? )?'
 const CLOCK = String.raw`(?<hour>\d\d?):(?<minute>\d\d)(?::(?<second>\d\d)(?:[.,](?<fraction>\d+))?)?`
 const OFFSET = String.raw`(?<offsetHours>[+-]\d\d)(?::?(?<offsetMinutes>\d\d))?`
-/** A name such as CST stands for several zones, so it is accepted only after an offset. */
+/**
+ * Matches an optional time zone. Abbreviations such as CST are ambiguous, so they are accepted only after a numeric
+ * offset.
+ */
 const ZONE = String.raw`(?<zone> ?(?:z|utc|gmt|(?:utc|gmt)?${OFFSET}(?: [a-z]{3,5}| \(.+\)|\[.+\])?))?`
 
 const SPELLINGS = [
-  // ISO 8601, databases and Log4j. In 2026-01-31-12, the last number is not an offset.
+  // ISO 8601, databases and Log4j. The lookahead keeps the `-12` in 2026-01-31-12 from being read as a UTC offset.
   String.raw`${YEAR}[-/](?<month>\d\d)[-/](?<day>\d\d)(?!-\d\d$)(?:[t ]${CLOCK})?${ZONE}`,
   // 20260131120000 and 20260131T120000Z
   String.raw`(?=19|20)${YEAR}(?<month>\d\d)(?<day>\d\d)[t_ -]?(?<hour>\d\d)(?<minute>\d\d)(?<second>\d\d)?${ZONE}`,
@@ -28,7 +31,10 @@ const SPELLINGS = [
   `${WEEKDAY}${MONTH} ${DAY} ${CLOCK}${ZONE} ${YEAR}`,
 ].map((pattern) => new RegExp(`^${pattern}$`))
 
-/** A number outside this range is more likely an offset, a date without separators, or a time in another unit. */
+/**
+ * The range of plausible epoch milliseconds. Any other number is more likely a record offset, a date without
+ * separators, or a time in another unit.
+ */
 const PLAUSIBLE_MS = { min: Date.UTC(1990, 0), max: 1e13 }
 
 type DefaultZone = 'UTC' | 'local'

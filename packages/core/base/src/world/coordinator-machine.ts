@@ -1,6 +1,6 @@
 /**
- * A callback that sends a response. The state machine never calls it: it receives the callback with the request, and
- * returns it with the response.
+ * A callback that sends a response. The state machine does not call it, but passes it through from the request to the
+ * response.
  */
 export type Reply<R> = (response: R) => void
 
@@ -30,7 +30,7 @@ export interface CoordinatorResponse<R = never> {
   readonly response: R
 }
 
-/** Records in the transaction of a producer. */
+/** Records that belong to a producer's transaction. */
 export interface TransactionalRecords {
   readonly producerId: number
   readonly producerEpoch: number
@@ -38,8 +38,8 @@ export interface TransactionalRecords {
 }
 
 /**
- * The result of one call of a state machine. The records are one atomic batch. The state machine already contains their
- * effect, so if they cannot be appended it must be discarded.
+ * The result of one state machine call. The records form one atomic batch. They are already applied, so the state
+ * machine must be discarded if they cannot be appended.
  */
 export interface Decision {
   readonly records: readonly CoordinatorRecord[]

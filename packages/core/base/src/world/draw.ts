@@ -13,7 +13,7 @@ export class Draw {
     return min + this.random.below(max - min + 1)
   }
 
-  /** Returns true in `percent` of 100 cases. */
+  /** Returns true with a probability of `percent` %. */
   chance(percent: number): boolean {
     return this.random.below(100) < percent
   }
@@ -39,7 +39,8 @@ export class Draw {
   }
 
   /**
-   * Returns 0 in `percent` of 100 cases, otherwise up to `max`. Small and large orders of magnitude are equally likely.
+   * Returns 0 with a probability of `percent` %, and otherwise a number up to `max`. All orders of magnitude are
+   * equally likely.
    */
   rate(percent: number, max: number): number {
     if (this.chance(percent)) return 0

@@ -48,8 +48,8 @@ export interface ByteRange {
 }
 
 /**
- * Supplies the next bytes of an object, or null at its end. It is called again only after `done`, and the bytes then
- * belong to the store.
+ * Supplies the next bytes of an object, or null at the end. The store takes ownership of the bytes, and does not call
+ * again until `done` was called.
  */
 export type ObjectSource = (done: ObjectDone<readonly Uint8Array[] | null>) => void
 
@@ -72,7 +72,7 @@ export interface ObjectStore {
   put(key: string, bytes: Uint8Array, done: ObjectDone<void>): ObjectCall
   /** Writes an object of any size with bounded memory. An error of the source fails the call. */
   upload(key: string, source: ObjectSource, done: ObjectDone<void>): ObjectCall
-  /** Reads exactly the range, or the whole object for null. */
+  /** Reads exactly the given range, or the whole object if `range` is null. */
   get(key: string, range: ByteRange | null, done: ObjectDone<Uint8Array>): ObjectCall
   list(query: ObjectQuery, done: ObjectDone<ObjectPage>): ObjectCall
   /** Deletes an object. Succeeds even if the object does not exist. */

@@ -1,4 +1,4 @@
-/** The kind of an entry. */
+/** The kind of a Raft log entry. */
 export type EntryKind = 'data' | 'noop' | 'voters'
 
 /** An entry of the metadata log. Raft does not read the payload, except that of `voters`. */
@@ -9,7 +9,7 @@ export interface Entry {
   readonly payload: Uint8Array
 }
 
-/** A voter is identified by its node id and the id of its log directory, so a wiped node is another voter. */
+/** Identifies a voter by its node ID and log directory ID, so that a wiped node counts as a different voter. */
 export interface VoterId {
   readonly id: number
   readonly directoryId: string

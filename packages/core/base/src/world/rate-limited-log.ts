@@ -26,7 +26,7 @@ export class RateLimitedLog {
     if (allowed !== null) this.log.error(allowed, event)
   }
 
-  /** The fields to log; null if there was a line of this kind within the interval. */
+  /** Returns the fields to log, or null if this kind of message was already logged within the interval. */
   private fieldsFor(kind: string, fields: LogFields): LogFields | null {
     const now = this.clock.monotonicUs()
     const seen = this.kinds.get(kind)

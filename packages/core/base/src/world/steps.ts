@@ -1,6 +1,9 @@
 import type { Timer, Timers } from './world.ts'
 
-/** Long work that pauses at each `yield`, after a few milliseconds at most. Its caller decides when it resumes. */
+/**
+ * Long-running work, split into steps of at most a few milliseconds. The caller decides when to resume after each
+ * `yield`.
+ */
 export type Steps<T = void> = Generator<void, T, void>
 
 /** Does all steps now, and returns their result. */

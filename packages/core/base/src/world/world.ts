@@ -21,9 +21,12 @@ export interface World {
   readonly disk: Disk
   readonly peers: Peers
   readonly streams: ByteStreams
-  /** Absent where TLS is unavailable. A node that is configured for TLS does not start there. */
+  /** The TLS provider, if available. Without it, a node that is configured for TLS does not start. */
   readonly tls?: Tls
-  /** Absent where object stores are unavailable. A node that is configured for tiered storage does not start there. */
+  /**
+   * Opens object stores, if they are available. Without it, a node that is configured for tiered storage does not
+   * start.
+   */
   readonly openObjectStore?: OpenObjectStore
   readonly raftStore: RaftStoreFactory
   readonly compute: Compute
@@ -64,7 +67,7 @@ export function timerMs(ms: number): number {
 
 export interface Timers {
   after(delayUs: number, run: () => void): Timer
-  /** Runs when all input of this turn of the event loop has been handled. Writes and messages are batched this way. */
+  /** Calls `run` once all input of this event loop turn has been handled. Writes and messages are batched this way. */
   endOfTurn(run: () => void): void
 }
 
@@ -114,7 +117,8 @@ export interface Disk {
   /** Reports the space on the file system that contains `path`. */
   volume(path: string, done: Done<Volume>): void
   /**
-   * The mount point of the file system of `path`, which may not exist yet. A disk in memory does not have this method.
+   * Finds the mount point of the file system that contains `path`. The path need not exist yet. In-memory disks lack
+   * this method.
    */
   mountPoint?(path: string, done: Done<string>): void
 }
@@ -139,17 +143,18 @@ export interface File {
   readonly path: string
   readonly size: number
   /**
-   * Reads the file size from the operating system. Present where `size` does not reflect changes by other programs.
-   * Throws `IoError`.
+   * Reads the file size from the operating system. Only implementations whose `size` misses changes by other programs
+   * have this method. Throws `IoError`.
    */
   sizeBlocking?(): number
   /** Appends all parts to the page cache, or throws `IoError` and changes nothing. */
   appendBlocking(parts: readonly Uint8Array[]): void
   /**
-   * Writes all parts one after another from byte `at` on. It overwrites existing bytes and can extend the file. The
-   * bytes are on disk when `done` is called without an error. The parts must not change until then, and a file can have
-   * only one such write at a time. After an error any part may have been written; after any error but ENOSPC all later
-   * writes fail. Only for files opened with `overwrite`.
+   * Writes the parts consecutively from position `at`, overwriting or extending the file. They are durable once `done`
+   * reports success, and must not change until then. The file must be opened with `overwrite`, and only one such write
+   * may be in progress.
+   *
+   * After an error, any of the parts may have been written. Unless the error was ENOSPC, all later writes fail too.
    */
   writeAt(at: number, parts: readonly Uint8Array[], done: Done<void>): void
   /**
@@ -269,12 +274,14 @@ export interface ByteStream {
 
 export interface ByteHandler {
   opened(): void
-  /** The chunk is valid only during the call, because its memory is reused. Copy what is needed later. */
+  /** Delivers received bytes. The chunk's memory is reused after the call, so copy anything that is needed later. */
   data(chunk: Uint8Array): void
   /**
-   * Returns the non-empty buffer into which the handler would copy the next bytes, or null if unknown. After a chunk, a
-   * stream may call this and read directly into the buffer. The next chunk is then a view of the buffer's start, and
-   * nothing else may use the buffer until it arrives.
+   * Lets the stream read directly into the handler's memory. Returns the non-empty buffer where the next bytes belong,
+   * or null if that is unknown.
+   *
+   * A stream may call this after a chunk. The next chunk is then a view of the buffer's start, and nothing else may use
+   * the buffer until that chunk arrives.
    */
   readTarget?(): Uint8Array | null
   drained(): void
@@ -339,7 +346,7 @@ export interface RaftStore {
 
 /** An atomic change. Its parts are applied in this order: hard state, truncate, trim, restart, append. */
 export interface RaftWrite {
-  /** The number of the write since the start of the process. Raft's `persisted` input refers to it. */
+  /** The write's sequence number within this process. Raft's `persisted` input refers to it. */
   readonly token: number
   readonly hardState?: HardState
   /** Removes the entries with this index and above. */

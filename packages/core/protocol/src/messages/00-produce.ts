@@ -20,9 +20,13 @@ import { api } from '../api.ts'
 import { leaderIdAndEpoch, NO_LEADER, nodeEndpoints } from './shared.ts'
 
 /**
- * Appends record batches. Version 5 returns the log start offset, 8 errors per record, 9 is flexible, 10 returns the
- * new leader (KIP-951), 11 and 12 change the protocol of transactions (KIP-890). Version 13 identifies topics by id
- * (KIP-516).
+ * Appends record batches. Changes by version:
+ * - 5 returns the log start offset.
+ * - 8 returns errors per record.
+ * - 9 is flexible.
+ * - 10 returns the new leader (KIP-951).
+ * - 11 and 12 change the transaction protocol (KIP-890).
+ * - 13 identifies topics by ID (KIP-516).
  */
 export const ProduceRequest = message({
   key: 0,
@@ -61,7 +65,7 @@ export const ProduceResponse = message({
             index: int32,
             errorCode: int16,
             baseOffset: int64,
-            /** -1 if the topic keeps the producer's timestamps. */
+            /** The broker's append time, or -1 if the topic keeps the producer's timestamps. */
             logAppendTimeMs: int64,
             logStartOffset: ignorable(since(5, int64, -1)),
             recordErrors: ignorable(
@@ -80,7 +84,7 @@ export const ProduceResponse = message({
 export type ProduceResponse = TypeOf<typeof ProduceResponse>
 
 /**
- * Advertised from version 0, because librdkafka up to 2.11.0 does not compress otherwise (KAFKA-18659). Requests in
- * versions 0 to 2 are rejected.
+ * The Produce API. It is advertised from version 0, because librdkafka up to 2.11.0 does not compress otherwise
+ * (KAFKA-18659). Requests in versions 0 to 2 are still rejected.
  */
 export const ProduceApi = api(ProduceRequest, ProduceResponse, [0, 13])

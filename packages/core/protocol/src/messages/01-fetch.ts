@@ -22,10 +22,15 @@ import { api } from '../api.ts'
 import { leaderIdAndEpoch, NO_LEADER, nodeEndpoints } from './shared.ts'
 
 /**
- * Reads record batches. Version 7 adds sessions (KIP-227), 9 the leader epoch (KIP-320), 11 reading from the nearest
- * replica (KIP-392), 12 is flexible and reports where logs diverge (KIP-595), 13 identifies topics by id (KIP-516), 15
- * moves the replica's id into a tagged field, 16 returns the new leader's address (KIP-951), 17 and 18 concern only
- * replicas.
+ * Reads record batches. Changes by version:
+ * - 7 adds sessions (KIP-227).
+ * - 9 adds the leader epoch (KIP-320).
+ * - 11 allows reading from the nearest replica (KIP-392).
+ * - 12 is flexible, and reports where logs diverge (KIP-595).
+ * - 13 identifies topics by ID (KIP-516).
+ * - 15 moves the replica ID into a tagged field.
+ * - 16 returns the new leader's address (KIP-951).
+ * - 17 and 18 affect only replicas.
  */
 export const FetchRequest = message({
   key: 1,
@@ -34,7 +39,7 @@ export const FetchRequest = message({
   flexible: 12,
   fields: {
     clusterId: ignorable(tagged(0, 12, nullableString, null)),
-    /** -1 for a consumer. */
+    /** The follower's broker ID, or -1 for a consumer. */
     replicaId: until(14, int32, -1),
     /** Replaces `replicaId`. */
     replicaState: tagged(1, 15, struct({ replicaId: int32, replicaEpoch: int64 }), {
@@ -47,7 +52,7 @@ export const FetchRequest = message({
     /** 0: read uncommitted; 1: read committed. */
     isolationLevel: int8,
     sessionId: ignorable(since(7, int32, 0)),
-    /** -1: no session. */
+    /** The fetch session's epoch, or -1 for no session. */
     sessionEpoch: ignorable(since(7, int32, -1)),
     topics: array(
       struct({
@@ -107,7 +112,7 @@ export const FetchResponse = message({
             divergingEpoch: tagged(0, 12, struct({ epoch: int32, endOffset: int64 }), { epoch: -1, endOffset: -1 }),
             currentLeader: ignorable(tagged(1, 12, leaderIdAndEpoch, NO_LEADER)),
             snapshotId: tagged(2, 12, struct({ endOffset: int64, epoch: int32 }), { endOffset: -1, epoch: -1 }),
-            /** Null unless the reader asked for committed records only. */
+            /** The aborted transactions, or null unless the isolation level is `read_committed`. */
             abortedTransactions: nullable(array(struct({ producerId: int64, firstOffset: int64 }))),
             preferredReadReplica: since(11, int32, -1),
             records: nullableRecords,

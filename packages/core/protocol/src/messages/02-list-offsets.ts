@@ -3,9 +3,15 @@ import type { TypeOf } from '@millrace/codec'
 import { api } from '../api.ts'
 
 /**
- * Finds offsets by time. Special times: -1 latest, -2 earliest, -3 the record with the largest timestamp (7), -4
- * earliest local (8), -5 latest in tiered storage (9), -6 earliest that is not yet in tiered storage (11). Version 4
- * adds leader epochs, 6 is flexible, 10 has a timeout.
+ * Finds offsets by timestamp. Version 4 adds leader epochs, 6 is flexible, and 10 adds a timeout.
+ *
+ * Special timestamps:
+ * - -1: the latest offset
+ * - -2: the earliest offset
+ * - -3: the record with the largest timestamp (since version 7)
+ * - -4: the earliest local offset (since version 8)
+ * - -5: the latest offset in tiered storage (since version 9)
+ * - -6: the earliest offset not yet in tiered storage (since version 11)
  */
 export const ListOffsetsRequest = message({
   key: 2,
@@ -44,7 +50,7 @@ export const ListOffsetsResponse = message({
             partitionIndex: int32,
             errorCode: int16,
             timestamp: int64,
-            /** -1, without an error, if no record is that recent. */
+            /** The offset found. It is -1, with no error, if all records are older than the timestamp. */
             offset: int64,
             leaderEpoch: ignorable(since(4, int32, -1)),
           }),

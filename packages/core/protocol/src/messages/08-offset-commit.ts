@@ -28,7 +28,7 @@ export const OffsetCommitRequest = message({
   flexible: 8,
   fields: {
     groupId: string,
-    /** -1 for a client that is not a member. */
+    /** The generation or member epoch, or -1 if the client is not a group member. */
     generationIdOrMemberEpoch: int32,
     memberId: string,
     groupInstanceId: since(7, nullableString, null),

@@ -21,9 +21,12 @@ import type { TypeOf } from '@millrace/codec'
 import { api } from '../api.ts'
 
 /**
- * Returns committed offsets: of one group up to version 7, of several in `groups` from 8 on (KIP-709). Null topics,
- * allowed from version 2, means all. Version 6 is flexible, 7 can request only stable offsets (KIP-447), 9 supports the
- * new group protocol (KIP-848), 10 identifies topics by id.
+ * Returns a group's committed offsets. From version 2, a null topic list means all topics. Later changes by version:
+ * - 6 is flexible.
+ * - 7 can require stable offsets (KIP-447).
+ * - 8 accepts several groups in `groups` (KIP-709).
+ * - 9 supports the new group protocol (KIP-848).
+ * - 10 identifies topics by ID.
  */
 export const OffsetFetchRequest = message({
   key: 9,

@@ -16,8 +16,8 @@ import type { TypeOf } from '@millrace/codec'
 import { api } from '../api.ts'
 
 /**
- * Finds the coordinator of a group (key type 0) or of a transactional id (1): one up to version 3, several from 4 on
- * (KIP-699). Version 3 is flexible. Version 6 only adds share groups and is not supported.
+ * Finds the coordinator of a group (key type 0) or a transactional ID (key type 1). Version 3 is flexible, and 4
+ * accepts several keys (KIP-699). Version 6 only adds share groups, and is not supported.
  */
 export const FindCoordinatorRequest = message({
   key: 10,

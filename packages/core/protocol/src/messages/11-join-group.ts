@@ -16,9 +16,13 @@ import type { TypeOf } from '@millrace/codec'
 import { api } from '../api.ts'
 
 /**
- * Joins a classic group. From version 4 a member without an id receives one and must join again with it (KIP-394), 5
- * adds static members (KIP-345), 6 is flexible, 7 returns the protocol type (KIP-559), 8 has a reason (KIP-800), 9 may
- * skip the assignment (KIP-814).
+ * Joins a classic group. Changes by version:
+ * - 4 gives a new member an ID, with which it must join again (KIP-394).
+ * - 5 adds static members (KIP-345).
+ * - 6 is flexible.
+ * - 7 returns the protocol type (KIP-559).
+ * - 8 adds a reason (KIP-800).
+ * - 9 may skip the assignment (KIP-814).
  */
 export const JoinGroupRequest = message({
   key: 11,
@@ -54,7 +58,7 @@ export const JoinGroupResponse = message({
     leader: string,
     skipAssignment: since(9, bool, false),
     memberId: string,
-    /** Empty for all members except the leader. */
+    /** The group's members. The list is empty unless the response goes to the leader. */
     members: array(
       struct({ memberId: string, groupInstanceId: ignorable(since(5, nullableString, null)), metadata: bytes }),
     ),

@@ -3,8 +3,7 @@ import type { TypeOf } from '@millrace/codec'
 import { api } from '../api.ts'
 
 /**
- * Leaves a classic group: one member up to version 2, several from 3 on (KIP-345). Version 4 is flexible, 5 has a
- * reason (KIP-800).
+ * Leaves a classic group. Version 3 accepts several members (KIP-345), 4 is flexible, and 5 adds a reason (KIP-800).
  */
 export const LeaveGroupRequest = message({
   key: 13,

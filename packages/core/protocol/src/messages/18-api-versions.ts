@@ -32,7 +32,10 @@ export const ApiVersionsResponse = message({
     supportedFeatures: ignorable(
       tagged(0, 3, array(struct({ name: string, minVersion: int16, maxVersion: int16 })), []),
     ),
-    /** Increases with every change of the features and is the same on all brokers; -1 if unknown. */
+    /**
+     * The epoch of the finalized features, or -1 if unknown. It increases with every change, and is the same on all
+     * brokers.
+     */
     finalizedFeaturesEpoch: ignorable(tagged(1, 3, int64, -1)),
     finalizedFeatures: ignorable(
       tagged(2, 3, array(struct({ name: string, maxVersionLevel: int16, minVersionLevel: int16 })), []),

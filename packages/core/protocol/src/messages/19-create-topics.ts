@@ -31,7 +31,7 @@ export const CreateTopicsRequest = message({
     topics: array(
       struct({
         name: string,
-        /** -1 uses the broker's default, or the number of partitions in `assignments`. */
+        /** The partition count. With -1, it comes from `assignments` or the broker's default. */
         numPartitions: int32,
         replicationFactor: int16,
         assignments: array(struct({ partitionIndex: int32, brokerIds: array(int32) })),

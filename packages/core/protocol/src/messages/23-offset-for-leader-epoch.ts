@@ -12,7 +12,10 @@ export const OffsetForLeaderEpochRequest = message({
   versions: [2, 4],
   flexible: 4,
   fields: {
-    /** -1 for a consumer. Older versions imply -2, a reader that may read beyond the high watermark. */
+    /**
+     * The follower's broker ID, or -1 for a consumer. Older versions imply -2, which may read beyond the high
+     * watermark.
+     */
     replicaId: ignorable(since(3, int32, -2)),
     topics: array(
       struct({

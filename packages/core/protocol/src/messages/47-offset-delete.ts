@@ -2,7 +2,7 @@ import { array, int16, int32, message, string, struct } from '@millrace/codec'
 import type { TypeOf } from '@millrace/codec'
 import { api } from '../api.ts'
 
-/** Deletes a group's offsets of topics that it is not subscribed to (KIP-496). */
+/** Deletes a group's offsets for topics that it no longer subscribes to (KIP-496). */
 export const OffsetDeleteRequest = message({
   key: 47,
   name: 'OffsetDeleteRequest',

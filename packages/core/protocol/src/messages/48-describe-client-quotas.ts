@@ -15,8 +15,8 @@ import type { TypeOf } from '@millrace/codec'
 import { api } from '../api.ts'
 
 /**
- * Returns the quotas of clients, users and addresses (KIP-546). A component matches by name
- * (0), the default (1) or any name (2). Version 1 is flexible.
+ * Returns the quotas of clients, users and addresses (KIP-546). A filter component's match type is 0 for an exact name,
+ * 1 for the default, and 2 for any name. Version 1 is flexible.
  */
 export const DescribeClientQuotasRequest = message({
   key: 48,

@@ -17,9 +17,11 @@ import { api } from '../api.ts'
 const topicPartitions = struct({ topicId: uuid, partitions: array(int32) })
 
 /**
- * Keeps a member of a consumer group alive and reports its changes (KIP-848). Null, or -1 for the timeout, means "as
- * before". A member epoch of 0 joins, -1 leaves, -2 leaves temporarily as a static member. From version 1 on a
- * subscription can be a pattern, and the member chooses its id.
+ * Keeps a consumer group member alive, and reports its changes (KIP-848). A null field, or a timeout of -1, means
+ * "unchanged".
+ *
+ * A member sends epoch 0 to join, -1 to leave, and -2 to leave temporarily as a static member. From version 1, a
+ * subscription can be a pattern, and the member chooses its own ID.
  */
 export const ConsumerGroupHeartbeatRequest = message({
   key: 68,

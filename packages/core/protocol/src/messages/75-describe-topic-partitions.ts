@@ -58,7 +58,7 @@ export const DescribeTopicPartitionsResponse = message({
             offlineReplicas: array(int32),
           }),
         ),
-        /** `AUTHORIZED_OPERATIONS_OMITTED` if unknown. */
+        /** The authorized topic operations, or `AUTHORIZED_OPERATIONS_OMITTED` if they are unknown. */
         topicAuthorizedOperations: int32,
       }),
     ),

@@ -14,8 +14,8 @@ import type { TypeOf } from '@millrace/codec'
 import { api } from '../api.ts'
 
 /**
- * Keeps a member of a share group alive and reports its subscription (KIP-932). Null means "as before". A member epoch
- * of 0 joins, -1 leaves. The member chooses its id.
+ * Keeps a share group member alive, and reports its subscription (KIP-932). A null field means "unchanged". A member
+ * chooses its own ID, and sends epoch 0 to join and -1 to leave.
  */
 export const ShareGroupHeartbeatRequest = message({
   key: 76,

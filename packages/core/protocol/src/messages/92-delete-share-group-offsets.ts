@@ -2,7 +2,7 @@ import { array, int16, int32, message, nullableString, string, struct, uuid } fr
 import type { TypeOf } from '@millrace/codec'
 import { api } from '../api.ts'
 
-/** Deletes the state that an empty share group has for topics (KIP-932). */
+/** Deletes an empty share group's state for the given topics (KIP-932). */
 export const DeleteShareGroupOffsetsRequest = message({
   key: 92,
   name: 'DeleteShareGroupOffsetsRequest',

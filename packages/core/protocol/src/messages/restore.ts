@@ -29,7 +29,7 @@ export const RestoreClusterRequest = message({
     dryRun: bool,
     force: bool,
     allowMissing: bool,
-    /** -1: no limit. */
+    /** The highest replication factor for restored topics, or -1 for no limit. */
     maxReplicationFactor: int32,
     /**
      * The action to run:

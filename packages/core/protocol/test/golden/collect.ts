@@ -1,6 +1,6 @@
-// `node collect.ts IN.jsonl > frames.txt` selects frames from the output of `record.ts`: for each API, version,
-// direction and client the two shortest frames of different lengths. More frames would only add longer lists and more
-// records.
+// Selects test frames from the output of `record.ts`. For each API, version, direction and client, it keeps the two
+// shortest frames of different lengths. More frames would only add longer lists and more records.
+// Usage: node collect.ts IN.jsonl > frames.txt
 import { readFileSync } from 'node:fs'
 import { apiByKey } from '../../src/index.ts'
 

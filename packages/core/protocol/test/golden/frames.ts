@@ -4,7 +4,7 @@ import { fileURLToPath } from 'node:url'
 import { apiByKey } from '../../src/index.ts'
 import type { Api } from '../../src/index.ts'
 
-/** A recorded frame of another client or broker, without the four bytes of its length. */
+/** A frame recorded from a third-party client or broker, without its length prefix. */
 export interface GoldenFrame {
   readonly api: Api
   readonly version: number

@@ -1,7 +1,7 @@
 export const ARENA_OUTPUT_BYTES = 4 * 1024 * 1024
 export const ARENA_INPUT_BYTES = 1024 * 1024
 const WORD_BYTES = 4
-/** A copy may read and overwrite up to this many bytes after its end. */
+/** The step size of fast copies. A copy may read and overwrite up to this many bytes past its end. */
 const STEP_BYTES = 16
 /** Copies of at least this length are faster in native code. */
 const LONG_BYTES = 256
@@ -9,8 +9,8 @@ const LONG_BYTES = 256
 export const INPUT_AT = ARENA_OUTPUT_BYTES + STEP_BYTES
 
 /**
- * Reused memory for decompression. It still has the records of earlier batches, so a decoder must check that each copy
- * comes from its own input or output.
+ * Reusable memory for decompression. It still holds records from earlier batches, so a decoder must copy only from the
+ * current input or output.
  */
 export interface Arena {
   readonly bytes: Uint8Array

@@ -13,8 +13,8 @@ const RESERVED_BITS = 0x028f
 const FAILED = -1
 
 /**
- * Returns the decompressed size if the bytes are exactly one valid frame that fits. Otherwise returns null or throws
- * `InvalidBatch`.
+ * Decompresses exactly one LZ4 frame into the arena, and returns the output size. If the input is invalid or the output
+ * does not fit, returns null or throws `InvalidBatch`.
  */
 export function inflateLz4Into(bytes: Uint8Array, arena: Arena, maxBytes: number): number | null {
   const frame = parseFrame(bytes)
@@ -53,8 +53,8 @@ function isIntact(bytes: Uint8Array, { flags, blocks, end }: Frame, content: Uin
 }
 
 /**
- * Positions in the output. A block is written from `start` up to at most `limit`, and its matches begin at `window` or
- * later.
+ * A block's bounds in the output. It is written between `start` and `limit`, and its matches must not reach back before
+ * `window`.
  */
 interface Target {
   readonly window: number
@@ -63,8 +63,8 @@ interface Target {
 }
 
 /**
- * Returns the end of the block's output, or `FAILED`. A block is a series of literals and matches, and ends with
- * literals.
+ * Decodes a block, and returns the end of its output or `FAILED`. A block is a series of literals and matches, and ends
+ * with literals.
  */
 function decodeBlock(arena: Arena, block: Block, target: Target): number {
   // With `| 0` the compiler keeps all positions in integer registers.

@@ -9,7 +9,10 @@ const LITERAL = 0
 const SHORT_COPY = 1
 const COPY = 2
 
-/** Returns the decompressed size if the bytes are valid and fit. Otherwise returns null or throws `InvalidBatch`. */
+/**
+ * Decompresses snappy into the arena, and returns the output size. If the input is invalid or the output does not fit,
+ * returns null or throws `InvalidBatch`.
+ */
 export function inflateSnappyInto(bytes: Uint8Array, arena: Arena, limit: number): number | null {
   let size = 0
   for (const block of splitBlocks(bytes)) {

@@ -1,6 +1,8 @@
-// Node's public functions create a stream, a native context and an output buffer for each call, which costs more than
-// decompressing a usual batch. Only the undocumented handle of a stream can write into the caller's memory. Without
-// that handle, callers use the public functions.
+// Decompresses with reusable zlib contexts. Node's public functions create a stream, a native context and an output
+// buffer for each call, which costs more than decompressing a typical batch.
+//
+// This module uses a stream's undocumented handle, the only way to write into the caller's memory. If the handle is
+// missing, callers fall back to the public functions.
 import type { Transform } from 'node:stream'
 import { constants, createGunzip, createZstdDecompress, type Gunzip, type ZlibReset } from 'node:zlib'
 import type { Arena } from './arena.ts'
@@ -52,9 +54,10 @@ export function inflateGzipInto(bytes: Uint8Array, arena: Arena, limit: number):
 }
 
 /**
- * Like {@link inflateGzipInto}, for zstd. The context is not reset, because that would free its window; finishing a
- * frame makes it ready for the next. Node does not report the end of a frame, so only whole frames are passed in.
- * Otherwise one client's batch could continue another's.
+ * Like {@link inflateGzipInto}, but for zstd.
+ *
+ * The context is not reset between inputs, because that would free its window. So only whole frames are passed in. Node
+ * does not report an unfinished frame, and the next client's batch would continue it.
  */
 export function inflateZstdInto(bytes: Uint8Array, arena: Arena, limit: number): number | null {
   if (!isOneZstdFrame(bytes)) return null

@@ -57,7 +57,7 @@ export function isOneZstdFrame(bytes: Uint8Array): boolean {
   return (flags & SINGLE_SEGMENT) !== 0 || view.getUint8(5) <= MAX_USUAL_WINDOW_DESCRIPTOR
 }
 
-/** The window of a frame, rounded down to a power of two. */
+/** Returns a frame's window size, rounded down to a power of two. */
 export function windowBytes(frame: Uint8Array): number {
   return ((frame[4] as number) & SINGLE_SEGMENT) === 0 ? 1024 << ((frame[5] as number) >>> 3) : Infinity
 }

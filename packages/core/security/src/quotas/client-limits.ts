@@ -9,9 +9,9 @@ type Part = string | null | undefined
 /** The limit that applies to a client, and which clients share it. */
 export interface ClientLimit {
   readonly value: number
-  /** Null: the limit is shared by all users. */
+  /** The user, or null if all users share the limit. */
   readonly user: string | null
-  /** Null: the limit is shared by all client ids. */
+  /** The client ID, or null if all client IDs share the limit. */
   readonly clientId: string | null
 }
 

@@ -25,7 +25,7 @@ export interface ClientMeter<Usage> {
 
 /** The meters of one kind of quota. */
 export class ClientMeters<Usage> {
-  /** Changes when `find` may return another meter for the same client. */
+  /** A counter that changes whenever cached results of `find` may be stale. */
   version = 0
   readonly quota: QuotaName
   private readonly createUsage: (nowMs: number) => Usage

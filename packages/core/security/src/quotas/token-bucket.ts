@@ -2,7 +2,8 @@ import type { QuotaWindows } from './usage-rate.ts'
 
 /**
  * A token bucket for topic and partition mutations, as in Kafka (KIP-599). It refills at `limit` tokens per second, and
- * holds the allowance of all quota windows. A client can thus make a burst of changes, and then has to wait.
+ * its capacity is the quota for all sample windows together. A client can thus make a burst of changes, and then has to
+ * wait.
  */
 export class TokenBucket {
   private readonly burstSeconds: number

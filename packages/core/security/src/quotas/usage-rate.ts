@@ -11,9 +11,8 @@ interface Window {
 }
 
 /**
- * Measures a client's usage per second with the same windows as Kafka, so that throttle times match. A window begins
- * with the first use after the previous one ends. It expires when its last use is older than the total length of all
- * windows.
+ * Measures a client's usage per second with Kafka's windowing, so that throttle times match. After a window ends, the
+ * next use starts a new one. A window expires once it has been unused for the total length of all windows.
  */
 export class UsageRate {
   private readonly windows: QuotaWindows

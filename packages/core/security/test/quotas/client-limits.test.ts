@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { ClientLimits } from '../../src/quotas/client-limits.ts'
 
-/** From the most to the least specific, as Kafka's documentation lists them. */
+/** The quota entities from most to least specific, as Kafka's documentation lists them. */
 const ORDER = [
   { entry: ['alice', 'app'], shared: { user: 'alice', clientId: 'app' } },
   { entry: ['alice', null], shared: { user: 'alice', clientId: 'app' } },

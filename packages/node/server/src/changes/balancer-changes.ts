@@ -6,8 +6,8 @@ import { type BalancerChange, balancerAuditEntries } from '@millrace/metadata'
 const CHECK_INTERVAL_US = 500_000
 
 /**
- * Copies the balancer's notes from the metadata to the audit log. Handles only the notes that designate this process as
- * their writer.
+ * Copies the balancer's audit entries from the metadata to the audit log. Each entry names the process that must write
+ * it, and other processes skip it.
  */
 export class BalancerChanges {
   private readonly broker: BrokerContext
@@ -16,7 +16,7 @@ export class BalancerChanges {
   private readonly timer: Timer
 
   /**
-   * The metadata image must already include this process's registration. Otherwise the previous process's notes would
+   * The metadata image must already include this process's registration. Otherwise the previous process's entries would
    * be logged again.
    */
   constructor(broker: BrokerContext, changed: (record: ChangeRecord) => void) {

@@ -4,7 +4,7 @@ import type { Change, ChangeRecord } from '@millrace/kafka-api'
 const MAX_PARTS = 1_000
 /** The maximum number of changes that may wait to be written. */
 const MAX_WAITING = 20_000
-/** A size limit in addition to the count, so that large changes cannot exhaust the memory of a node. */
+/** The maximum total size of the waiting changes, so that large ones cannot exhaust a node's memory. */
 const MAX_CHARACTERS = 64 * 1024 * 1024
 
 /** A record for the topic `__changes`. */

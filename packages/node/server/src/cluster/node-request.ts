@@ -7,7 +7,7 @@ import { StreamSocket } from '../http/stream-socket.ts'
 
 /** The request timeout. Nodes respond within milliseconds, unless their event loop is blocked. */
 const TIMEOUT_MS = 8_000
-/** The status that a node returns when it is overloaded or not ready. */
+/** The HTTP statuses that a node returns when it is overloaded or not ready. */
 const RETRIABLE: ReadonlySet<number> = new Set([429, 503])
 
 /** An error response from a node. */

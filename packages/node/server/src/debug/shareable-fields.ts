@@ -1,4 +1,4 @@
-// Decides which fields of a log line a debug bundle includes. A new text field stays out until it is listed here.
+// Decides which log fields a debug bundle includes. Text fields are excluded unless they are listed here.
 import { IoError, type LogFields } from '@millrace/base'
 import type { LoggerName } from '@millrace/settings'
 
@@ -47,7 +47,10 @@ export function withoutUrls(text: string): string {
   return text.replaceAll(/https?:\/\/\S+/gi, LEFT_OUT)
 }
 
-/** Only the messages of I/O errors are included, because a parser's message can quote its input. */
+/**
+ * Redacts an error. Only I/O errors keep their messages, because other errors, such as a parser's, can quote their
+ * input.
+ */
 function shareableError(error: Error): unknown {
   if (error instanceof IoError) return withoutUrls(error.message.slice(0, MAX_CHARACTERS))
   const { name, message, stack = '', code } = error as Error & { readonly code?: unknown }

@@ -1,4 +1,4 @@
-// Decides which settings a debug bundle includes. A new text setting stays out until it is listed here.
+// Decides which settings a debug bundle includes. Text settings are excluded unless they are listed here.
 import { BROKER_KEYS, type ConfigType, type Properties, withoutListener } from '@millrace/settings'
 
 const PLAIN_TYPES: ReadonlySet<ConfigType> = new Set(['boolean', 'short', 'int', 'long', 'double'])

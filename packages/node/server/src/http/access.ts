@@ -76,7 +76,7 @@ export class HttpAuthenticator {
     this.needsCertificate = needsCertificate
   }
 
-  /** Whether passwords are checked against the metadata, as those of SCRAM users are. */
+  /** Whether passwords are checked against credentials in the metadata log, as with SCRAM. */
   get usesStoredCredentials(): boolean {
     return this.security.authenticator?.settings.mechanisms.some((name) => name.startsWith('SCRAM-')) ?? false
   }
@@ -92,7 +92,7 @@ export class HttpAuthenticator {
     return { principal: user === null ? ANONYMOUS : { type: 'User', name: user }, host }
   }
 
-  /** The name of the user; null if the request has no valid credentials. */
+  /** Returns the authenticated user's name, or null if the request has no valid credentials. */
   private async logIn(authenticator: Authenticator, { headers, host }: HttpCaller): Promise<string | null> {
     const credentials = readHttpCredentials(headers.authorization, (text) => Buffer.from(text, 'base64').toString())
     if (credentials === null) return null

@@ -13,7 +13,10 @@ function compaction(name: string, help: string): MetricFamily {
   return { name: `millrace_broker_compaction_${name}_total`, type: 'counter', help, labels: DIRECTORY }
 }
 
-/** The first metrics have the names and labels of kafka-lag-exporter, so that its dashboards and alerts work. */
+/**
+ * The broker's metrics. The first few use kafka-lag-exporter's names and labels, so that its dashboards and alerts
+ * work.
+ */
 export const METRICS = {
   latestOffset: gauge('kafka_partition_latest_offset', PARTITION, 'The log end offset of a partition.'),
   earliestOffset: gauge('kafka_partition_earliest_offset', PARTITION, 'The log start offset of a partition.'),
@@ -155,7 +158,7 @@ export const METRICS = {
   compactionFailures: compaction('failures', 'Number of failed compactions since the broker started.'),
 } satisfies Readonly<Record<string, MetricFamily>>
 
-/** The counters of the broker. Bytes are those of record batches. */
+/** The broker's counters. Byte counts measure record batches. */
 const COUNTERS: readonly BrokerCounter[] = [
   counter('producedBytes', 'produced_bytes_total', 'Bytes written by producers.'),
   counter('producedBatches', 'produced_batches_total', 'Batches written by producers.'),

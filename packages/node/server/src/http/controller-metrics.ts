@@ -59,7 +59,7 @@ export function addControllerMetrics(into: Exposition, { active, status, image }
   into.add(METRICS.commitIndex, [cluster], status.commitIndex)
   into.add(METRICS.diskStalled, [cluster], status.diskStalled ? 1 : 0)
   if (!active) return
-  // The active controller is itself a voter, so the latest fetch time is the current time.
+  // Use the latest fetch time as the current time. This works because the active controller is itself a voter.
   const nowMs = Math.max(...status.voters.map(({ lastFetchMs }) => lastFetchMs))
   const offline = status.voters.filter(({ lastFetchMs }) => nowMs - lastFetchMs > OFFLINE_AFTER_MS).length
   into.add(METRICS.voters, [cluster, 'online'], status.voters.length - offline)

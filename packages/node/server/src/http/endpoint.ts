@@ -80,7 +80,7 @@ export class HttpEndpoint {
   }
 
   private failed(request: IncomingMessage, response: ServerResponse, error: unknown): void {
-    // The client closed the connection during the response.
+    // There is nothing to report if the client closed the connection during the response.
     if (request.socket.destroyed) return
     this.world.log.error({ url: request.url, error }, 'cannot handle an HTTP request')
     if (response.headersSent) return void response.destroy()

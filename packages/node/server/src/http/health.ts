@@ -29,7 +29,7 @@ export interface Readiness {
   readonly ready: boolean
   /** Why the node is not ready; empty if it is. */
   readonly reasons: readonly HealthReason[]
-  /** Problems that leave the node ready, because using another node or restarting would not solve them. */
+  /** Problems that do not make the node unready, because neither a restart nor another node would solve them. */
   readonly warnings: readonly HealthReason[]
 }
 
@@ -72,8 +72,8 @@ const COPYING_METADATA: HealthReason = {
  *
  * - After startup, a node is not ready until its replicas are in sync, so that a rolling upgrade never takes down a
  *   second replica. Replicas that fall behind later do not affect readiness.
- * - A controller election does not affect readiness. It would take all nodes out of service while their partitions
- *   still work.
+ * - A controller election does not affect readiness. Otherwise it would take all nodes out of service while their
+ *   partitions still work.
  * - Full disks make a node unready only while another machine has space, because clients must reach some node to lower
  *   retention.
  */
@@ -138,13 +138,13 @@ export class Health {
     let withoutSpace = 0
     for (const partition of image.partitionsOf(this.nodeId)) {
       const { leader, isr, addingReplicas, replicas, directories } = partition
-      // Do not wait for a leaderless partition, which has nothing to copy, or for a replica being added, whose
-      // predecessor still exists.
+      // Do not wait for a leaderless partition, which has nothing to copy. Nor for a replica that a reassignment is
+      // adding, because the old replicas still exist.
       if (leader === -1 || isr.includes(this.nodeId) || addingReplicas.includes(this.nodeId)) continue
       const directory = directories[replicas.indexOf(this.nodeId)]
       if (broker !== undefined && directory !== undefined && isOffline(broker, directory)) onOfflineDisks++
-      // Waiting would not help: the partition rejects writes, and this replica cannot copy any, until somebody frees
-      // disk space.
+      // Do not wait if both this replica and its leader are on full disks. The partition rejects writes, and nothing
+      // can be copied until space is freed.
       else if ([leader, this.nodeId].every((id) => isOnFullDisk(image, partition, id))) withoutSpace++
       else copied++
     }

@@ -109,7 +109,7 @@ class RuntimeMonitor {
       into.addAll(`nodejs_eventloop_${name}`, `${help} of the event loop in the last 30 seconds.`, [[{}, value]])
     const lags = ticks.map(({ lagMs }) => lagMs / 1000).sort((a, b) => a - b)
     const mean = lags.reduce((sum, lag) => sum + lag, 0) / lags.length
-    // The first scrape has nothing to compare with, and reports the utilization since the start.
+    // The first scrape has no earlier sample, so it reports the utilization since startup.
     const since = ticks.length > 1 ? ticks[0]?.usage : undefined
     add('utilization', 'Utilization', performance.eventLoopUtilization(since).utilization)
     for (const name of ['lag_seconds', 'lag_mean_seconds']) add(name, 'Mean lag', mean)

@@ -27,7 +27,7 @@ export interface Roles {
   readonly nodeId: number
   readonly broker: Broker | null
   readonly controller: Controller | null
-  /** Null on a node that is only a controller. */
+  /** The Kafka API server, or null on a controller-only node. */
   readonly kafka: KafkaServer | null
   readonly services: {
     readonly problems: readonly HealthReason[]

@@ -5,7 +5,6 @@ import { type ByteHandler, type ByteStream, remoteAddress } from '@millrace/base
 export class StreamSocket extends Duplex {
   /** Receives the events of the `ByteStream`. */
   readonly handler: ByteHandler
-  /** The underlying connection. */
   readonly stream: ByteStream
   /** Mirrors `TLSSocket.encrypted`. The server sets it. */
   encrypted = false

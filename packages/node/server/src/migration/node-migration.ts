@@ -81,8 +81,8 @@ export class NodeMigration {
   }
 
   /**
-   * A warning if this node leads mirror topics but has no source configured, otherwise null. Such nodes check this only
-   * on request.
+   * A warning if this node leads mirror topics but has no source cluster configured, and otherwise null. Without a
+   * source, this is checked only on demand.
    */
   private get idle(): string | null {
     const isNeeded = this.deps.openSource === null && this.hasMirrors && [...this.led.all()].length > 0
@@ -129,8 +129,8 @@ export class NodeMigration {
   }
 
   /**
-   * Reconnects to the source if its settings have changed. The follower is kept, because it remembers which ACLs the
-   * source had.
+   * Reconnects to the source cluster if its settings have changed. `running.follower` is reused, because it remembers
+   * which ACLs the source had.
    */
   private async reconnect(running: Running): Promise<void> {
     const former = running.link
@@ -173,8 +173,8 @@ export class NodeMigration {
   }
 
   /**
-   * Whether this node does the mirroring work that must run on only one node. That is the leader of the first mirrored
-   * partition that has a leader.
+   * Whether this node is responsible for the cluster-wide mirroring work. That work falls to the leader of the first
+   * mirrored partition that is online.
    */
   private get follows(): boolean {
     const { image, config } = this.deps.broker
@@ -229,7 +229,9 @@ function describeProblem({
 /** Clients count as active until they have been idle for this long. */
 const REMEMBERED_US = 10_000_000
 
-/** Notices whether clients use a broker: they read from it, or write to partitions of which it has a replica. */
+/**
+ * Detects whether clients are using a broker, either by reading from it or by writing to partitions that it replicates.
+ */
 class ClientActivity {
   private readonly broker: BrokerContext
   private readonly fetchedBytes: () => number

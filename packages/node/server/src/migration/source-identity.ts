@@ -5,9 +5,9 @@ const RESPONSE_TIMEOUT_MS = 5_000
 const PAUSE_US = 2_000_000
 
 /**
- * Finds out which cluster `migration.source.config` points to, so that commands can reject a different one before any
- * mirror exists. The source is queried at startup and on demand. It is never polled, because it may have been shut down
- * long ago.
+ * Finds the ID of the cluster that `migration.source.config` points to, so that commands can detect a mismatch before
+ * any mirror topic exists. The source is queried only at startup and on demand, because it may have been shut down long
+ * ago.
  */
 export class SourceIdentity {
   private readonly clock: World['clock']

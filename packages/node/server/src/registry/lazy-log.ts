@@ -18,7 +18,7 @@ export class LazyLog implements RegistryLog {
   open(): Promise<RegistryLog> {
     if (this.listener === null) return Promise.reject(new Error('the schema registry is not running'))
     return (this.opened ??= this.openNow(...this.listener).catch((error: unknown) => {
-      // The next request retries, because somebody may have repaired the topic.
+      // Forget the failure so that the next request retries, because the topic may be repaired by then.
       this.opened = null
       throw error
     }))

@@ -19,8 +19,8 @@ import { RegistryChanges } from './registry-changes.ts'
 import { LazyLog } from './lazy-log.ts'
 
 /**
- * Many connections are allowed because clients keep them open. Requests are not limited here, since the registry limits
- * its own concurrency.
+ * The registry's HTTP limits. The connection limit is high because clients keep connections open. Requests are
+ * unlimited here, since the registry limits its own concurrency.
  */
 const LIMITS: HttpLimits = { connections: 1000, answers: Infinity }
 /** The response deadline. It is shorter than client timeouts, so that clients receive the reason for a failure. */

@@ -24,7 +24,7 @@ export interface NodeSchedulerDeps {
   readonly openCluster: () => Promise<NodeCluster>
 }
 
-/** A schedule topic of which this broker has a replica. */
+/** A schedule topic with a replica on this broker. */
 interface HostedSchedule {
   readonly target: string
   readonly isLeader: boolean
@@ -97,7 +97,7 @@ export class NodeScheduler {
     this.runtime?.addMetrics(into, { reported: this.status(), running: [...this.running.values()] })
   }
 
-  /** The retries in the schedules that this broker leads. */
+  /** Returns the waiting retries in the schedule topics that this broker leads. */
   retries(): readonly WaitingRetries[] {
     return this.status().flatMap(({ retries }) => retries ?? [])
   }
@@ -148,8 +148,8 @@ export class NodeScheduler {
   }
 
   /**
-   * Whether records may be delivered to the target. Delivery waits while the schedule or the target is being restored,
-   * or is a mirror (in which case the source cluster delivers).
+   * Whether records may be delivered to the target. Delivery waits while the schedule topic or its target is being
+   * restored or mirrored. During mirroring, the source cluster delivers the records.
    */
   private mayDeliver(target: string): boolean {
     const { image } = this.deps.broker.context

@@ -5,7 +5,10 @@ import { createLocalJWKSet, type JSONWebKeySet, type JWTVerifyGetKey } from 'jos
 type Key = JSONWebKeySet['keys'][number]
 
 const TIMEOUT_MS = 5_000
-/** The minimum interval between JWKS reloads caused by unknown keys, since anyone can send a token with one. */
+/**
+ * The minimum interval between JWKS reloads for unknown keys. It is limited because anyone can send a token with an
+ * unknown key.
+ */
 const MIN_INTERVAL_MS = 30_000
 
 /**

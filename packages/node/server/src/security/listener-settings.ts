@@ -18,7 +18,7 @@ export class ListenerSettings {
     this.used = used
   }
 
-  /** The value with the key under which it was found; null if none is set. An empty value is treated as unset. */
+  /** Returns a setting's value and the key under which it was found, or null if it is unset or empty. */
   find(key: string, mechanism?: string): NamedValue | null {
     for (const candidate of this.candidateKeys(key, mechanism)) {
       const value = this.all.get(candidate)?.value.trim()

@@ -26,7 +26,7 @@ export interface PeerProtection {
 export interface NodeSecurity {
   /** The client listeners by name. */
   readonly listeners: ReadonlyMap<string, ListenerProtection>
-  /** Null if nodes connect in plain text. */
+  /** The inter-node TLS settings, or null if nodes connect in plaintext. */
   readonly peers: PeerProtection | null
 }
 
@@ -199,8 +199,9 @@ function checkUnused({ settings, protocols }: SecurityInput, report: Report): vo
 }
 
 /**
- * Checks a setting for a listener that this node does not have. Returns null if the listener may exist on other nodes
- * that share the file. A connection limit is reported only if a similarly named listener has no limit.
+ * Returns the problem with a setting whose listener does not exist on this node. Returns null if the setting may be
+ * meant for other nodes that share the file. A connection limit is reported only if it looks like a typo: a similarly
+ * named listener exists, and has no limit.
  */
 function noListenerProblem(
   key: string,

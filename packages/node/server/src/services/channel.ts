@@ -37,7 +37,7 @@ export class Channel {
     this.send = send
   }
 
-  /** Lets the other side call these functions, in addition to those that are served already. */
+  /** Adds methods that the other side can call. */
   serve(methods: object): void {
     Object.assign(this.methods, methods)
   }

@@ -10,7 +10,10 @@ const AUTHORIZER_KEYS = ['authorizer.class.name', 'super.users', 'allow.everyone
 
 type Reports = Pick<NodeMethods, 'changed' | 'registryResponded' | 'registryFoundBroken'>
 
-/** Everything that the broker's thread does for the console and the registry, apart from relaying their bytes. */
+/**
+ * Returns the node methods that the console and the registry call. Apart from relaying bytes, this is all the work that
+ * they cause on the broker's thread.
+ */
 export function nodeBridge(
   { broker: { context, nodeStreams }, httpAuthenticator }: NodeCluster,
   reports: Reports,

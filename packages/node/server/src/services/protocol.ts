@@ -1,6 +1,7 @@
-// The methods that a node and its service process call on each other. The node owns every socket, so ports, TLS and
-// certificate renewal do not depend on the process. The node numbers the streams that it accepts from 1 upwards, and
-// the process numbers those that it opens from -1 downwards.
+// The methods that a node and its service process call on each other.
+//
+// The node owns every socket, so ports, TLS and certificate renewal do not depend on the service process. Streams that
+// the node accepts have positive IDs, and streams that the service process opens have negative IDs.
 import type { Address, LogFields } from '@millrace/base'
 import type { ChangeRecord } from '@millrace/kafka-api'
 import type { HelloUser } from '@millrace/rpc'

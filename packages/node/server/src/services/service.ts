@@ -25,7 +25,7 @@ export interface ServeOptions {
 }
 
 export interface Served {
-  /** Always empty, because only the node knows the address. */
+  /** The server's URL. It is always empty, because only the node knows the address. */
   readonly url: string
   /** Closes the connections when `answered` resolves, or immediately if it is omitted. */
   close(answered?: Promise<void>): Promise<void>

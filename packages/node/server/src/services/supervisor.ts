@@ -19,13 +19,13 @@ import { type Connect, StreamRelay } from './stream-relay.ts'
 
 const SECOND_US = 1_000_000
 /**
- * How many seconds the service process may be unresponsive before it is killed. It gets longer at startup, to load its
- * code.
+ * How many seconds the service process may be unresponsive before it is killed. The limit is higher at startup, while
+ * the process loads its code.
  */
 const WATCHDOG_SECONDS = { running: 10, starting: 60 }
 /** The delays before consecutive restarts. The last one is repeated. */
 const BACKOFF_SECONDS = [0, 1, 2, 4, 8, 16, 30]
-/** The backoff starts again from the beginning when a process has run for this long. */
+/** The backoff is reset once a process has run for this long. */
 const STABLE_SECONDS = 60
 /**
  * How long to wait for the process to stop: slightly longer than the services' grace period for requests in progress.
@@ -41,7 +41,7 @@ export type ServiceLauncher = (events: {
 }) => ServiceProcess
 
 export interface ServiceProcess {
-  /** Copies the message before it returns, so the caller may reuse the memory of its bytes. */
+  /** Sends a message. It is copied before the call returns, so the caller may reuse its buffers. */
   send(message: ChannelMessage): void
   /** Kills the process immediately. Absent if the services run in the node's process, where there is no watchdog. */
   readonly kill?: () => void
@@ -233,7 +233,7 @@ export class ServiceSupervisor {
     this.current = null
     this.timer?.cancel()
     relay.close()
-    // Services in the node's process may still be closing, and need the channel for that.
+    // If the services run in the node's process, leave the channel open. They may still need it to finish closing.
     if (process.kill === undefined) return
     channel.close(new Error('the service process has ended'))
     process.kill()

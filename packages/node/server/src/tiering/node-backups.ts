@@ -11,7 +11,7 @@ const STARTED: BackUpClusterResponse = {
   report: new Uint8Array(0),
 }
 
-/** Presents a broker's restore points to clients and to Prometheus. */
+/** Exposes a broker's restore points through the backup API and Prometheus metrics. */
 export class NodeBackups {
   private readonly backups: Backups
   /** The responses to recent backup requests, by backup ID. */

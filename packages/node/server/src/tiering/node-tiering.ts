@@ -95,7 +95,7 @@ export class NodeTiering implements Restores {
   follow(request: RestoreClusterRequest, onChanged: (pointAt: number) => void): RestoreClusterResponse {
     let followed = this.restores.get(request.restoreId)
     if (followed === undefined) {
-      // If an interrupted command is run again, it attaches to the restore that it started.
+      // Look for a running restore with the same options, so that rerunning an interrupted command reattaches to it.
       const alike = [...this.restores].filter(([, one]) => one.request.action === request.action)
       const running = new Set(alike.flatMap(([, one]) => (one.result === null ? [one] : [])))
       followed = [...running].find((restore) => optionsKey(restore.request) === optionsKey(request))

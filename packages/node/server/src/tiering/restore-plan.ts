@@ -45,8 +45,8 @@ export interface PlannedTopic extends TieredTopic {
   readonly settings: Properties
   readonly partitions: readonly PlannedPartition[]
   /**
-   * Partitions that have tiered objects but are not restored, because they were added after the restore point of this
-   * or an earlier restore.
+   * Partitions that have tiered objects but are not restored, because they are newer than the restore point. This
+   * includes partitions that an earlier restore abandoned.
    */
   readonly abandonedPartitions?: readonly number[]
 }
@@ -59,7 +59,7 @@ export interface RestorePlan {
    * metadata.
    */
   readonly point: RestorePoint | null
-  /** How many clusters, including this one, have owned the bucket since the cluster that is being restored. */
+  /** How many clusters, including this one, have taken over the bucket from the cluster being restored. */
   readonly laterOwners: number
   readonly snapshot: ClusterSnapshot
   readonly lastSeenMs: number | null
@@ -89,7 +89,8 @@ const BATCH_OVERHEAD_BYTES = 128
 export async function planFromSnapshot(bucket: Bucket, target: RestoreTarget): Promise<RestorePlan> {
   target.progress('reading the snapshot')
   const { token } = target
-  // Ignore this cluster's own snapshots. One from an interrupted attempt would hide damage and lowered offsets.
+  // Ignore this cluster's own snapshots. A snapshot from an interrupted restore would no longer show which data was
+  // damaged or which offsets were lowered.
   const snapshots = (await bucket.snapshots()).filter(({ owner }) => owner.token !== token)
   const prefixes = (await bucket.list({ prefix: TOPICS_PREFIX, delimited: true })).commonPrefixes.flatMap(
     (prefix) => parseTopicPrefix(prefix) ?? [],
@@ -118,8 +119,8 @@ export async function planFromSnapshot(bucket: Bucket, target: RestoreTarget): P
 }
 
 /**
- * Rejects if the newest snapshots come from different clusters with the same owner counter. Neither cluster then
- * succeeds the other, so the choice between them would be arbitrary.
+ * Rejects if the newest snapshots come from different clusters with the same owner counter. Neither cluster is then the
+ * other's successor, so the choice between them would be arbitrary.
  */
 export async function checkOneHistory(bucket: Bucket): Promise<void> {
   const listed = await bucket.snapshots()

@@ -37,7 +37,10 @@ import { choosePoint, findDamage, readPoint, refusal, relatedPoints } from './re
 import { hasOlderBrokers, pinnedSettings } from './restore-settings.ts'
 import { groupInSteps } from './saved-state.ts'
 
-/** If uploads are this much newer than the last restore point, the cluster had stopped taking restore points. */
+/**
+ * A restore point is stale if uploads continued for this long after it, which means that the cluster had stopped taking
+ * points.
+ */
 const STALE_POINT_MS = 15 * 60_000
 const PARTITIONS_PER_TURN = 2000
 
@@ -88,8 +91,8 @@ export async function planRestore(bucket: Bucket, target: RestoreTarget, choice:
 }
 
 /**
- * Describes missing tiered records of a topic that the restore point does not cover. This is not damage to the point,
- * which neither includes nor protects that topic's remote tier.
+ * Returns notes about missing tiered records in a topic that the restore point does not cover. They do not count as
+ * damage, because the point does not protect that topic's remote tier.
  */
 function uncoveredLosses({ topic, partitions }: PlannedTopic): string[] {
   return partitions.flatMap(({ damage }, at) =>
@@ -220,12 +223,12 @@ async function planPartition(
   { point, gap, uploadedTopics }: Planning & { readonly uploadedTopics: ReadonlySet<Uuid> },
 ): Promise<PlannedPartition> {
   const known = { topic, topicId, partition, leaderEpoch, head: point.image.tierHead(topicId, partition) }
-  // Search the bucket for a tiered topic that is excluded from backups. Its uploads trigger no restore point, so they
-  // may all be newer than this one.
+  // If a tiered topic is excluded from backups, look up its state in the bucket. Its uploads do not trigger restore
+  // points, so they may all be newer than the chosen point.
   if (log === undefined)
     return known.head === null && !isTiered(point.image, topic) ? withoutObjects(known) : adopt(bucket, known)
-  // Create an empty tier head if later restore points may have one. Sweeps keep their objects only if the current head
-  // has a higher version.
+  // If later restore points may have a tier head for this partition, create an empty one now. Sweeps would delete those
+  // points' objects unless the current head has a higher version.
   const saved = log.head ?? (isTiered(point.image, topic) || uploadedTopics.has(topicId) ? NO_TIER_HEAD : null)
   const head = saved && {
     ...saved,

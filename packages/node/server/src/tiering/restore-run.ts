@@ -107,7 +107,7 @@ export class RestoreRun {
   private async restore(client: Client): Promise<RestoreReport> {
     const { broker, bucket } = this
     const takeover = await this.takeOver(client)
-    // Plan again after the takeover, because the old owner could change the bucket until then.
+    // Plan again after the takeover, because the old owner may have changed the bucket since the first plan.
     const planned = await this.plan(broker.image.tierOwner)
     refuse(await this.damaged(planned))
     let plan = await this.restoreMetadata(await salvageTiers(this.context, planned))
@@ -268,7 +268,7 @@ export class RestoreRun {
   }
 
   private async send(step: Partial<RestoreStep>): Promise<void> {
-    // Rejects if this attempt was cancelled.
+    // Check for cancellation: this sleep rejects if the attempt was cancelled.
     await this.bucket.sleep(0)
     await sendStep(this.broker.controller, { attempt: this.attempt, step: 'add', records: [], topics: [], ...step })
   }

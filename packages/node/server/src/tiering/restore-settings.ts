@@ -46,7 +46,7 @@ function keptAmount(value: string): number {
   return Number(value) || 0
 }
 
-/** Returns a topic's saved settings, plus the old `defaults` that it relied on as explicit settings. */
+/** Returns a topic's saved settings. The old `defaults` that the topic relied on are added as explicit settings. */
 export function pinnedSettings(
   saved: Saved,
   topic: string,

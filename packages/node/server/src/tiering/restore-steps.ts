@@ -91,9 +91,11 @@ export function restoredTopic(
     if (unlisted.segments > 0) holds.push({ belowEpoch: leaderEpoch, aboveVersion: unlisted.version })
     if (holds.length > 0) records.push(holdsRecord(topicId, partition, holds))
   }
-  // Give each abandoned partition an empty tier head, with a version in this owner's range (the leader epoch). If the
-  // partition is added again, its versions then exceed those of its old objects. Otherwise sweeps would delete objects
-  // that later restore points need, and another restore would adopt the abandoned records.
+  // Give each abandoned partition an empty tier head, using the leader epoch as a version in this cluster's range. If
+  // the partition is added again, its versions will then be higher than those of its old objects.
+  //
+  // Without this, sweeps would delete objects that later restore points need, and another restore would adopt the
+  // abandoned records.
   for (const partition of abandonedPartitions)
     records.push({ name: 'tierHead', value: { ...NO_TIER_HEAD, topicId, partition, version: leaderEpoch } })
   return { topicId, name, partitions: partitions.length, replicationFactor, leaderEpoch, records }

@@ -50,7 +50,8 @@ interface Source {
 }
 
 /**
- * Copies a topic of a restore point into a new topic of the running cluster, or continues an earlier attempt to do so.
+ * Restores one topic from a restore point into a new topic in the running cluster. Resumes an earlier attempt if there
+ * is one.
  */
 export async function restoreTopic(
   context: RestoreContext,

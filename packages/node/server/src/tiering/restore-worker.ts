@@ -28,7 +28,7 @@ const MAX_PENDING_SEGMENTS = 1
 const PACE_MS = 10
 const COORDINATED = [OFFSETS_TOPIC, TRANSACTION_STATE_TOPIC]
 
-/** Work for the leader of each partition. */
+/** A restore task, which each partition's leader carries out for that partition. */
 export interface RestoreTask {
   /**
    * `load` writes all logs of the restore point. `fence` then removes the lost cluster's clients. `copy` restores one
@@ -46,7 +46,7 @@ export interface RestoreTask {
 }
 
 export interface WorkerStatus {
-  /** The partitions that this broker leads and has finished and committed, as indexes into `taskLogs`. */
+  /** The partitions whose work this broker has finished and committed as leader, as indexes into `taskLogs`. */
   done: readonly number[]
   bytes: number
   /** A counter that increases whenever the worker makes progress. */
@@ -240,8 +240,8 @@ export class RestoreWorker {
   }
 
   /**
-   * Throttles a topic restore to the download rate limit, and waits for the new topic's uploads. The disk has room only
-   * for the local retention.
+   * Throttles a topic restore to the download rate limit. It also waits for the new topic's uploads, because the disk
+   * may only have room for the local retention.
    */
   private async pace({ partition }: SavedLog, bytes: number): Promise<void> {
     const { tiering, bucket, status } = this

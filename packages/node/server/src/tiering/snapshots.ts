@@ -17,10 +17,13 @@ import type { NodeCluster } from '../cluster/node-cluster.ts'
 import { readState } from './saved-state.ts'
 
 const KEPT_SNAPSHOTS = 5
-/** How often to check for changes that need a new snapshot, unless snapshots are slow. */
+/** How often to check for changes that need a new snapshot. The interval grows if snapshots are slow. */
 const CHECK_MS = 5000
 const SHUTDOWN_MS = 5000
-/** The retry timeout is short, because unreadable state is carried over from the previous snapshot. */
+/**
+ * The options of the client that reads the cluster's state. It can give up quickly, because any state that it cannot
+ * read is copied from the previous snapshot.
+ */
 const CLIENT = { clientId: 'cluster-snapshots', retryTimeoutMs: 1500, requestTimeoutMs: 10_000 }
 
 export interface TieringNode {
@@ -34,7 +37,7 @@ interface Written {
   readonly state: SavedState
 }
 
-/** Writes the snapshot that follows those in `listed`. */
+/** Writes the next snapshot. `listed` holds the existing snapshots. */
 export async function writeSnapshot(
   source: { readonly broker: BrokerContext; readonly bucket: Bucket },
   { owner, listed }: { readonly owner: Owner; readonly listed: readonly ListedSnapshot[] },
@@ -61,7 +64,7 @@ export class Snapshots {
   private readonly intervalMs: number
   private client: Client | null = null
   private last: Written | null = null
-  /** The values, as of the last snapshot, that trigger a new snapshot when they change. */
+  /** The watched values as of the last snapshot. A change in any of them triggers a new snapshot. */
   private marks: readonly unknown[] = []
   private dueUs = 0
   private writerSinceMs: number | null = null
@@ -76,8 +79,8 @@ export class Snapshots {
   }
 
   /**
-   * The age of the oldest data in the last snapshot or, without a snapshot, how long this node has been trying to take
-   * one. Null if this node is not the snapshot writer.
+   * The age of the oldest data in the last snapshot. If there is no snapshot yet, it is the time since this node became
+   * the snapshot writer. Null if this node is not the writer.
    */
   get ageMs(): number | null {
     if (this.writerSinceMs === null) return null

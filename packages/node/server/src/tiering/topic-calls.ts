@@ -9,7 +9,7 @@ import { encodeGap, encodeMarker } from '@millrace/records'
 import type { RestoreContext } from './restore-tasks.ts'
 
 const COMMON = { key: 10_021, versions: [0, 0], flexible: 0 } as const
-/** Arguments and results are JSON. */
+/** The API that carries these calls. Arguments and results are encoded as JSON. */
 const TopicCallApi = api(
   message({ ...COMMON, name: 'TopicCallRequest', fields: { method: string, argument: bytes } }),
   message({ ...COMMON, name: 'TopicCallResponse', fields: { result: bytes } }),
@@ -25,7 +25,7 @@ export interface TransactionOutcome {
 }
 
 interface Drained {
-  /** The partitions that this broker leads in which all accepted writes are committed. */
+  /** The drained partitions: this broker leads them, and all their accepted writes are committed. */
   readonly partitions: readonly number[]
   /** Whether any transaction is open, or any share group member holds acquired records. */
   readonly isBusy: boolean
@@ -37,7 +37,7 @@ interface Completion {
   readonly topicId: Uuid
   readonly incarnation: number
   readonly transactions: readonly TransactionOutcome[]
-  /** `nextOffset` is the lowest offset that a new record may get. */
+  /** The end of each partition. `nextOffset` is the lowest offset that a new record may be assigned. */
   readonly ends: readonly { readonly partition: number; readonly endOffset: number; readonly nextOffset: number }[]
 }
 
@@ -90,8 +90,8 @@ export async function repeat<T>(
 function drain(broker: BrokerContext, { topicId, attempt }: { topicId: Uuid; attempt: Uuid }): Drained {
   const { image, groups, sharePartitions } = broker
   const { name, partitions = [] } = image.topics.get(topicId) ?? {}
-  // Check that this broker has seen the current attempt. If it lags, the topic may be closed only for an earlier
-  // attempt, and would briefly reopen.
+  // Check that this broker's metadata includes the current deletion attempt. A lagging broker may have closed the topic
+  // for an earlier attempt, and would briefly reopen it while catching up.
   const isCurrent = [...image.table('topicDeletion').values()].some((row) => row.attempt === attempt)
   const led = partitions.flatMap(({ partition }) => findLeader(broker, topicId, partition) ?? [])
   const isDrained = ({ copied, produced }: Replica): boolean =>
@@ -105,8 +105,8 @@ function drain(broker: BrokerContext, { topicId, attempt }: { topicId: Uuid; att
 }
 
 /**
- * Completes the loaded logs with the transaction markers and offset gaps from after the restore point. Returns the
- * partitions in which these are committed.
+ * Appends to the restored logs the transaction markers and offset gaps from after the restore point. Returns the
+ * partitions in which those appends are committed.
  */
 function complete(broker: BrokerContext, { topicId, incarnation, transactions, ends }: Completion): number[] {
   const { image, world } = broker

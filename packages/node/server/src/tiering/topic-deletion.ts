@@ -33,9 +33,9 @@ type Target = Pick<TopicImage, 'id' | 'name'> & { readonly incarnation: number }
 /**
  * Takes a final restore point, and deletes the topic.
  *
- * If no point can be taken, it leaves the topic unchanged and resolves with the problem, and a script then deletes the
- * topic by name. To prevent that, it rejects instead if the name now refers to another topic, or if it fails after
- * taking the point.
+ * If no restore point can be taken, the topic is left unchanged and the result describes the problem. A script may
+ * react by deleting the topic by name, so the call rejects whenever that would be unsafe: if the name now refers to
+ * another topic, or if the failure came after the restore point was taken.
  */
 export async function backUpAndDelete(
   context: RestoreContext,
@@ -78,7 +78,7 @@ async function abandon({ node, bucket, attempt }: RestoreContext, topicId: Uuid)
   // This rejects if the broker is stopping, in which case another broker reopens the topic.
   await bucket.sleep(0)
   await reopen(node.broker.context, topicId, attempt)
-  // If the response to the deletion was lost, the deletion has by now either happened or been fenced.
+  // A delete request whose response was lost has by now been applied or fenced, so the metadata is conclusive.
   const key = image.topics.has(topicId) ? null : (image.table('topicDeletion').get(topicId)?.point ?? null)
   return key === null ? undefined : (await listPoints(bucket)).find((point) => point.key === key)?.takenMs
 }

@@ -85,8 +85,8 @@ async function findSource(context: RestoreContext, { topic: name, atMs }: Restor
       `Topic ${name} is being undeleted with ${begun.topic}.`,
       `Run: millrace topic undelete ${begun.topic}`,
     )
-  // Use only this cluster's restore points, because the coordinators' current logs do not continue those of an earlier
-  // owner.
+  // Use only restore points taken by this cluster. The coordinators' current logs cannot be replayed on top of a point
+  // from the bucket's previous owner.
   const points = (await relatedPoints(bucket)).filter(({ owner }) => owner.token === image.tierOwner)
   const chosen = atMs < 0 ? null : await readPoint(context, choosePoint(bucket, points, atMs))
   const isWanted = ({ id }: TopicImage, point: RestorePoint): boolean => {
@@ -94,8 +94,8 @@ async function findSource(context: RestoreContext, { topic: name, atMs }: Restor
     if (id === present?.id || topicSource(point.image, id) !== null) return false
     return chosen === null || id === chosen.image.topicByName(name)?.id
   }
-  // A string here describes a damaged restore point. Damage matters only next to the deletion, where that point may be
-  // the last one with the topic.
+  // The next newer restore point, or an error message if that point is damaged. Only damage right around the deletion
+  // matters, because the damaged point may be the last one that contains the topic.
   let successor: RestorePoint | string | null = null
   for (const listed of points.toReversed()) {
     context.progress(`reading the restore point of ${isoTime(listed.takenMs)}`)

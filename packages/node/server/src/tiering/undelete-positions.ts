@@ -116,7 +116,7 @@ export class QueueReplay implements Replay {
       if (record === null || !this.topicIds.has(record.key.topicId)) continue
       const { snapshot } = record
       const name = `${record.key.topicId}/${record.key.partition}/${record.key.groupId}`
-      // Ignore the empty state that a group with members creates as soon as the topic is back.
+      // Keep the old state. An active group writes an empty state as soon as the topic is undeleted.
       if (isAfterPoint && this.byKey.has(name) && (snapshot?.snapshotEpoch ?? 0) === 0) continue
       if (snapshot === null) this.byKey.delete(name)
       else this.byKey.set(name, { ...record.key, ...snapshot })

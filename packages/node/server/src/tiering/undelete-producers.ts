@@ -10,8 +10,9 @@ import { tieredPartition } from './restore-points.ts'
 const RETRY_WINDOW_MS = 15 * 60_000
 
 /**
- * Rebuilds a log's producer state, up to where its packs begin, from its newest remote segments. The bucket has no
- * producer snapshot. Resolves with null if the segments have no producers. `pace` is called after each download.
+ * Rebuilds a log's producer state from its newest remote segments, because the bucket has no producer snapshot. The
+ * state covers the log up to the first offset in the restore point's pack files. Resolves with null if the segments
+ * have no producers. `pace` is called after each download.
  */
 export async function readTieredProducers(
   bucket: Bucket,

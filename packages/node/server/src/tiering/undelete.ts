@@ -23,7 +23,7 @@ export async function undeleteTopic(
 ): Promise<UndeleteReport> {
   const { image, controller } = context.node.broker.context
   const step = { attempt: context.attempt, records: [], topics: [] }
-  // An empty step brings the image up to date, since another broker may just have deleted the topic.
+  // Send the controller a no-op to refresh the metadata image. Another broker may just have deleted the topic.
   await sendStep(controller, { ...step, step: 'topic' })
   const plan = await planUndelete(context, request)
   const { point, topic } = plan
@@ -93,8 +93,8 @@ class Undeletion {
   }
 
   /**
-   * Restores a topic's group positions, and then its logs. Positions come first, because a group's consumers stall on
-   * all their topics until they have them.
+   * Restores a topic's group positions, and then its logs. Positions come first, because a consumer that waits for them
+   * stalls on all its other topics too.
    */
   async fill(topic: RestoredTopic): Promise<void> {
     const { context } = this

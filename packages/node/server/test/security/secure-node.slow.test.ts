@@ -103,7 +103,8 @@ describe('a secure node', () => {
   afterAll(() => node.stop())
 
   /**
-   * Also matches a closed connection: after a rejected token, kafkajs continues unauthenticated and is disconnected.
+   * Matches a failed login. A closed connection counts too, because kafkajs carries on after a rejected token and is
+   * then disconnected.
    */
   const REFUSED = /[Aa]uthentication failed|Closed connection/
 

@@ -9,7 +9,7 @@ interface Listening {
   readonly inner: Acceptor
   readonly at: Address
   readonly accept: Accept
-  /** Null while the connection to the clients is broken. */
+  /** The open listener, or null while the client network is cut in `broken` mode. */
   listener: Listener | null
 }
 

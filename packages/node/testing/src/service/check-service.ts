@@ -199,7 +199,7 @@ class ServiceCheck {
 
   /**
    * Returns the output topics whose per-key order can be checked. Kafka preserves that order only if all records of a
-   * key come from one input partition, and share groups never do.
+   * key come from one input partition. Share groups preserve no order at all.
    */
   private topicsWithInputOrder({ input, results, events }: Recording): readonly string[] {
     if (events.some(({ text }) => text.startsWith('ShareFetch'))) return []

@@ -7,14 +7,17 @@ import type { CheckSettings } from './options.ts'
 import type { ProcessGroup } from './process-group.ts'
 import type { Traffic } from './traffic.ts'
 
-/** The service did not reach a state in time, or did not keep running. */
+/** Thrown when the service fails to reach an expected state in time, or stops running. */
 export class Stall extends MillraceError {
   constructor(message: string, fix: string) {
     super('TIMED_OUT', message, { fix })
   }
 }
 
-/** Something that the service has yet to do, worded to follow "did not", and the advice to show on timeout. */
+/**
+ * A step that the service has yet to complete. On a timeout, the error says that the service "did not" do `what`, and
+ * suggests `fix`.
+ */
 export interface Pending {
   readonly what: string
   readonly fix: string

@@ -56,7 +56,8 @@ export interface ServiceRunResult {
 export interface ServiceReport {
   /**
    * The overall outcome. `unstable` means that results differ even without faults. `inconclusive` means that no
-   * scenario was exercised, that a requested scenario was not, or that the service hung or exited before one.
+   * scenario was exercised, that a requested scenario was not exercised, or that the service hung or exited before a
+   * scenario's fault.
    */
   readonly verdict: 'passed' | 'failed' | 'unstable' | 'inconclusive'
   /** The verdict, as a sentence. */

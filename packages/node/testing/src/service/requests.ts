@@ -1,4 +1,4 @@
-// Interprets requests and responses as the work of a service: its fetches, output and commits.
+// Extracts a service's fetches, output and commits from its Kafka requests and responses.
 import { ErrorCode, errorName, type Uuid } from '@millrace/base'
 import type {
   EndTxnRequest,

@@ -1,4 +1,5 @@
-// One run of a service: a new cluster, the start, a script, the rest of the input, the shutdown, and the results.
+// Performs one run: starts a new cluster and the service, executes a script, writes the remaining input, stops the
+// service, and collects the results.
 import { isDeepStrictEqual } from 'node:util'
 import { MillraceError } from '@millrace/base'
 import { startCluster } from '../in-process-cluster.ts'
@@ -21,7 +22,7 @@ export interface RunContext extends DeploymentDeps {
   readonly topics: ServiceTopics
 }
 
-/** A script could not inject its fault. The message says why, and the cause is the `Stall`, if there was one. */
+/** Thrown when a script cannot inject its fault. If the service stalled, `cause` is the `Stall` error. */
 export class NotExercised extends Error {}
 
 export interface RunPlan {

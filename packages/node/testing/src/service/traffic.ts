@@ -53,7 +53,10 @@ export class Traffic implements ExtraListeners {
   readonly ports: readonly number[]
   readonly events: TracedEvent[] = []
   readonly groups = new Set<string>()
-  /** The longest timeouts of the service's clients. 45 s is the broker's session timeout for the newer protocols. */
+  /**
+   * The longest session and transaction timeouts among the service's clients. The initial 45 s covers the newer group
+   * protocols, in which the broker sets the session timeout.
+   */
   readonly timeouts = { sessionMs: 45_000, transactionMs: 0 }
   private readonly fetched = new Set<string>()
   private readonly holds: readonly RequestHolds[]

@@ -39,7 +39,7 @@ export function compare(expectation: Expectation, results: readonly Result[]): r
   const ordered = before.filter(({ topic, key }) => key !== null && expectation.orderedTopics.includes(topic ?? ''))
   const sequences = Map.groupBy(after, topicKey)
   for (const [key, sequence] of Map.groupBy(ordered, topicKey)) {
-    // A replay repeats earlier records, so the order holds if the expected records are a subsequence.
+    // Redelivery repeats earlier records, so require only that the expected records form a subsequence of the output.
     const matched = (sequences.get(key) ?? []).reduce((at, { text }) => (text === sequence[at]?.text ? at + 1 : at), 0)
     const early = sequence[matched]
     if (early !== undefined && !incompleteKeys.has(key)) differences.push({ kind: 'reordered', ...count(early) })

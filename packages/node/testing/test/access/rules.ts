@@ -1,5 +1,5 @@
-// The ACLs under which the requests of `requests.ts` are sent: none, each operation allowed alone, and each denied
-// while everything else is allowed.
+// The ACL sets under which the requests of `requests.ts` are sent: an empty set, sets that allow a single operation,
+// and sets that allow all but a single operation.
 import { type Acl, CLUSTER_NAME, Operation, ResourceType } from '@millrace/security'
 import { TOPIC } from './requests.ts'
 

@@ -20,8 +20,7 @@ interface Consumer extends EventEmitter {
 }
 
 /**
- * The part of @confluentinc/kafka-javascript that is used here: its callback API, which is twice as fast as the one
- * with promises.
+ * The subset of @confluentinc/kafka-javascript used here: the callback API, which is twice as fast as the promise API.
  */
 interface Confluent {
   readonly Producer: new (options: object) => Producer

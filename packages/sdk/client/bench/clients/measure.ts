@@ -20,7 +20,7 @@ export interface Job {
   readonly installed: string
 }
 
-/** Times in milliseconds, memory in bytes, processor time in seconds. */
+/** The measured quantities. Durations are in milliseconds, memory in bytes, and CPU time in seconds. */
 export type Metric =
   | 'rate'
   | 'cpuPerMillion'

@@ -22,7 +22,7 @@ export class Measurement implements Disposable {
   constructor(job: LiveJob, producer: Producer) {
     this.traffic = new Traffic(producer, job.topic)
     this.child = fork(new URL('consumer-process.ts', import.meta.url), [JSON.stringify(job)], {
-      // kafkajs sets timers with negative delays.
+      // Silence the warning that kafkajs causes by setting timers with negative delays.
       execArgv: ['--disable-warning=TimeoutNegativeWarning'],
       // The logs of a client must not mix with the results.
       stdio: ['ignore', process.stderr, 'inherit', 'ipc'],

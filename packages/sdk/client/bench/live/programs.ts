@@ -104,7 +104,7 @@ async function runConfluent(context: Context): Promise<void> {
   const kafka = new KafkaJS.Kafka({ kafkaJS: { brokers: bootstrap, logLevel: 0 } })
   const consumer = kafka.consumer({
     kafkaJS: { groupId: topic, fromBeginning: true, autoCommit: mode !== 'transactions' },
-    // With the default of 32 records, a handler of 20 ms could not exceed 1,600 records a second.
+    // Lift the batch limit. The default of 32 records would cap a 20 ms handler at 1,600 records per second.
     'js.consumer.max.batch.size': -1,
   })
   await consumer.connect()

@@ -46,11 +46,11 @@ type EnumName<Names extends readonly string[]> = Exclude<Names[number], 'any' | 
 /** An ACL, which allows or denies an operation. */
 export interface Acl {
   readonly resourceType: EnumName<typeof RESOURCES>
-  /** `*` for all resources of the type; `kafka-cluster` for the cluster. */
+  /** The resource's name. Use `*` for all resources of the type, and `kafka-cluster` for the cluster. */
   readonly resourceName: string
   /** Whether `resourceName` is the full name of a resource or a prefix. */
   readonly patternType: EnumName<typeof PATTERNS>
-  /** For example `User:ann`; `User:*` for all users. */
+  /** The principal, such as `User:ann`, or `User:*` for all users. */
   readonly principal: string
   /** The address of the client; `*` for all. */
   readonly host: string
@@ -81,7 +81,9 @@ export interface NewAcl extends Omit<Acl, 'patternType' | 'host' | 'permission'>
 export interface AclFilter extends Partial<Omit<Acl, 'resourceType' | 'patternType'>> {
   /** Selects the ACLs of this type of resource. Default `any`. */
   readonly resourceType?: Acl['resourceType'] | 'any'
-  /** `match`: all ACLs that apply to the resource `resourceName`, whatever their pattern type. */
+  /**
+   * Selects ACLs by pattern type. `match` selects all ACLs that apply to `resourceName`, whatever their pattern type.
+   */
   readonly patternType?: Acl['patternType'] | 'any' | 'match'
 }
 
@@ -226,7 +228,7 @@ const narrowFilter: argument.Validator = {
   ...filter,
   expected: "a filter with at least one value; { resourceType: 'any' } selects all ACLs",
   fits: (value) => filter.fits(value) && Object.values(value as object).some((field) => field !== undefined),
-  // Reject unknown properties unless all fields are present, because one may be a misspelling of a missing field.
+  // If any filter field is missing, reject unknown properties, because they may be misspellings of that field.
   parts: (value, at) => (Object.keys(fields).every((name) => name in value) ? filter : strictFilter).parts?.(value, at),
 }
 

@@ -252,7 +252,7 @@ export class Admin extends BackupAdmin {
     unwrapOne(await this.calls.run(options, (call) => alterConfigs(call, resources, options.validateOnly)))
   }
 
-  /** The active brokers; with `includeFenced` also those that are registered but fenced. */
+  /** Describes the cluster and its active brokers. With `includeFenced`, fenced brokers are listed too. */
   async describeCluster(options: DescribeClusterOptions = {}): Promise<ClusterDescription> {
     check('admin.describeCluster', ADMIN.describeCluster, { options })
     return this.calls.run(options, (call) =>
@@ -288,8 +288,8 @@ export class Admin extends BackupAdmin {
   }
 
   /**
-   * Offsets of several partitions, in input order. Null if a partition does not exist, has no leader, or has no such
-   * record.
+   * Looks up an offset in each partition, in input order. An entry is null if the partition does not exist, has no
+   * leader, or has no matching record.
    */
   async partitionOffsets(
     partitions: readonly TopicPartition[],

@@ -25,7 +25,7 @@ export const options = optional(objectOf<CallOptions>(OPTIONS, limits))
 export const changeFields = { ...limits, validateOnly: optional(flag) }
 export const changeOptions = optional(objectOf<ChangeOptions>(OPTIONS, changeFields))
 
-/** Returns a validator for a function's arguments, by name. */
+/** Builds a validator for a function's arguments from one validator per argument name. */
 export function namedArguments(fields: Readonly<Record<string, argument.Validator>>): argument.Validator {
   return objectOf<Record<string, unknown>>('arguments', fields)
 }
@@ -39,7 +39,7 @@ export function either(expected: string, one: argument.Validator, other: argumen
   }
 }
 
-/** Rejects unknown properties with matching names, because ignoring them would make a change broader than intended. */
+/** Rejects unknown properties that match `names`, because ignoring them would make a change broader than intended. */
 export function notIgnored(names: RegExp, known: string): argument.UnknownNames {
   const refused = { why: 'ignoring it would make an unintended change.', fix: `Use ${known}.` }
   return { refusal: (name) => (names.test(name) ? refused : null) }

@@ -32,8 +32,8 @@ const TYPES = { topic: 2, broker: 4, 'broker-logger': 8, 'client-metrics': 16, g
 export type ConfigResourceType = keyof typeof TYPES
 
 /**
- * A configurable resource. The name of a broker and of its loggers is the broker id; a broker without a name means the
- * cluster-wide defaults.
+ * A configurable resource. For a broker or its loggers, the name is the broker ID. A broker resource without a name
+ * stands for the cluster-wide defaults.
  */
 export interface ConfigResource {
   readonly type: ConfigResourceType
@@ -44,7 +44,7 @@ export interface ConfigResource {
 /** One setting with its current value. */
 export interface ConfigEntry {
   readonly name: string
-  /** Null if there is no value or it is sensitive. */
+  /** The value, or null if it is unset or sensitive. */
   readonly value: string | null
   readonly source: ConfigSource
   readonly readOnly: boolean
@@ -78,7 +78,7 @@ const SOURCES = [
   'group',
 ] as const
 
-/** Where the value of a setting was set; `topic`: for this topic. */
+/** The source of a setting's value. For example, `topic` means a topic-level override. */
 export type ConfigSource = (typeof SOURCES)[number]
 
 /**
@@ -123,8 +123,8 @@ export class ConfigAdmin {
   }
 
   /**
-   * Changes settings of several resources; the others keep their values. Rejects with `BatchError` if any resource
-   * fails.
+   * Changes settings of several resources. Unlisted settings keep their values. Rejects with `BatchError` if any
+   * resource fails.
    */
   async alter(resources: readonly ConfigChanges[], options: ChangeOptions = {}): Promise<void> {
     check('admin.configs.alter', CONFIGS.alter, { resources, options })
@@ -178,8 +178,8 @@ const TYPE_NAMES: ReadonlyMap<number, ConfigResourceType> = new Map(
 const HAS_DOCUMENTATION = 3
 
 /**
- * Queries each named broker for its own settings, because only it knows its configuration file, and any broker for the
- * other resources.
+ * Describes the settings of these resources. A broker's settings are requested from that broker, because no other node
+ * knows its configuration file. Any broker can describe the other resources.
  */
 export function describeConfigs(
   call: AdminCall,

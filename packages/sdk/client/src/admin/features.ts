@@ -14,9 +14,9 @@ const { objectOf, oneOf, optional, recordOf, integerAtLeast } = argument
  */
 export interface Feature {
   readonly name: string
-  /** 0 if the feature is not in use. */
+  /** The finalized level, or 0 if the feature is not in use. */
   readonly level: number
-  /** Null if the broker does not support the feature. */
+  /** The range of levels that the broker supports, or null if it does not support the feature. */
   readonly supported: { readonly min: number; readonly max: number } | null
 }
 
@@ -37,10 +37,7 @@ export interface Finalization {
   readonly level: number
 }
 
-/**
- * Reads and changes the levels of the cluster's features, which an upgrade raises when all brokers have the new
- * version.
- */
+/** Reads and changes the cluster's feature levels. They are raised after all brokers have been upgraded. */
 export class FeatureAdmin {
   private readonly calls: AdminCalls
 

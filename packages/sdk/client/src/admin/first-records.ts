@@ -8,7 +8,7 @@ import type { TopicPartition } from '../records/topic-partition.ts'
 import { sleep } from '../world.ts'
 import { type AdminCall, offsetOptions } from './calls.ts'
 
-/** The maximum number of responses with records from each leader in one call. */
+/** The maximum number of non-empty fetch responses that one call reads from each leader. */
 const MAX_ROUNDS = 8
 /**
  * The delays between retries of an empty fetch, while the broker downloads remote records. A long poll would block
@@ -16,8 +16,8 @@ const MAX_ROUNDS = 8
  */
 const PAUSES_MS = [50, 100, 200, 400, 500, 750]
 /**
- * The first fetch size per partition, enough for a few markers. A broker still returns one oversized batch per
- * response.
+ * The initial fetch size per partition, enough for a few transaction markers. A larger batch can still be read, because
+ * a broker may exceed the limit by one batch per response.
  */
 const FIRST_BYTES = 1024
 /** The size limit of a response. */
@@ -43,8 +43,8 @@ interface Search extends TopicPartition {
   /** Whether the search can make no further progress in this call. */
   isDone: boolean
   /**
-   * How many fetches came back empty. Within a partition, searches with fewer go first, so that a remote offset does
-   * not hold up local ones.
+   * The number of empty fetch responses. Within a partition, the search with the lowest count goes first, so that an
+   * offset in remote storage does not delay local offsets.
    */
   emptyResponses: number
 }

@@ -17,7 +17,7 @@ export interface GroupListing {
    * such as Kafka Connect, have their own types.
    */
   readonly protocolType: string
-  /** Empty if the broker does not report it (before Kafka 2.6). */
+  /** The group's state, or an empty string if the broker does not report it (before Kafka 2.6). */
   readonly state: string
   /**
    * `classic`, `consumer` or `share`; also `streams` in Apache Kafka. Empty if the broker does not report it (before
@@ -26,7 +26,7 @@ export interface GroupListing {
   readonly type: string
 }
 
-/** Selects groups in one of these states, such as `Empty`, and of one of these types, such as `classic`. */
+/** Options of `groups.list`, which filter the groups by state or type. */
 export interface GroupListOptions extends CallOptions {
   /** Lists only the groups in one of these states, such as `Stable` or `Empty`. Default: all. */
   readonly states?: readonly string[]
@@ -87,7 +87,7 @@ export interface GroupMember {
   /** The member's subscribed topics, if requested with `subscriptions`. Empty while a classic group rebalances. */
   readonly subscription?: readonly string[]
   /**
-   * With the option `raw`, in a classic group: the metadata and the assignment as the members encoded them. Empty
+   * The member's encoded metadata and assignment. Present only for a classic group described with `raw`, and empty
    * during a rebalance.
    */
   readonly raw?: { readonly metadata: Uint8Array; readonly assignment: Uint8Array }
@@ -237,8 +237,8 @@ const Assignment = message({
 })
 
 /**
- * Reads the fields that all versions have; newer versions only add fields at the end. Invalid
- * bytes, which other clients may send, give an empty list.
+ * Decodes a member's assignment of any version, ignoring the fields that newer versions append. Returns an empty list
+ * for invalid bytes, which other clients may send.
  */
 function decodeAssignment(bytes: Uint8Array): readonly TopicPartition[] {
   if (bytes.length === 0) return []

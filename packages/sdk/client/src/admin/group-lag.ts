@@ -38,13 +38,13 @@ export interface ShareOffset extends TopicPartition {
 export interface GroupLag {
   /** The sum over the partitions whose lag is known. */
   readonly total: number
-  /** Sorted by topic and partition. */
+  /** The lag of each partition, sorted by topic and partition. */
   readonly partitions: readonly PartitionLag[]
 }
 
 /** The target of an offset reset, and the topics that it applies to. */
 export interface OffsetReset {
-  /** The timestamp is in milliseconds since the Unix epoch. */
+  /** The position to reset to. A timestamp is in milliseconds since the Unix epoch. */
   readonly to: 'earliest' | 'latest' | { readonly timestamp: number }
   /** The topics whose offsets are reset. Default: the partitions for which the group has committed an offset. */
   readonly topics?: readonly string[]

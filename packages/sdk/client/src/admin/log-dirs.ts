@@ -25,8 +25,8 @@ export interface RemoteLog {
 export interface LogDirReplica extends TopicPartition {
   readonly bytes: number
   /**
-   * How many records this replica is behind the high watermark or, if it is being moved, behind the replica that it
-   * will replace.
+   * How many records this replica lags behind the high watermark. During a move between directories, the lag is
+   * relative to the original replica.
    */
   readonly lag: number
   /** Whether the replica is being moved to this directory. */
@@ -46,7 +46,7 @@ export interface LogDir {
   readonly usableBytes: number | null
   /** Whether the directory is cordoned, so that it gets no new replicas (since Kafka 4.3). */
   readonly cordoned: boolean
-  /** Sorted by topic and partition. */
+  /** The replicas in this directory, sorted by topic and partition. */
   readonly replicas: readonly LogDirReplica[]
 }
 

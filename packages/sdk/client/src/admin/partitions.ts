@@ -7,7 +7,7 @@ import type { AdminCall } from './calls.ts'
 import { toChangeOutcome, type Outcome } from './outcomes.ts'
 
 /**
- * A partition and its new brokers, the preferred leader first. `replicas` null cancels a reassignment that is in
+ * A partition and its new replicas, preferred leader first. Set `replicas` to null to cancel a reassignment in
  * progress.
  */
 export interface PartitionMove {

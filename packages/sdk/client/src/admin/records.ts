@@ -39,7 +39,9 @@ export type OffsetSpec = keyof typeof OFFSET_SPECS | { readonly timestamp: numbe
 /** @deprecated Use `OffsetSpec`. */
 export type OffsetPlace = OffsetSpec
 
-/** `before` is the offset of the first record to keep; -1 means all committed records are deleted. */
+/**
+ * The records to delete from a partition. `before` is the first offset to keep, or -1 to delete all committed records.
+ */
 export interface RecordDeletion extends TopicPartition {
   readonly before: number
 }
@@ -94,7 +96,6 @@ export async function topicOffsets(
   return partitionOffsets(call, all, at, listOffsets)
 }
 
-/** The start and end offsets. */
 export async function offsets(
   call: AdminCall,
   topicPartition: TopicPartition,
@@ -104,7 +105,7 @@ export async function offsets(
   return { earliest: earliest?.offset ?? -1, latest: latest?.offset ?? -1 }
 }
 
-/** For each partition of a topic the first record at or after a timestamp, or null. */
+/** Finds the first record at or after a timestamp in each partition of a topic. An entry is null if there is none. */
 export async function offsetsAt(
   call: AdminCall,
   topic: string,
@@ -173,7 +174,7 @@ export function writeBatch(
   })
 }
 
-/** The producers that the leaders of these partitions know. */
+/** Fetches the producers of each partition from its leader. */
 export function producers(
   call: AdminCall,
   partitions: readonly TopicPartition[],
@@ -290,7 +291,7 @@ function sendToLeaders<I extends TopicPartition, R>(
   })
 }
 
-/** An error if the topic with this id was recreated under the same name. */
+/** Returns an error if the topic with this ID was recreated under the same name. */
 function recreatedError(
   { cluster }: AdminCall,
   topicPartition: TopicPartition,
@@ -303,7 +304,7 @@ function recreatedError(
   })
 }
 
-/** Why no request can be sent for a partition of a known topic; null if it has a leader. */
+/** Returns the error that prevents a request to a partition of a known topic, or null if the partition has a leader. */
 function unavailableError({ cluster }: AdminCall, { topic, partition }: TopicPartition): KafkaError | null {
   const count = cluster.cachedTopic(topic)?.partitions.length ?? 0
   const what = `topic ${topic} partition ${partition}`

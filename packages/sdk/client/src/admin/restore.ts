@@ -21,7 +21,7 @@ export interface RestorePointOptions extends CallOptions {
   readonly onProgress?: (progress: string) => void
 }
 
-/** Options of the calls that need no URL. */
+/** Options of the calls that use the cluster's own bucket, so that its URL is optional. */
 export interface BucketOptions extends CallOptions {
   /** If set, the call is refused unless this matches the cluster's `remote.log.storage.url`. */
   readonly url?: string
@@ -79,8 +79,8 @@ export interface TopicRestoreReport {
 /** Options of `admin.undeleteTopic`. */
 export interface UndeleteOptions extends RestorePointOptions, Pick<RestoreOptions, 'dryRun' | 'maxReplicationFactor'> {
   /**
-   * Selects the topic that had the name at this time. It is still restored as of its deletion. Default: the most recent
-   * topic with the name.
+   * If several topics have had this name, selects the one that existed at this time. That topic is still restored to
+   * its state at deletion. Default: the most recent topic with the name.
    */
   readonly at?: number | Date
 }
@@ -106,7 +106,7 @@ export interface DeletionReport {
 export interface UndeleteReport {
   readonly isDryRun: boolean
   readonly name: string
-  /** The ID that the topic had before, and has again. */
+  /** The topic's original ID, which the undelete preserves. */
   readonly topicId: string
   readonly pointAt: number
   /**
@@ -155,7 +155,7 @@ export interface RestoredPartition {
   readonly startOffset: number
   /** The restored log end. Records from here on are lost, and new records reuse their offsets. */
   readonly endOffset: number
-  /** How many offsets from `endOffset` on are known to have been written. */
+  /** The number of offsets at or above `endOffset` that are known to be lost. */
   readonly missing: number
   /**
    * When the old end offset was last recorded, or null if never. `missing` does not count records written after that.

@@ -67,7 +67,7 @@ class TopicDeletion {
       const results = (named.get(ref) ?? []).map(
         (sent) => responses.find(matchesTopic(sent)) ?? responses.find(matchesTopic(ref)),
       )
-      // At most one of several ids belongs to a topic that still exists.
+      // If several IDs were sent for one name, at most one of them still exists. Use the result for that ID.
       const existing = results.findIndex((result) => result?.errorCode !== ErrorCode.UNKNOWN_TOPIC_ID)
       return toChangeOutcome(
         results.length === 0 ? GONE : results[Math.max(0, existing)],
@@ -88,8 +88,8 @@ class TopicDeletion {
   }
 
   /**
-   * Returns the IDs to use in a retry. If a topic had several, keeps those that brokers still know. New IDs belong to a
-   * recreated topic, and are ignored.
+   * Returns the topic IDs to delete in a retry. If a name had several IDs, only those that brokers still know are kept.
+   * An ID that appeared after the first request belongs to a recreated topic, and is ignored.
    */
   private async idsToRetry(before: TopicIds): Promise<TopicIds> {
     const unclear = this.names.filter((name) => this.repeated.has(name) && (before.get(name)?.length ?? 0) > 1)
@@ -129,7 +129,7 @@ async function fetchTopicIds(call: AdminCall, names: readonly string[]): Promise
   return new Map(names.map((name) => [name, [...new Set(readIds(name))]]))
 }
 
-/** Waits for responses, but not for a stalled broker. */
+/** Waits for the responses for at most `LATER_RESPONSES_MS`, so that a stalled broker does not block the call. */
 function awaitPromptResults({ cluster: { world } }: AdminCall, results: Promise<unknown>): Promise<void> {
   return new Promise((resolve) => {
     const timer = afterPendingIo(world, LATER_RESPONSES_MS, resolve)

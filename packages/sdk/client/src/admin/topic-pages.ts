@@ -15,7 +15,7 @@ export interface TopicCursor {
 
 export interface TopicPage {
   readonly topics: readonly TopicMetadata[]
-  /** Null after the last page. */
+  /** The cursor for the next page, or null after the last page. */
   readonly next: TopicCursor | null
 }
 

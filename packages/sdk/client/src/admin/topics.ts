@@ -30,11 +30,11 @@ export interface NewTopic {
    * `replicationFactor`.
    */
   readonly assignments?: readonly (readonly number[])[]
-  /** Settings of the topic, such as `{ 'cleanup.policy': 'compact' }`. The others have the broker's defaults. */
+  /** Settings of the topic, such as `{ 'cleanup.policy': 'compact' }`. Omitted settings use the broker's defaults. */
   readonly configs?: Readonly<Record<string, string>>
 }
 
-/** With `validateOnly` the request is checked, but nothing is changed. */
+/** Options of the calls that change the cluster and support a dry run. */
 export interface ChangeOptions extends CallOptions {
   /** Validates the request on the cluster without changing anything. Default false. */
   readonly validateOnly?: boolean
@@ -42,10 +42,7 @@ export interface ChangeOptions extends CallOptions {
 
 /** Options of `createPartitions`. */
 export interface NewPartitionsOptions extends ChangeOptions {
-  /**
-   * For each new partition the brokers with its replicas, the preferred leader first. Default: the controller chooses
-   * them.
-   */
+  /** The replicas of each new partition, preferred leader first. Default: the controller chooses them. */
   readonly assignments?: readonly (readonly number[])[]
 }
 
@@ -207,7 +204,7 @@ export function idsUnsupported(api: string): KafkaError {
   return new KafkaError(ErrorCode.UNSUPPORTED_VERSION, api, 'this broker does not support topic ids')
 }
 
-/** What one broker knows about these topics. */
+/** Fetches the metadata of these topics from one broker. */
 export async function topicsAt(
   call: AdminCall,
   broker: number,

@@ -32,10 +32,7 @@ export interface TransactionDescription extends TransactionListing {
   readonly partitions: readonly TopicPartition[]
 }
 
-/**
- * Selects transactional ids in one of these states, of these producers, or with a transaction that has been open for
- * this long.
- */
+/** Options of `transactions.list`, which filter by state, producer ID or transaction age. */
 export interface TransactionListOptions extends CallOptions {
   /** Lists only the transactional IDs in one of these states, such as `Ongoing`. Default: all. */
   readonly states?: readonly string[]
@@ -47,7 +44,10 @@ export interface TransactionListOptions extends CallOptions {
 
 /** A transaction that is open in a partition. `read_committed` consumers cannot read past its first offset. */
 export interface PartitionTransaction extends OpenTransaction {
-  /** Null for a hanging transaction: no coordinator knows it, so it stays open until `abort` is called. */
+  /**
+   * The transactional ID, or null for a hanging transaction. No coordinator knows a hanging transaction, so it stays
+   * open until `abort` is called.
+   */
   readonly transactionalId: string | null
   readonly firstOffset: number
   /** The timestamp of the producer's last record here, in milliseconds since the Unix epoch; -1 if unknown. */
@@ -179,7 +179,7 @@ export class TransactionAdmin {
       )
   }
 
-  /** The open transactions as the leaders of the partitions know them. */
+  /** Fetches the open transactions from the partition leaders, which do not know the transactional IDs. */
   private async withoutIds(
     partitions: readonly TopicPartition[],
     options: CallOptions,

@@ -27,8 +27,8 @@ export interface StoredBatches {
    */
   readonly bytes: Uint8Array
   /**
-   * Whether no other partition's data came earlier in the response. If so, the broker returns at least one batch,
-   * unless it has none or is still downloading from remote storage.
+   * Whether no other partition's data preceded this one in the response. The broker then returns at least one batch,
+   * unless there is none or it is still being downloaded from remote storage.
    */
   readonly wasFirst: boolean
   readonly highWatermark: number
@@ -45,12 +45,13 @@ export interface StoredBatches {
 const SETTINGS = { minBytes: 1, committedOnly: false }
 const IDLE_WAIT_MS = 500
 /**
- * The fetch wait for busy partitions. It is short, so that those that have run out of batches do not hold up the rest.
+ * The fetch wait for busy partitions. It is short, so that a partition that runs out of batches does not delay the
+ * rest.
  */
 const BUSY_WAIT_MS = 20
 /**
- * The pause between long polls, per idle partition. A single record ends the poll for all of them, so with thousands of
- * partitions, a request per record would saturate client and broker.
+ * Each idle partition adds this much to the pause between long polls. A record in any partition ends the poll, so
+ * without a pause, thousands of partitions would saturate the client and the broker.
  */
 const BACKOFF_PER_PARTITION_MS = 0.25
 const PARTITION_BYTES = 1024 * 1024

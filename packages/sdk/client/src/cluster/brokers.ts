@@ -24,7 +24,8 @@ export interface Reply<R> {
 /** A broker that has not responded within this time may be unreachable, so the next one is tried in parallel. */
 const HEAD_START_MS = 1_000
 /**
- * How long a failed broker is skipped. This is shorter than the time after which an unknown topic counts as missing.
+ * How long a failed broker is skipped. It is short enough for the broker to be queried again before an unknown topic is
+ * declared missing.
  */
 const FAILURE_BACKOFF_MS = 2_000
 /** How long the last lookup of a subject (such as a topic) is remembered. It exceeds the usual time between lookups. */
@@ -40,7 +41,7 @@ export class Brokers {
   private running: ReadonlyMap<number, Address> = new Map()
   /** When each address last failed. The entry is removed when the broker responds again. */
   private readonly failedAt = new Map<string, number>()
-  /** For each subject, such as a topic: the address that served its last lookup, and the number of that lookup. */
+  /** The last lookup of each subject, such as a topic: the address that served it, and its sequence number. */
   private readonly turns = new Map<string, { readonly address: string; readonly number: number }>()
   private readonly idle = new IdleNames(IDLE_MS, (subject) => this.turns.delete(subject))
   private readonly lenders = new Set<ConnectionPool>()
@@ -105,7 +106,7 @@ export class Brokers {
 
   /**
    * Tries these addresses in order until one responds. A rejection, such as an authentication failure, stops the
-   * search, unless another address has `accepted` the client before.
+   * search, unless a different address (`accepted`) has already accepted this client.
    */
   sendInOrder<R>(
     addresses: readonly Address[],
@@ -123,7 +124,8 @@ export class Brokers {
       }
       const sendOverOwn = (): Promise<R> => pool.connect(from).then(sendOver)
       const borrowed = mayBorrow && pool.existing(from) === null ? this.idleConnection(from) : null
-      // Retry if a producer closed the connection that it had lent or adopted. Only closing `pool` cancels the request.
+      // The connection may be shared with a producer, so retry if the producer closes it. Only closing `pool` cancels
+      // the request.
       const response = await (borrowed === null ? sendOverOwn() : sendOver(borrowed)).catch((error: Error) =>
         error instanceof ClosedError && !isOver() ? sendOverOwn() : Promise.reject(error),
       )
@@ -180,7 +182,7 @@ export class Brokers {
     const isBackingOff = (address: Address): boolean =>
       (this.failedAt.get(formatAddress(address)) ?? failedSince) > failedSince
     const inTurn = (ring: readonly Address[]): readonly Address[] => {
-      // Without a position in the ring, avoid always starting with the same broker.
+      // If the last address is not in the list, start at a random broker.
       const next = ring.some(isLast) ? ring.findIndex(isLast) + 1 : Math.floor(world.random() * ring.length)
       return [...ring.slice(next), ...ring.slice(0, next)]
     }

@@ -20,7 +20,7 @@ export interface ClusterOptions extends ConnectionOptions, BootstrapOptions {
   readonly retryBackoffMaxMs: number
   /** How long a call is retried after retriable errors. */
   readonly retryTimeoutMs: number
-  /** Null without OpenTelemetry. */
+  /** The tracing support, or null if OpenTelemetry is not configured. */
   readonly tracing: Tracing | null
 }
 
@@ -147,10 +147,7 @@ export class Cluster {
     )
   }
 
-  /**
-   * For how many milliseconds the brokers have reported that the topic does not exist; 0 if they know it or were not
-   * queried.
-   */
+  /** Returns how long brokers have been reporting the topic as missing, or 0 if it exists or was never requested. */
   missingForMs(name: string): number {
     return this.topics.missingForMs(name)
   }
@@ -217,8 +214,8 @@ export class Cluster {
   }
 
   /**
-   * Like `broker`, but may take over the metadata connection. It does so only if that goes to the broker's advertised
-   * address, because any other bootstrap address may be a load balancer.
+   * Like `broker`, but takes over the metadata connection if it is connected to the broker's advertised address. A
+   * connection to any other bootstrap address is not reused, because it may lead to a load balancer.
    */
   async adoptOrConnect(pool: ConnectionPool, id: number): Promise<Connection> {
     const address = this.addressOf(id)
@@ -246,8 +243,8 @@ export class Cluster {
   }
 
   /**
-   * Lets lookups use the idle connections of a pool whose requests are safe to retry. Returns the function that ends
-   * this.
+   * Lets lookups borrow a pool's idle connections. The pool's requests must be safe to retry. Returns a function that
+   * ends the loan.
    */
   lend(pool: ConnectionPool): () => void {
     return this.brokers.lend(pool)
@@ -266,9 +263,7 @@ export class Cluster {
   }
 }
 
-/**
- * Whether these ids belong to different topics. `ZERO_UUID` stands for an unknown id, which can be that of any topic.
- */
+/** Whether two topic IDs are known to differ. `ZERO_UUID` means unknown, and matches any ID. */
 export function areOfDifferentTopics(one: string, other: string): boolean {
   return one !== ZERO_UUID && other !== ZERO_UUID && one !== other
 }

@@ -28,7 +28,7 @@ export interface MarkedOffset extends CommittedOffset {
 
 /** A partition whose topic is identified by id as well as by name. */
 export interface IdentifiedPartition extends TopicPartition {
-  /** `ZERO_UUID` if the topic has no id. */
+  /** The topic ID, or `ZERO_UUID` if the topic has none. */
   readonly topicId: string
 }
 
@@ -39,7 +39,7 @@ export interface NewOffset extends TopicPartition {
   readonly metadata?: string
 }
 
-/** A member's position. */
+/** A group member's position in a partition, ready to be committed. */
 export interface ReadOffset extends NewOffset {
   /** The leader epoch of the preceding batch, so that the next member detects a truncation of the log. */
   readonly batchEpoch?: number
@@ -259,7 +259,7 @@ interface OffsetsOfTopic {
   }[]
 }
 
-/** The offsets in request format. */
+/** Groups the offsets by topic, as a commit request requires. */
 export function offsetsByTopic(offsets: readonly ReadOffset[]): readonly OffsetsOfTopic[] {
   return byTopic(offsets).map(([name, ofTopic]) => ({
     name,

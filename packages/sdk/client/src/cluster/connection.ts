@@ -28,15 +28,18 @@ export interface ConnectionOptions {
   /** The connection is closed if a broker announces a larger response. */
   readonly maxFrameBytes: number
   readonly telemetry: Telemetry
-  /** Null for plaintext connections. */
+  /** The TLS connector, or null for plaintext connections. */
   readonly tls: TlsConnector | null
-  /** Null for listeners without SASL. */
+  /** The SASL authenticator, or null for listeners without SASL. */
   readonly authenticator: Authenticator | null
   readonly authenticationTimeoutMs?: number
   readonly reauthenticationMarginMs?: number
 }
 
-/** A request, or a function that builds it for the negotiated version, because some APIs moved their fields. */
+/**
+ * A request, or a function that builds it for the negotiated version. The function form is for APIs whose fields differ
+ * between versions.
+ */
 export type Versioned<Q> = Q | ((version: number) => Q)
 
 /** How long a healthy broker may take for a request that it serves from memory. */
@@ -82,8 +85,8 @@ export class Connection {
    */
   rejectedAt = Number.NEGATIVE_INFINITY
   /**
-   * Whether closing with requests in flight resets the connection. Otherwise TCP could still deliver them minutes
-   * later.
+   * Whether to send a TCP reset when closing with requests in flight. Without it, those requests could still reach the
+   * broker minutes later.
    */
   withdrawsRequests = false
   /** The number of responses received. */
@@ -94,8 +97,8 @@ export class Connection {
   private readonly broken = Promise.withResolvers<never>()
 
   /**
-   * Correlation IDs continue from `previous`, as in Java and librdkafka. An isolated broker uses them to recognize a
-   * reconnecting client.
+   * Correlation IDs continue from the `previous` connection, as in Java and librdkafka. This lets a broker that is cut
+   * off from its cluster recognize a reconnecting client.
    */
   constructor(address: Address, options: ConnectionOptions, previous?: Connection) {
     this.correlationId = previous?.correlationId ?? 0
@@ -159,8 +162,8 @@ export class Connection {
   }
 
   /**
-   * Rejects with `TimeoutError` if there is no response in time. The connection is then closed, because later responses
-   * would have to wait for this one.
+   * Sends a request and resolves with its response. On a timeout, it rejects with `TimeoutError` and closes the
+   * connection, because all later responses would be stuck behind the missing one.
    */
   async send<Q, R>(api: Api<Q, R>, request: Versioned<Q>, timeoutMs = this.options.requestTimeoutMs): Promise<R> {
     const version = this.version(api)
@@ -371,7 +374,7 @@ export class Connection {
     }
   }
 
-  /** A response must belong to the oldest request. Anything else means that the peer does not follow the protocol. */
+  /** Matches a response to the oldest in-flight request. Any other correlation ID is a protocol violation. */
   private receive(frame: Uint8Array): void {
     const id = responseCorrelationId(frame)
     const waiting = this.waiting[0]

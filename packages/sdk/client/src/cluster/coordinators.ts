@@ -184,8 +184,8 @@ export class Coordinators {
   }
 
   /**
-   * Whether the coordinator has left the cluster and been replaced. A coordinator that is still in the cluster reports
-   * a moved group itself.
+   * Whether the coordinator has left the cluster and been replaced. Other moves need no check, because a live broker
+   * rejects requests for groups that it no longer coordinates.
    */
   private async hasMoved(groupId: string, coordinator: Coordinator): Promise<boolean> {
     await this.cluster.update([])

@@ -17,7 +17,7 @@ const OPERATIONS: Readonly<Record<number, Denial['operation'] | Partial<Record<R
   12: 'read', // Heartbeat
   13: 'read', // LeaveGroup
   14: 'read', // SyncGroup
-  19: { topic: 'create', cluster: 'alter' }, // CreateTopics; only a mirror topic is denied on the cluster
+  19: { topic: 'create', cluster: 'alter' }, // CreateTopics; cluster ACL is for mirror topics
   20: 'delete', // DeleteTopics
   21: 'delete', // DeleteRecords
   22: { 'transactional-id': 'write', cluster: 'idempotent-write' }, // InitProducerId

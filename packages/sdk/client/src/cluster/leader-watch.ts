@@ -5,7 +5,7 @@ import type { Cluster } from './cluster.ts'
 import type { ConnectionPool } from './connection-pool.ts'
 import { type Connection, PROMPT_MS } from './connection.ts'
 
-/** While a request waits, the client checks this often whether its broker is still the right one. */
+/** How often to check, while a request is pending, whether another broker has taken over the role. */
 const CHECK_MS = 1_000
 
 /** A request to a broker that may silently lose its role, because it is stalled or partitioned. */

@@ -59,7 +59,7 @@ export interface OffsetQuery {
   readonly timestamp: number
 }
 
-/** `offset` is -1 if there is no record at or after the timestamp. */
+/** The result of an offset lookup. `offset` is -1 if there is no record at or after the timestamp. */
 export interface FoundOffset {
   readonly offset: number
   /** The timestamp of the record; -1 for EARLIEST and LATEST. */
@@ -194,8 +194,8 @@ interface OffsetRequest {
 }
 
 /**
- * Groups the queries into requests by leader. A broker rejects a request with the same
- * partition twice, so a second query for a partition is sent in another one.
+ * Groups the queries into requests by leader. Two queries for the same partition go into separate requests, because
+ * brokers reject duplicate partitions.
  */
 function groupByLeader(cluster: Cluster, queries: readonly OffsetQuery[]): readonly OffsetRequest[] {
   const requests: OffsetRequest[] = []

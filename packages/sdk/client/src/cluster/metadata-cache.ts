@@ -8,7 +8,7 @@ import { IdleNames } from './idle-names.ts'
 /** The metadata of a partition. */
 export interface PartitionMetadata {
   readonly partition: number
-  /** -1 if the partition has no leader. */
+  /** The leader's broker ID, or -1 if the partition has no leader. */
   readonly leader: number
   /** Increases with every leader change; -1 if the broker does not report it. */
   readonly leaderEpoch: number
@@ -37,8 +37,8 @@ const OLD_METADATA_MS = 2_000
 /** How many past topic IDs are remembered per name. A broker's metadata is never this many deletions behind. */
 const MAX_IDS = 10
 /**
- * If brokers report only a former topic ID or older leaders for this long, the client believes them. Either its cache
- * is wrong, or the cluster was restored from a backup.
+ * How long the client ignores metadata with a former topic ID or older leaders. If brokers report nothing newer for
+ * this long, the client accepts it: either the cache is wrong, or the cluster was restored from a backup.
  */
 const ONLY_OLDER_MS = 60_000
 /** A topic counts as unused if its metadata has not been requested for this long (a day). */
@@ -79,10 +79,7 @@ export class MetadataCache {
     return this.topics.get(name)
   }
 
-  /**
-   * For how many milliseconds the brokers have reported that the topic does not exist; 0 if they know it or were not
-   * queried.
-   */
+  /** Returns how long brokers have been reporting the topic as missing, or 0 if it exists or was never requested. */
   missingForMs(name: string): number {
     const since = this.missing.get(name)
     return since === undefined ? 0 : this.world.now() - since
@@ -94,8 +91,8 @@ export class MetadataCache {
   }
 
   /**
-   * Whether a broker contradicts another one about a topic's id. Ids are unordered, so either broker may have the stale
-   * metadata. Only the responses of a single broker are ordered.
+   * Whether two brokers disagree about a topic's ID. IDs have no order, so either broker could be the stale one. A
+   * change is conclusive only if the same broker reported both states.
    */
   isDisputed(topic: MetadataTopic, broker: number): boolean {
     const name = topic.name ?? ''
@@ -128,7 +125,7 @@ export class MetadataCache {
     return null
   }
 
-  /** Called instead of `apply` for an ignored response, so that the topic is not requested again immediately. */
+  /** Marks a topic's cached metadata as fresh after a response was ignored, to avoid an immediate new request. */
   keep(name: string): void {
     const known = this.topics.get(name)
     if (known !== undefined) this.topics.set(name, { ...known, fetchedAt: this.world.now() })
@@ -160,7 +157,7 @@ export class MetadataCache {
     const known = this.topics.get(name)
     const seen = ids.find((entry) => entry.topicId === topicId)?.leaderEpoch
     const leaderEpoch = Math.max(seen ?? -1, fresh.partitions[0]?.leaderEpoch ?? -1)
-    // An undeleted topic is the newest one, even if it has a former id or fewer partitions.
+    // Accept an undeleted topic as current, even though its former ID or lower partition count makes it look stale.
     const isUndeleted = seen !== undefined && seen >= 0 && leaderEpoch > seen + UNDELETED_EPOCHS
     const isFormer = topicId !== present && seen !== undefined && !isUndeleted
     if (isFormer && this.elapsedMs(this.formerSince, name) < ONLY_OLDER_MS) {

@@ -44,7 +44,7 @@ export class OffsetWrites {
   private readonly transactional = new Set<Write>()
   private readonly renewals = new Set<Renewal>()
 
-  /** The clients of a process share one instance, because a consumer and its producer may belong to different ones. */
+  /** Returns the process-wide instance. It is shared because a consumer and its producer may use different clients. */
   static of(world: ClientWorld): OffsetWrites {
     const process = world.process ?? world
     const writes = byProcess.get(process) ?? new OffsetWrites()

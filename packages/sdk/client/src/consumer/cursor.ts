@@ -53,7 +53,7 @@ export class Cursor {
   inFlight = false
   /** Whether a key or value format is loading data, such as a schema, to decode the next records. */
   isLoading = false
-  /** A batch handler has failed, and its records wait for their next attempt. */
+  /** Whether a failed batch is waiting for its next attempt. */
   awaitsRetry = false
   /** The time at which the retry backoff ends. */
   notBefore = 0
@@ -105,7 +105,7 @@ export class Cursor {
     return this.logEnd >= 0 && this.queue.fetched.offset >= this.logEnd
   }
 
-  /** Whether it is the current cursor of a partition that the consumer still owns. */
+  /** Whether this is the current cursor of a partition that the consumer still owns. */
   get isLive(): boolean {
     return this.owner.cursor === this && this.owner.isHeld
   }
@@ -134,8 +134,8 @@ export class OwnedPartition implements TopicPartition {
   readonly partition: number
   cursor: Cursor
   /**
-   * In state `draining`, a record is dispatched only if a later record has overtaken it. `released` and `lost` are
-   * final states.
+   * The ownership state. While `draining`, only records that precede an already dispatched record are dispatched, to
+   * close the gaps before the commit. `released` and `lost` are final.
    */
   state: 'reading' | 'draining' | 'stopped' | 'released' | 'lost' = 'reading'
   isPaused = false
@@ -145,7 +145,7 @@ export class OwnedPartition implements TopicPartition {
   mustCommitStart = false
   /** If set, no records are dispatched, so that handler calls from before the partition was lost can finish. */
   awaitsAbortedCalls = false
-  /** Tasks that the application is handling, including those of earlier cursors, and their keys. */
+  /** The number of running tasks, including those of earlier cursors. */
   running = 0
   readonly runningKeys = new Set<string>()
   /** The partition's position in the fetch order. Receiving records moves it to the back. */
@@ -154,7 +154,10 @@ export class OwnedPartition implements TopicPartition {
   committed = UNKNOWN_OFFSET
   /** The first known position after the group assigned the partition. */
   startOffset: number | null = null
-  /** Offsets below this one date from an earlier assignment, and other members have consumed past them. */
+  /**
+   * The lowest offset that the application may commit. Lower offsets date from an earlier assignment, and other members
+   * have since consumed past them.
+   */
   lowest = 0
   /**
    * The offset that this consumer had reached when it previously lost the partition. It can be ahead of the current

@@ -2,7 +2,7 @@ import type { ConsumedRecord } from '../records/record.ts'
 
 /** Records that are dispatched together: a single one, or a batch. */
 export class Entry {
-  /** The list is empty for control records and gaps, and once the records are handled. */
+  /** The entry's records. Empty for control records and gaps, and once the records are handled. */
   records: ConsumedRecord[]
   count = 0
   /** The position before the records. It can be committed when all earlier entries are done. */

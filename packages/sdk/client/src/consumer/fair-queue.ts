@@ -1,4 +1,4 @@
-/** The cap on how far a member's used time can lead or lag, which bounds how long a member waits. */
+/** How far a member's handler time may be ahead of or behind the queue's virtual time. This bounds a member's wait. */
 const MAX_LEAD_MS = 1_000
 /** The head start, in handler time, that an idle member has over members that have been busy. */
 const IDLE_CREDIT_MS = 20
@@ -14,7 +14,7 @@ export class Member<T> {
   usedMs = 0
   /** The duration of the member's longest recent call. The value decays with each further call. */
   peakMs = 0
-  /** How many batches in the member's current turn took all buffered records of their partition. */
+  /** The number of batches in this member's current turn that emptied their partition's buffer. */
   completeBatches = 0
 
   constructor(value: T) {
@@ -63,8 +63,8 @@ export class FairQueue<T> {
   }
 
   /**
-   * Charges a finished call to its member. An isolated stall is charged only in part, because the member would
-   * otherwise wait just as long for its next turn.
+   * Charges a finished call's duration to its member. A one-off slow call is charged only in part, so that it does not
+   * cost the member an equally long wait for its next turn.
    */
   end(member: Member<T>, durationMs: number): void {
     this.reorderExcept(member)

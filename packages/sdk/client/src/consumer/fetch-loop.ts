@@ -164,7 +164,7 @@ export class FetchLoop {
     try {
       this.hasDecoded = false
       const task = scheduler.take(this.deps.cluster.world.now())
-      // Records that were fetched before an error are still valid.
+      // Report a fetch error only when no task is left, because records fetched before the error are still valid.
       if (task === null && this.fetcher.failure !== null) throw this.fetcher.failure
       if (task === null || !this.hasDecoded || !this.isUnconfirmed()) return task
       // The session may have expired, for example in a process pause during decoding, so put the task back.

@@ -14,7 +14,9 @@ export function forTopic<T extends string>(setting: PerTopic<T>, topic: string):
   return typeof setting === 'function' ? setting(topic) : setting
 }
 
-/** A fetch request was sent, or its response has arrived with records for this many `partitions`. */
+/**
+ * Reports that a fetch request was sent or answered. In a response, `partitions` counts the partitions with records.
+ */
 export type FetchEvent =
   | { readonly type: 'request'; readonly broker: number }
   | { readonly type: 'response'; readonly broker: number; readonly durationMs: number; readonly partitions: number }
@@ -41,7 +43,7 @@ export interface FetchSettings {
  * fetching a deleted topic's offset from a recreated topic.
  */
 const FetchByNameApi = withMaxVersion(12, FetchApi)
-/** From this version on the broker compares the epoch of the consumer's last batch with its log. */
+/** The first Fetch version in which the broker uses the last fetched epoch to detect log divergence. */
 const DETECTS_DIVERGENCE = 12
 
 /** The offset from which a partition is read. */
@@ -61,7 +63,7 @@ export interface FetchQuery {
   readonly broker: number
   /** The consumer's rack. If it is set, the leader may redirect to a follower instead of returning records. */
   readonly rack?: string
-  /** The broker fills its response in this order. */
+  /** The partitions and offsets to fetch, in the order in which the broker fills its response. */
   readonly positions: readonly FetchPosition[]
   readonly maxBytes: number
 }

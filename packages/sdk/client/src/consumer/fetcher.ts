@@ -136,7 +136,7 @@ export class Fetcher {
     return this.deps.cluster.isStale(topic)
   }
 
-  /** Never rejects. */
+  /** Sends one Fetch request and handles its outcome. Never rejects. */
   private async sendFetch(
     broker: number,
     { cursors, bytes, partitionBytes }: FetchPlan,
@@ -331,7 +331,7 @@ export class Fetcher {
     const { giveUpAfterMs } = this.settings
     const { failingMs, unknownTopicMs } = cursor.recordFailure(error, cluster.world.now())
     const deletedAfterMs = Number.isFinite(giveUpAfterMs) ? giveUpAfterMs : cluster.options.retryTimeoutMs
-    // A group revokes the partitions of a deleted topic on its own.
+    // A group member keeps retrying an unknown topic, because the group revokes a deleted topic's partitions anyway.
     const awaitsRevocation = group !== null && unknownTopicMs !== null
     const isDeleted = unknownTopicMs !== null && unknownTopicMs > deletedAfterMs
     const isRetriable = awaitsRevocation || (mayContinue(error) && !isDeleted)
@@ -361,7 +361,7 @@ export class Fetcher {
     if (signal.aborted) return
     for (const [topic, error] of denials)
       if (fetchLoop.owned.some((owner) => owner.topic === topic)) this.fail(error.needing('read'))
-    // A new leader shortens the backoff.
+    // Shorten the backoff of partitions that have a new leader.
     const soon = cluster.world.now() + cluster.options.retryBackoffMs
     for (const { cursor } of fetchLoop.owned)
       if (cluster.leader(cursor.topic, cursor.partition) !== cursor.lastLeader)

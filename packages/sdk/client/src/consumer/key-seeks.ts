@@ -11,8 +11,8 @@ export class KeySeeks {
   private readonly sought = new WeakSet<Entry>()
 
   /**
-   * Returns the entries that a seek skips. Returns null if a handler would move forward from `position`, because that
-   * would undo the seek of another handler.
+   * Returns the entries that a seek to `offset` skips. Returns null if the seek must be ignored, because moving forward
+   * would undo another handler's rewind to `position`.
    */
   interpret(list: EntryList, offset: number, position: number): readonly Entry[] | null {
     const entries: Entry[] = []
@@ -23,8 +23,8 @@ export class KeySeeks {
     const own = this.calls.filter((call) => offsetOf(call) === offset)
     const first = own.find((call) => !this.sought.has(call))
     if (first !== undefined) this.sought.add(first)
-    // A handler call seeks to its own record only once. If the preceding record is failing, further seeks to this
-    // offset are attempts to skip that record.
+    // Assume that a handler call seeks to its own record only once. If the preceding record is failing, treat further
+    // seeks to this offset as attempts to skip the failing record.
     const isOwn = first !== undefined || (own.length > 0 && (previous?.failures ?? 0) === 0)
     if (isOwn) return offset >= position ? null : []
     if (offset > position + 1 && this.calls.some((call) => offsetOf(call) === offset - 1)) return null

@@ -56,9 +56,9 @@ export interface ConsumerOptions<K = Uint8Array, V = Uint8Array> extends Decodin
   /** What to do if the position is out of range, or the topic was deleted and recreated. Default `fail`. */
   readonly onOutOfRange?: 'earliest' | 'latest' | 'fail'
   /**
-   * The iteration fails if retriable errors prevent reading a partition for longer than this. Default: the client's
-   * retry timeout with `until: 'end'`, otherwise no limit. Without a limit, a deleted topic still fails it after the
-   * retry timeout.
+   * How long retriable errors may block a partition before the iteration fails. Default: the client's retry timeout
+   * with `until: 'end'`, otherwise no limit. Even without a limit, a deleted topic fails the iteration after the retry
+   * timeout.
    */
   readonly giveUpAfterMs?: number
   /** Closes the consumer when it is aborted. */
@@ -135,7 +135,10 @@ const CONSUMER_OPTIONS = objectOf<ConsumerOptions>(
   },
 )
 
-/** Throws `MillraceError` CONFIG_INVALID for options that are invalid or contradict each other. */
+/**
+ * Validates the options and applies their defaults. Throws `MillraceError` CONFIG_INVALID for invalid or conflicting
+ * options.
+ */
 export function consumerSettings<K, V>(options: ConsumerOptions<K, V>, retryTimeoutMs: number): ConsumerSettings {
   check('client.consumer', CONSUMER_OPTIONS, options)
   checkAssignment(options.assign)

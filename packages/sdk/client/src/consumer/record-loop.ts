@@ -161,10 +161,10 @@ export class RecordLoop<K, V> {
   private iterate<T>(ready: () => Ready<T>): AsyncIterator<T, undefined> {
     return {
       next: () => {
-        // Buffered records need no extra event loop turn.
+        // Fast path: return a buffered record immediately if no earlier call is pending.
         const value = this.pulls === 0 ? ready() : null
         if (value !== null && !(value instanceof Promise)) return Promise.resolve({ value, done: false })
-        // Calls resolve in order, even if the caller does not await them.
+        // Chain the calls, so that they resolve in order even if the caller does not await them.
         this.pulls++
         const result = this.pulling.then(() => this.pull(ready, value)).finally(() => this.pulls--)
         this.pulling = result.catch(() => undefined)

@@ -6,7 +6,7 @@ import { backoff } from '../retry.ts'
 import { isAccessError } from '../security/authorization-error.ts'
 import type { Cursor, OwnedPartition } from './cursor.ts'
 
-/** How long records stay in memory while their format fails to load what it needs to decode them. */
+/** How long to keep records in memory while loading their schemas, or other data needed for decoding, keeps failing. */
 const KEEP_MS = 1_000
 const READ_AGAIN = { backoffMs: 100, backoffMaxMs: 5_000 }
 

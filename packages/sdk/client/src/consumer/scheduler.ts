@@ -11,7 +11,7 @@ export interface Task {
   readonly entry: Entry
   readonly startedMs: number
   readonly account: Account<Cursor>
-  /** Whether the task combines several log batches, which means that it could have been smaller. */
+  /** Whether the task combines several log batches, rather than the minimum of one. */
   readonly isMerged: boolean
   /** Whether the task is a batch that took all waiting records of its partition. */
   readonly isComplete: boolean
@@ -94,7 +94,7 @@ export class Scheduler {
     this.opened = opened
   }
 
-  /** The number of partitions whose next records are not fetched, started or added to a batch for lack of memory. */
+  /** The number of partitions that the memory limit keeps from fetching, dispatching or growing a batch. */
   get blockedPartitions(): number {
     const isFull = this.isStarving && this.budget.bytes >= this.limit
     return this.cursors.filter((cursor) => {
@@ -399,8 +399,9 @@ function mayDispatch({ state, isPaused, seeking, mustCommitStart, awaitsAbortedC
 }
 
 /**
- * Returns the index of a ready entry that a later entry has overtaken, or -1. Such an entry blocks the commit, so the
- * later entries would be redelivered. Also returns -1 while a retry is pending, because redelivery is then unavoidable.
+ * Returns the index of a ready entry that precedes an already dispatched entry, or -1. Unless it runs, the later
+ * entries cannot be committed and are redelivered. Also returns -1 while a retry is pending, because the retry blocks
+ * the commit anyway.
  */
 function findOvertaken({ queue: { ready, retries, begun } }: Cursor): number {
   return retries.length > 0 ? -1 : ready.findIndex(({ next }) => next < begun)

@@ -21,7 +21,7 @@ interface Start {
   range: FetchRange
 }
 
-/** How offsets are looked up, and whether reading stops after the records that are there at the start. */
+/** The options for offset lookups. With `untilEnd`, reading stops at the end offsets as of the start. */
 type StartOptions = OffsetOptions & Pick<FetchSettings, 'onOutOfRange'> & { readonly untilEnd: boolean }
 
 /** How long the initial offset lookup waits for unresponsive leaders before the other partitions start. */

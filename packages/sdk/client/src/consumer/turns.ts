@@ -2,8 +2,8 @@ import { getOrInsert } from '@millrace/base'
 import { FairQueue, Member } from './fair-queue.ts'
 
 /**
- * With many partitions, switching partition after every call costs more than a very fast handler does, mostly in CPU
- * cache misses. A partition then gets several calls per turn, and is charged for all of them.
+ * When to give a partition several handler calls per turn, all of which are charged to it. With many partitions and a
+ * very fast handler, switching after every call costs more in CPU cache misses than the handler itself.
  */
 const LONG_TURN = { minPartitions: 16, maxCallMs: 0.05, calls: 32 }
 

@@ -52,6 +52,6 @@ function asNewest(letter: DeadLetter): Pick<DeadLetterCause, 'message' | 'lastTi
 }
 
 function truncate(text: string | null): string | null {
-  // A slice alone would keep the whole string in memory.
+  // Copy the truncated text through a Buffer, because a slice would keep the whole string in memory.
   return text === null || text.length <= MAX_TEXT ? text : Buffer.from(`${text.slice(0, MAX_TEXT)}…`).toString()
 }

@@ -42,7 +42,7 @@ const REJECTIONS: ReadonlySet<number> = new Set([
   ErrorCode.POLICY_VIOLATION,
 ])
 
-/** The errors that can hide the rejection of a record in a batch with others. */
+/** Follow-up errors that can mask the real cause when one of several records is rejected. */
 const AFTER_REJECTION: ReadonlySet<number> = new Set([
   ErrorCode.TRANSACTION_ABORTABLE,
   ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER,

@@ -94,7 +94,8 @@ export class SentOffsets {
   async loadVerified(): Promise<void> {
     if (this.source.topicId === ZERO_UUID)
       throw refusal(`Topic ${this.source.name} has no topic id.`, 'Use brokers of Apache Kafka 2.8 or later.')
-    // A run creates the topic before it uses the transactional ID. Check them in reverse order to avoid a race.
+    // Check the transactional ID before the progress topic. A concurrent run creates them in the opposite order, so a
+    // used ID without a topic proves that the topic was deleted.
     const { client, options } = this.call
     const absent = [ErrorCode.TRANSACTIONAL_ID_NOT_FOUND, ErrorCode.UNSUPPORTED_VERSION]
     const used = await ignoreErrors(absent, client.admin.transactions.describe([this.transactionalId], options)).catch(
@@ -111,7 +112,8 @@ export class SentOffsets {
   async create({ validateOnly = false } = {}): Promise<boolean> {
     if (this.exists) return false
     const { client, options } = this.call
-    // The default replication factor is often 1. Losing that disk would make it look as if nothing had been sent.
+    // Inherit the replication factor. With the common default of 1, a lost disk would erase the record of what was
+    // sent.
     const replicationFactor = await inheritedReplicationFactor(client.admin, this.source)
     const copies = replicationFactor > 1 ? { replicationFactor } : {}
     const topic = { name: this.name, partitions: 1, ...copies, configs: { 'cleanup.policy': 'compact' } }

@@ -322,8 +322,8 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
 
   /**
    * Stops delivering records, waits for those in progress, commits them and leaves the group. Never rejects, and
-   * resolves after `timeoutMs` (30 s) at the latest. In a `for await` loop use `break` instead: awaited there, it would
-   * wait for the loop itself.
+   * resolves after `timeoutMs` (30 s) at the latest. Inside a `for await` loop, use `break` instead, because `close`
+   * would wait for the loop that is awaiting it.
    */
   close(options: CloseOptions = {}): Promise<void> {
     return this.shutdown.close(validOrDefaults('consumer.close', CLOSE_OPTIONS, options).timeoutMs)

@@ -21,7 +21,7 @@ const RETRY_MS = 500
  * epoch that another member has seen.
  */
 const FRESH_MS = 1_000
-/** How long a revocation keeps dispatching records that later records have overtaken. */
+/** How long a revocation keeps dispatching the waiting records that block the commit of later records. */
 const DRAIN_MS = 15_000
 
 export interface GroupPartitionsDeps {
@@ -140,7 +140,7 @@ export class GroupPartitions implements RebalanceListener {
     const held = (): readonly OwnedPartition[] => ownedPartitions.filter(({ isHeld }) => isHeld)
     for (const owned of ownedPartitions) if (owned.state === 'reading') owned.state = 'draining'
     fetchLoop.changed()
-    // A handler that hangs does not keep the other partitions from being committed.
+    // Commit whenever a partition has drained, so that one hung handler does not block the other partitions' commits.
     let busy = ownedPartitions
     while (!fetchLoop.isClosed) {
       this.stopDispatching(busy.filter(isDrained))
@@ -176,7 +176,7 @@ export class GroupPartitions implements RebalanceListener {
         .catch((error: unknown) => this.failUnlessTransient(error))
       fetchLoop.changed()
       if (ownedPartitions.some(({ mustCommitStart }) => mustCommitStart)) await sleep(cluster.world, RETRY_MS, signal)
-      // Another commit may have succeeded meanwhile.
+      // Wake the fetch loop again, because another commit may have unblocked a partition during the sleep.
       fetchLoop.changed()
     }
   }

@@ -205,7 +205,7 @@ const DEFAULTS = {
   instanceId: null,
 }
 
-/** Throws `MillraceError` CONFIG_INVALID for invalid options. */
+/** Validates the options and applies their defaults. Throws `MillraceError` CONFIG_INVALID for invalid options. */
 export function groupSettings<K, V>(options: GroupConsumerOptions<K, V>): GroupSettings {
   check('client.consumer', GROUP_CONSUMER_OPTIONS, options)
   const settings: GroupSettings = withDefaults(DEFAULTS, options)

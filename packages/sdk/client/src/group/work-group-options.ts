@@ -87,7 +87,7 @@ const DEFAULTS = {
   rebalanceTimeoutMs: 60_000,
 }
 
-/** Throws `MillraceError` CONFIG_INVALID for invalid options. */
+/** Validates the options and applies their defaults. Throws `MillraceError` CONFIG_INVALID for invalid options. */
 export function workGroupSettings(options: WorkGroupOptions): Required<WorkGroupOptions> {
   check('client.workGroup', WORK_GROUP_OPTIONS, options)
   return withDefaults(DEFAULTS, options)

@@ -122,9 +122,11 @@ export class WorkGroup implements AsyncDisposable {
   }
 
   /**
-   * Returns a function that is true until this member drops its parts or is closed. It is accurate even directly after
-   * a process pause. Take a lease when a part starts. Call it before each write, or pass it to a producer as
-   * `mayWrite`. It stays true when a part is stopped with `stop`, so `stop` has to close that producer.
+   * Returns a predicate that stays true until this member drops its parts or is closed. The predicate is accurate even
+   * right after a process pause.
+   *
+   * Take a lease when a part starts, and check it before each write or pass it to a producer as `mayWrite`. A graceful
+   * `stop` does not end the lease, so `stop` has to close that producer.
    */
   lease(): () => boolean {
     const isSame = this.reconciler.lease()

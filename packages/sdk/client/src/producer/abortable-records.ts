@@ -1,8 +1,8 @@
 import type { PendingRecord } from './batch.ts'
 
 /**
- * The records that abort signals can withdraw. There is one listener per signal, because applications often share one
- * among many records.
+ * Tracks the records that an abort signal can withdraw. It adds only one listener per signal, because applications
+ * often use the same signal for many records.
  */
 export class AbortableRecords {
   private readonly withdraw: (record: PendingRecord, signal: AbortSignal) => void

@@ -30,7 +30,7 @@ export interface PendingRecord {
 
 /** The location of a record that can be withdrawn. */
 export interface RecordHandle {
-  /** Null while the record waits to be added to a batch. */
+  /** The record's batch, or null while it waits to be added to one. */
   batch: ProducerBatch | null
   /** The topic of `batch`, stored here because the application may mutate its record object. */
   topic: string
@@ -77,9 +77,7 @@ export class ProducerBatch {
    * The sequence numbers, which are assigned when the batch is first sent; null until then, and without idempotence.
    */
   numbers: BatchSequence | null = null
-  /**
-   * Whether only the response to a later batch can show if this batch was written. See `PartitionQueue.markUnresolved`.
-   */
+  /** Whether this batch's outcome is unknown until a later batch is answered. See `PartitionQueue.markUnresolved`. */
   isUnresolved = false
   private buffer: RecordBuffer
   private waiters: Waiter[] = []

@@ -11,7 +11,10 @@ import { isAccessError } from '../security/authorization-error.ts'
 /** The maximum epoch of a producer id. */
 const LAST_EPOCH = 0x7ffe
 const LAST_SEQUENCE = 0x7fff_ffff
-/** A denied prefetch of the producer ID fails a batch only within this time, because an ACL may be added later. */
+/**
+ * How long a denied prefetch of the producer ID is trusted. After that the ID is requested again, because an ACL may
+ * have been added.
+ */
 const PREFETCH_MS = 1_000
 
 /** The source of a producer id: any broker, or the transaction coordinator. */
@@ -21,8 +24,8 @@ export interface ProducerIds {
   /** Returns the producer ID and epoch, once batches may be sent to these partitions. */
   prepare(partitions: readonly TopicPartition[]): Promise<ProducerEpoch> | ProducerEpoch
   /**
-   * Discards the ID because its epochs are exhausted or another producer uses it. A transaction cannot bump its epoch,
-   * so it can write nothing more.
+   * Discards the producer ID, because its epochs are exhausted or another producer uses it. An open transaction can
+   * write nothing after this, because it cannot change its epoch.
    */
   renew(): void
 }
@@ -128,7 +131,7 @@ export class PartitionSequence {
     if (this.producerId < 0) Object.assign(this, { producerId, epoch, next: 0 })
   }
 
-  /** Called before a transaction, which has its own epoch. */
+  /** Resets the sequence state, for example before a transaction, which has its own epoch. */
   restart(): void {
     this.producerId = -1
     this.confirmed = false
@@ -151,7 +154,10 @@ export class PartitionSequence {
     return { producerId, producerEpoch, baseSequence, transactional: this.ids.transactionalId !== null }
   }
 
-  /** Reclaims these sequence numbers and all later ones. No batch may have been written, or be resent, with them. */
+  /**
+   * Makes these sequence numbers and all later ones available again. The caller guarantees that no batch with these
+   * numbers was written or will be resent.
+   */
   giveBack({ producerId, producerEpoch, baseSequence }: BatchSequence): void {
     if (producerId === this.producerId && producerEpoch === this.epoch) this.next = baseSequence
   }

@@ -218,7 +218,7 @@ export class ProducerIntake {
         // Admit the earlier records now, so that they do not wait for this record's formats to load.
         this.admit()
         record = await inTime(accepted, encoding, this.deps)
-        // `abandon` has removed the record.
+        // Stop if `abandon` removed the record during the wait.
         if (waiting.length === 0) return
       }
       this.release(waiting)
@@ -262,7 +262,7 @@ export class ProducerIntake {
       const { accepted } = this.release(waiting)
       if (accepted.track?.ended !== true) this.refuse(accepted, timeout(accepted.record))
     }
-    // The application may be waiting for buffer space.
+    // The expired records have freed buffer space, for which the application may be waiting.
     this.admit()
   }
 

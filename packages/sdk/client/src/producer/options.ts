@@ -224,7 +224,10 @@ const LEVELS: Readonly<Partial<Record<Codec, readonly [lowest: number, highest: 
   zstd: [1, 22],
 }
 
-/** Throws `MillraceError` CONFIG_INVALID for options that are invalid or contradict each other. */
+/**
+ * Validates the options and applies their defaults. Throws `MillraceError` CONFIG_INVALID for invalid or conflicting
+ * options.
+ */
 export function producerSettings<K, V>(options: ProducerOptions<K, V>): ProducerSettings {
   check('client.producer', PRODUCER_OPTIONS, options)
   const given = withDefaults(DEFAULTS, options)
@@ -242,11 +245,11 @@ export function producerSettings<K, V>(options: ProducerOptions<K, V>): Producer
       `compressionLevel of ${compression} must be from ${lowest} to ${highest}, not ${level}`,
       'Use a level in this range.',
     )
-  // After the transaction timeout a record cannot be written any more.
+  // Cap the delivery timeout, because a record cannot be written after its transaction has timed out.
   const deliveryTimeoutMs = isTransactional
     ? Math.min(given.deliveryTimeoutMs, given.transactionTimeoutMs)
     : given.deliveryTimeoutMs
-  // A batch that lingers until its delivery deadline could no longer be sent.
+  // Cap the linger time, so that a batch still has time to be sent before its delivery deadline.
   const lingerMs = Math.min(given.lingerMs, deliveryTimeoutMs / 2)
   return { ...given, idempotent, lingerMs, deliveryTimeoutMs, requestTimeoutMs: timerMs(given.requestTimeoutMs) }
 }

@@ -20,8 +20,8 @@ export interface BatchSettings {
 /** A batch stops accepting records at this age, because all its records expire together with the first one. */
 const MAX_BATCH_AGE_MS = 1_000
 /**
- * Without linger, if records arrive this far apart on average, a batch is sent without waiting for the previous
- * response. Waiting would gain little batching.
+ * With no linger, if the average time between records is at least this long, batches are sent without waiting for the
+ * previous response. Waiting would hardly make them larger.
  */
 const SPARSE_INTERVAL_MS = 5
 const FIRST_CAPACITY_BYTES = 4_096
@@ -66,7 +66,7 @@ export class PartitionQueue {
   private batches: ProducerBatch[] = []
   /** The batches in flight, in the order in which they were sent. */
   private inFlight: ProducerBatch[] = []
-  /** For each batch in flight the number of batches sent before it. */
+  /** Maps each in-flight batch to the number of batches sent before it. */
   private readonly sentBefore = new Map<ProducerBatch, number>()
   private sentCount = 0
   private lastAttemptAt = Number.NEGATIVE_INFINITY
@@ -95,7 +95,7 @@ export class PartitionQueue {
     return head === null || head.failures > 0 || (inFlight.at(-1) as ProducerBatch).failures > 0
   }
 
-  /** Called when the topic gets its first id, or was recreated, while nothing is in flight. */
+  /** Switches to a new topic ID, after the topic was given its first ID or was recreated. Nothing may be in flight. */
   beginTopic(topicId: string): void {
     if (this.topicId !== ZERO_UUID) this.sequence?.beginLog()
     this.topicId = topicId
@@ -220,8 +220,8 @@ export class PartitionQueue {
   }
 
   /**
-   * Whether retrying the next batch could reveal the outcome of the unresolved batches. It can if it may be this
-   * epoch's last batch in the log.
+   * Whether retrying the next batch could reveal the outcome of the unresolved batches. That requires that the next
+   * batch may already be in the log, as the last batch of this epoch.
    */
   private get hasWitness(): boolean {
     const next = this.batches[this.unresolvedCount]
@@ -243,9 +243,10 @@ export class PartitionQueue {
   }
 
   /**
-   * Gives up the sequence numbers of a batch that will not be resent with them. If the batch was certainly not written,
-   * the next batch reuses the numbers. A new epoch begins instead if the batch may have been written, or if later
-   * batches were already sent and may still be in flight. Those batches are then renumbered.
+   * Gives up a batch's sequence numbers, because it will not be resent with them.
+   *
+   * If the batch was certainly not written, the next batch reuses the numbers. If it may have been written, or if later
+   * batches may still be in flight, a new epoch begins and the later batches are renumbered.
    */
   abandonSequences({ numbers, failures, maybeWritten }: ProducerBatch): void {
     const { sequence } = this

@@ -1,6 +1,6 @@
 /** A request size below the limits of Kafka's Java client (1 MiB) and Azure Event Hubs (1,046,528 bytes). */
 const CAUTIOUS_REQUEST_BYTES = 1_000_000
-/** Larger requests cost less CPU time. Apache Kafka and Millrace accept 100 MiB by default. */
+/** The preferred request size, because large requests save CPU time. Kafka and Millrace accept 100 MiB by default. */
 const LARGE_REQUEST_BYTES = 8 * 1024 * 1024
 /**
  * Brokers with at least this Produce version (Apache Kafka 2.8) are assumed to accept large requests. No API reports

@@ -82,8 +82,8 @@ export class ProduceRequests {
    */
   private readonly unanswered = new Map<number, Connection>()
   /**
-   * The brokers that closed a connection after a request with acks 0. Requests to them require a response until one
-   * succeeds, so that an authorization error is reported.
+   * The brokers that closed a connection after a request with acks 0. Requests to these brokers ask for a response
+   * until one succeeds, so that the producer learns the reason, such as an authorization error.
    */
   private readonly suspected = new Set<number>()
   /**
@@ -101,7 +101,7 @@ export class ProduceRequests {
     this.beforeRequest = beforeRequest
     this.pool = new ConnectionPool(cluster.options)
     // Only an idempotent producer shares its connections with metadata lookups. A lookup that times out closes the
-    // connection, and other producers would then write duplicates when they retry.
+    // connection, and a non-idempotent producer would then write duplicates when it retries.
     this.stopLending = ids === null ? null : cluster.lend(this.pool)
   }
 

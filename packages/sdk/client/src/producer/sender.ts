@@ -305,7 +305,7 @@ export class ProducerSender {
 
   private failWaiting(queue: PartitionQueue, error: Error): void {
     const batches = queue.clear()
-    // Later batches must not continue sequence numbers that the leader may never have seen.
+    // Start a new epoch, so that later batches do not continue sequence numbers that the leader may never have seen.
     if (batches.some(({ numbers }) => numbers !== null)) queue.sequence?.beginEpoch()
     for (const batch of batches) {
       this.report({ queue, batch }, error)

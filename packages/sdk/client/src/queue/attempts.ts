@@ -84,7 +84,7 @@ export class Attempts<K, V> {
       }
   }
 
-  /** Whether a job is safe to release, because its next delivery is known not to be its last. */
+  /** Whether a job is safe to release, that is, whether it is known to have at least two more deliveries. */
   mayRelease(job: Job): boolean {
     const { deliveryLimit, isLimitKnown } = this.deps.config
     return isLimitKnown && job.deliveryCount + 1 < deliveryLimit

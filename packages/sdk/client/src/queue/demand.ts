@@ -38,14 +38,15 @@ const HORIZON_ROUND_TRIPS = 3
 /** The minimum prefetch horizon, so that short jobs are fetched in batches even when latency is low. */
 const MIN_HORIZON_MS = 100
 /**
- * Jobs that take more round trips than this are not prefetched, because their slots idle at most a tenth of the time.
+ * Jobs that last longer than this many round trips are not prefetched. Fetching them on demand leaves a slot idle for
+ * at most a tenth of the time.
  */
 const LONG_JOB_ROUND_TRIPS = 15
 /**
  * A job that takes this multiple of the long-job threshold counts as stalled, and is left out of the average duration.
  */
 const STALL_LONG_JOBS = 4
-/** Each completed short job allows this many to be prefetched, because a small sample says little about later jobs. */
+/** The prefetch limit grows by this many jobs per completed short job, because a small sample is unreliable. */
 const GROWTH = 4
 const MAX_JOBS_PER_MS = 10
 /** The cap on a round-trip sample, so that one stalled response does not make the worker hoard jobs afterwards. */
@@ -75,7 +76,7 @@ export class Prefetch {
     this.concurrency = concurrency
   }
 
-  /** See `TopicDemand`. */
+  /** How many jobs a fetch may acquire without withholding them from other workers for long. */
   get tolerated(): number {
     return this.jobs === 0 || this.areLong ? 0 : (TOLERATED_MS * this.concurrency * this.jobs) / this.totalMs
   }

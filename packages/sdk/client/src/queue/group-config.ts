@@ -85,7 +85,7 @@ export class ShareGroupConfig {
     return results[0]?.configs.find(({ name }) => name === OFFSET_RESET)?.configSource === GROUP_SOURCE
   }
 
-  /** Follows changes until the signal is aborted. Never rejects. */
+  /** Keeps the configs up to date until the signal is aborted. Never rejects. */
   async follow(): Promise<void> {
     const { cluster, signal } = this.deps
     for (;;) {

@@ -7,7 +7,7 @@ import type { Demand } from './demand.ts'
 import { sharePartitionKey, type SharePartition } from './job.ts'
 import type { PartitionAcknowledgements } from './locks.ts'
 
-/** Version 2 (Apache Kafka 4.2) is the first that renews locks and limits the number of records. */
+/** ShareFetch version 2 (Apache Kafka 4.2), the first that renews locks and limits the number of records. */
 export const FETCH: typeof ShareFetchApi = { ...ShareFetchApi, versions: [2, 2] }
 export const ACKNOWLEDGE: typeof ShareAcknowledgeApi = { ...ShareAcknowledgeApi, versions: [2, 2] }
 

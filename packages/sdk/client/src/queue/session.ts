@@ -35,7 +35,7 @@ export interface SessionDeps {
   readonly earliest: EarliestStart | null
   /** Receives the jobs that were acquired. */
   readonly acquired: (jobs: readonly Job[]) => void
-  /** See `Locks`. */
+  /** Called once per job, when the broker responds to its acknowledgement or its lock is lost. */
   readonly ended: (job: Job, error: Error | null) => void
   /** Called when the session may have something to send. */
   readonly changed: () => void
@@ -178,7 +178,7 @@ export class ShareSession {
         const results = indexPartitions(response.responses)
         this.joined = wanted
         this.completeAcks(sent, sentMs, (key) => acknowledgementResult(results.get(key)))
-        // The time is read first, because handlers start as soon as their records are taken.
+        // Measure the elapsed time before `takeRecords`, which starts handlers and would inflate the measurement.
         const elapsedMs = cluster.world.now() - sentMs
         this.supply.fetched(demand, this.takeRecords(results, sentMs), elapsedMs)
       },
@@ -337,7 +337,8 @@ export class ShareSession {
 
   private partitionFailed(sharePartition: SharePartition, data: PartitionData, error: KafkaError): void {
     const { cluster, refreshTopic, fail } = this.deps
-    // The group's offsets were reset, and the leader loads the new state.
+    // FENCED_STATE_EPOCH means that the group's offsets were reset, so the leader reloads its state and the locks are
+    // lost.
     const isReset = data.errorCode === ErrorCode.FENCED_STATE_EPOCH
     if (isReset || isMoved(data.errorCode)) this.locks.lose(error, sharePartition)
     if (!isReset && !mayContinue(error)) return fail(error)

@@ -34,7 +34,7 @@ interface WorkerDeps extends IsolationDeps {
 /** If handlers slow down, prefetched jobs are released to other workers after waiting this long. */
 const BACKLOG_MS = 10_000
 /**
- * How many waiting jobs are exempt from `BACKLOG_MS`. So few can pile up just because several brokers responded at
+ * How many waiting jobs are exempt from `BACKLOG_MS`. A backlog this small is normal when several brokers respond at
  * once.
  */
 const KEPT = 8

@@ -136,7 +136,7 @@ export class RecordBuffer {
     this.at += length
   }
 
-  /** For a few ASCII characters this loop is faster than `Buffer.write`. */
+  /** Writes a short ASCII string. For a few characters, this loop is faster than `Buffer.write`. */
   private shortText(text: string): void {
     const { bytes, at } = this
     for (let i = 0; i < text.length; i++) bytes[at + i] = text.charCodeAt(i)

@@ -27,7 +27,7 @@ export class EncodingError extends Error {
 
 /** A record whose key and value are bytes, with the original record. */
 class EncodedRecord<K, V> implements ProducerRecord {
-  /** The application's record, or a snapshot of it if the encoded record has to wait. */
+  /** The application's record, or a snapshot of it if the encoded record cannot be batched immediately. */
   original: ProducerRecord<K, V> | Snapshot<ProducerRecord<K, V>>
   readonly topic: string
   readonly key: Data | null

@@ -71,7 +71,7 @@ export const text: PlainFormat<string> = {
   decode: decodeText,
 }
 
-/** A single instance for all types, so that callers can recognise it. */
+/** The format that `json()` returns for every type, so that callers can recognize it by identity. */
 const JSON_FORMAT: PlainFormat<unknown> = {
   encode: (value) => text.encode(JSON.stringify(value)),
   decode: (bytes) => JSON.parse(text.decode(bytes)),
@@ -114,7 +114,7 @@ export class DecodingError extends Error {
 
 const STRICT_UTF8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
 
-/** For ASCII up to this length, as in most keys, a loop is faster than a call into Node. */
+/** The longest ASCII string that is converted in a loop. For short text, such as keys, that beats a native call. */
 const SHORT_TEXT = 12
 
 function decodeText(bytes: Uint8Array): string {

@@ -124,8 +124,9 @@ function failed(error: unknown): never {
 }
 
 /**
- * Signs a token whose lifetime is in whole seconds, as Signature Version 4 requires. If the credentials expire within
- * 15 minutes, the signer uses their exact remaining time. The token is then signed again with the expiration hidden.
+ * Signs a token whose lifetime is in whole seconds, as Signature Version 4 requires. The signer library produces a
+ * fractional lifetime if the credentials expire within 15 minutes. In that case the token is signed again, without
+ * passing the credentials' expiry time.
  */
 async function signValid(signer: Signer, options: AwsMskIamOptions): Promise<SignedToken> {
   const signed = await sign(signer, options)

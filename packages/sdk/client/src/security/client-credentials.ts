@@ -30,8 +30,8 @@ const TIMEOUT_MS = 10_000
 /** A token is renewed after this fraction of its lifetime. */
 const USED_PART = 0.8
 /**
- * The cap on the safety margin before a token expires. A token is not used in the last tenth of its lifetime, because
- * an authentication failure is not retried.
+ * A token is not used in the last tenth of its lifetime, or in this final period if that is shorter. The margin is
+ * needed because authentication failures are not retried.
  */
 const MARGIN_MS = 10_000
 

@@ -52,7 +52,8 @@ export function googleManagedKafka(options: GoogleManagedKafkaOptions = {}): Cus
   const token = (): Promise<string> => {
     let unanswered: GoogleAuth | null = null
     return requestToken('Google', async () => {
-      // `GoogleAuth` shares a pending request with later callers, so retrying it needs a new instance.
+      // If the last request is still pending, use a new `GoogleAuth`. The old instance would just wait for that
+      // request.
       if (auth === unanswered) auth = newAuth()
       unanswered = auth
       return kafkaToken(auth, principal)

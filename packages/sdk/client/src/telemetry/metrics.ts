@@ -43,8 +43,8 @@ export interface RequestMetrics {
   readonly errors: number
   readonly sumMs: number
   /**
-   * For each upper bound in milliseconds the number of requests that took at most that long, as in a Prometheus
-   * histogram. The last bound is `Infinity`.
+   * The cumulative request count for each upper bound in milliseconds, as in a Prometheus histogram. The last bound is
+   * `Infinity`.
    */
   readonly buckets: readonly { readonly le: number; readonly count: number }[]
 }

@@ -71,8 +71,8 @@ export class Tracing {
   }
 
   /**
-   * Starts the span `send TOPIC`. Returns the record to send, and a listener that ends the span. Without `injects`,
-   * only a record that has a context gets a span.
+   * Starts the span `send TOPIC`. Returns the record to send, and a listener that ends the span. If `injects` is false,
+   * a span is created only for a record that already has a trace context.
    */
   send<K, V>(
     record: ProducerRecord<K, V>,

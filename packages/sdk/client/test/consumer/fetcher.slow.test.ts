@@ -281,7 +281,7 @@ describe('a consumer after errors', () => {
       read.push(text(record))
       if (read.length === 10) break
       if (read.length !== 3) continue
-      // Nothing more is fetched until the records in memory are handled.
+      // Recreate the topic. The consumer fetches nothing from it until the buffered records are handled.
       cluster.topic(TOPIC)
       fill(cluster, 1, 10)
     }

@@ -25,7 +25,7 @@ function letter(topic: string, origin: string, value: string | Uint8Array, messa
 }
 
 async function recordsOf(topic: string, { committedOnly = true } = {}): Promise<ConsumedRecord[]> {
-  // The markers of a committed transaction are written asynchronously.
+  // Wait for the transaction markers, which are written asynchronously after the commit.
   const partitions = (await admin.describeTopic(topic)).partitions.map(({ partition }) => ({ topic, partition }))
   const ends = await admin.partitionOffsets(partitions, 'latest')
   const isStable = async (): Promise<boolean> =>
@@ -173,7 +173,7 @@ test('aborted dead letters, and those that arrive during a run, are not sent', a
 test('a recreated dead letter topic is treated as a possible copy, whatever its timestamps, until its old progress is deleted', async () => {
   const { origin, dead } = await failed(['old'])
   await deadLetters.sendBack(dead, { origin })
-  // A copy's timestamps can be later than the last run, if they were reassigned or that run's clock was behind.
+  // Try later timestamps too. A copied topic can have them if they were reassigned or the last run's clock was behind.
   for (const timestamp of [Date.now() - 600_000, Date.now() + 600_000]) {
     await admin.deleteTopic(dead)
     await admin.createTopic({ name: dead, partitions: 1 })

@@ -84,7 +84,7 @@ describe('a producer against a cluster', () => {
       await using producer = client.producer({ partitioner })
       const sent = await producer.sendAll(keys.map((key) => ({ topic, key, value: 'x' })))
       const records = await readAll(topic)
-      // kafkajs may write a record several times.
+      // Collect the partitions in a set, because kafkajs may write a record more than once.
       const partitionsOf = (key: string): Set<number> =>
         new Set(records.filter((record) => asText(record.key) === key).map(({ partition }) => partition))
       expect(records.length).toBeGreaterThanOrEqual(200)

@@ -34,7 +34,7 @@ describe('a producer whose batch is refused', () => {
     Object.assign(topic.partitions[0] as object, { leader: 2, epoch: 1 })
     await sendNumbered(producer, 1, 1)
     expect(cluster.values(TOPIC)).toEqual(numbered(2))
-    // The old leader is retried if the backoff ends before the new metadata arrives.
+    // Allow several requests to the old leader, because the backoff may end before the new metadata arrives.
     const requested = cluster.seen.filter(({ api }) => api === ProduceApi.name).map(({ broker }) => broker)
     expect(requested.join('')).toMatch(/^11+2$/)
   })

@@ -33,7 +33,7 @@ it.each([
     producer.send(RECORD).then(() => model.time.nowMs),
   )
   expect(model.links.size).toBe(row.connections)
-  // The model opens a connection in half a round trip.
+  // Subtract the connection setup, which takes half a round trip (50 ms) in the model.
   expect((sentMs - 50 * row.connections) / 100).toBe(row.roundTrips)
   await model.time.within(5_000, Promise.all([client.metadata(TOPIC, { refresh: true }), producer.close()]))
 })

@@ -90,7 +90,7 @@ describe('a producer', () => {
     const client = cluster.client({ bootstrap: [`127.0.0.1:${cluster.ports[0]}`], metadataMaxAgeMs: 50 })
     const producer = client.producer({ deliveryTimeoutMs: LATE_MS })
     await producer.send({ topic: TOPIC, value: 'first' })
-    // The second broker joins, and the first one leaves much later.
+    // Add broker 2, and remove broker 1 only after the client has had time to refresh its metadata.
     cluster.hidden.clear()
     const requested = cluster.count(MetadataApi)
     await expect.poll(() => cluster.count(MetadataApi), { timeout: LATE_MS }).toBeGreaterThan(requested + 1)

@@ -21,8 +21,8 @@ class Program {
   readonly confirmed = new Map<Slot, Acknowledgement['type']>()
   readonly problems: string[] = []
   /**
-   * Until when a worker may still trust a lock from a former leader. It learns of an election only with its next
-   * request.
+   * For each record, the time until which a worker may still rely on a former leader's lock. Workers learn of an
+   * election only with their next request.
    */
   private readonly staleUntil = new Map<Slot, number>()
 
@@ -114,7 +114,7 @@ test.each(SEEDS)('every job is done or reported, and none returns after its conf
   for (const [partition, { slots }] of model.logs.entries())
     for (const [offset, slot] of slots.entries()) {
       const isReported = model.warnings.some(({ message }) => message.includes(`${partition} offset ${offset} `))
-      // If the response with a record's last delivery is lost, no worker can report that record.
+      // Every dropped record must be reported, unless the response with its last delivery never reached a worker.
       const isExplained =
         slot.state === 'accepted' ? handled.has(slot) : slot.value === null || isReported || model.wasCutOff(slot)
       expect(isExplained, `${partition}:${offset} is ${slot.state}`).toBe(true)

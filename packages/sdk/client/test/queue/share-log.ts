@@ -29,7 +29,9 @@ export class ShareLog {
   leader: number
   leaderEpoch = 0
   private readonly options: ShareSettings
-  /** Whether renewals were allowed at the start. A worker must know this value, but may miss later changes. */
+  /**
+   * Whether lock renewals were initially allowed. Workers must obey this initial setting, but may miss later changes.
+   */
   private readonly mayRenewAtFirst: boolean
 
   constructor(leader: number, options: ShareSettings) {

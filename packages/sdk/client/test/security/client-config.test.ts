@@ -83,7 +83,7 @@ it.each([
   [{ 'ssl.truststore.location': '/nowhere.pem' }, 'security.protocol is missing, but ssl.truststore.location is set'],
   [{ 'security.protocol': 'TLS' }, 'security.protocol cannot be TLS'],
   [{ 'security.protocol': 'SSL', 'ssl.truststore.location': '/nowhere.pem' }, 'cannot be read'],
-  // Without this check, the client would trust no CA, and the connection error would misleadingly ask for this setting.
+  // A truststore without a certificate must be rejected early, or connecting would fail with a misleading error.
   [
     { 'security.protocol': 'SSL', 'ssl.truststore.certificates': oneLine(alice.key) },
     'ssl.truststore.certificates has no readable certificate',

@@ -19,8 +19,8 @@ export function callOptions({ timeout }: Timeout): CallOptions {
 }
 
 /**
- * The items of a call that brokers rejected, each with its error. Any other failure, such as a lost connection,
- * rejects.
+ * Returns the items of a call that brokers rejected, each with its error. Other failures, such as a lost connection,
+ * are rethrown.
  */
 export async function rejectedItems<T>(
   items: readonly T[],

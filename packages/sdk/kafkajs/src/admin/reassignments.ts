@@ -38,8 +38,8 @@ function invalid(what: string, value: unknown, topic: string): string {
 }
 
 /**
- * The result has both `topic` and `partitionIndex`, which KafkaJS declares, and `name` and `partition`, which it
- * actually returns.
+ * Lists the reassignments in progress. The result has the fields that KafkaJS declares (`topic`, `partitionIndex`) as
+ * well as the fields that it actually returns (`name`, `partition`).
  */
 export async function listPartitionReassignments(
   admin: NativeAdmin,

@@ -54,7 +54,9 @@ type Operations = {
   createPartitions(request: Change & { topicPartitions: ITopicPartitionConfig[] }): Promise<boolean>
   /** Deletes topics with their messages. Rejects if one does not exist. */
   deleteTopics(request: Timeout & { topics: string[] }): Promise<void>
-  /** `low` is the first offset of a partition. `high` and `offset` are its last stable offset. */
+  /**
+   * Returns each partition's offsets. `low` is the first offset, and `high` and `offset` are the last stable offset.
+   */
   fetchTopicOffsets(topic: string): Promise<(SeekEntry & Record<'low' | 'high', string>)[]>
   /** Returns each partition's first offset at or after the timestamp, or its end offset if there is none. */
   fetchTopicOffsetsByTimestamp(topic: string, timestamp?: number): Promise<SeekEntry[]>
@@ -121,7 +123,7 @@ export type Admin = Operations &
 export interface ITopicConfig {
   /** The name of the new topic. */
   topic: string
-  /** Settings of the topic, such as `cleanup.policy`. The others have the broker's defaults. */
+  /** Settings of the topic, such as `cleanup.policy`. Omitted settings use the broker's defaults. */
   configEntries?: IResourceConfigEntry[]
   /** The number of partitions. Default: `num.partitions` of the broker. */
   numPartitions?: number

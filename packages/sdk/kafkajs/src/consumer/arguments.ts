@@ -40,7 +40,8 @@ export function groupOptions(config: ConsumerConfig, concurrency = 1): Omit<Grou
   return {
     group: config.groupId,
     sessionTimeoutMs,
-    // Enforce a minimum. An interval of 0 is harmless in KafkaJS only because its fetches space out the heartbeats.
+    // Enforce a minimum interval. KafkaJS tolerates 0 because its fetches pace the heartbeats, but this client's do
+    // not.
     heartbeatIntervalMs: Math.max(50, heartbeatMs),
     rebalanceTimeoutMs: numberOption('rebalanceTimeout', config.rebalanceTimeout, 60_000),
     minBytes: numberOption('minBytes', config.minBytes, 1),

@@ -67,8 +67,8 @@ export class Commits {
   }
 
   /**
-   * Commits after a batch. With a backlog, the next batch may start during this commit, but cannot finish before it.
-   * Never rejects.
+   * Commits after a batch. If the partition has a backlog, the next batch may start during the commit, but cannot
+   * finish until the commit has. Never rejects.
    */
   async commitBatch({ nextOffset, highWatermark }: PartitionBatch): Promise<void> {
     const previous = this.background

@@ -68,8 +68,8 @@ async function callEachBatch(
   let resolved: number | null = null
   let hasEnded = false
   const hasSought = controls.watchSeeks(batch)
-  // Once the handler has ended, only the application's own seeks count. This adapter then seeks too, for messages that
-  // are unresolved or resolved late.
+  // After the handler has ended, only the application's seeks make the batch stale. Any other seek at that point is
+  // this adapter's own, for messages that were left unresolved or resolved late.
   const isStale = (): boolean => hasSought() || (!hasEnded && batch.interruption === 'seek')
   const seekPast = (offset: number): void => {
     if (!isStale() && batch.interruption !== 'rebalance')

@@ -10,7 +10,7 @@ export class Lifecycle {
   private runner: Runner | null = null
   private stopping: Promise<void> | null = null
   /**
-   * Incremented by each `run`, `stop` and `disconnect`, which cancels any pending restart, even one not yet decided.
+   * A counter that `run`, `stop` and `disconnect` increment to cancel a restart that is scheduled or being considered.
    */
   private epoch = 0
   private restartTimer: NodeJS.Timeout | undefined

@@ -116,9 +116,9 @@ export class Runner {
   }
 
   /**
-   * Awaits a shutdown, which in turn waits for the handlers. This would deadlock if a handler awaited its own shutdown.
-   * A handler that is merely slow returns or calls `heartbeat` within the session timeout, as KafkaJS requires, so only
-   * a longer silence is treated as a deadlock.
+   * Awaits a shutdown, and detects the deadlock in which a handler awaits the shutdown that is waiting for it. A
+   * handler counts as deadlocked if it neither returns nor calls `heartbeat` within the session timeout, since KafkaJS
+   * requires even slow handlers to do so.
    */
   async awaitShutdown(shutdown: Promise<void>): Promise<void> {
     const call = currentCall.getStore()

@@ -175,7 +175,7 @@ export type Consumer = {
   disconnect(): Promise<void>
   /** The logger with the consumer's namespace. */
   logger(): Logger
-  /** Adds a listener for one of `events`, and returns a function that removes it. Its errors are only logged. */
+  /** Adds a listener for one of `events`, and returns a function that removes it. Listener errors are only logged. */
   on(name: Name<'CONNECT' | 'DISCONNECT' | 'STOP'>, listener: Listener<InstrumentationEvent<null>>): () => void
   on(name: Name<'CRASH'>, listener: Listener<events.ConsumerCrashEvent>): () => void
   on(name: Name<'GROUP_JOIN'>, listener: Listener<events.ConsumerGroupJoinEvent>): () => void

@@ -7,8 +7,8 @@ import type { ProducerConfig } from './types.ts'
 const MIN_DELIVERY_TIMEOUT_MS = 120_000
 const RECONNECT_MS = 250
 /**
- * A send tolerates an outage for this multiple of its total backoff. KafkaJS retries the connection within each send
- * retry, so applications expect a send to outlast its backoffs.
+ * A send tolerates an outage that lasts this many times its total backoff. Applications expect that, because KafkaJS
+ * also retries the connection within each retry of a send.
  */
 const OUTAGE_FACTOR = 3
 

@@ -36,7 +36,9 @@ function rotation(): (topic: string, partitions: readonly PartitionMetadata[]) =
 
 const javaCompatible = hashing('murmur2')
 
-/** The default maps keys like Kafka's Java client, and `LegacyPartitioner` like kafkajs 1. */
+/**
+ * The built-in partitioners. The default maps keys like Kafka's Java client, and `LegacyPartitioner` like kafkajs 1.
+ */
 export const Partitioners: Record<
   'DefaultPartitioner' | 'JavaCompatiblePartitioner' | 'LegacyPartitioner',
   ICustomPartitioner

@@ -51,8 +51,8 @@ export class TransactionHandle {
   }
 
   /**
-   * Throws if the last commit's outcome is unknown. A new transaction would first complete that commit, while the
-   * application is probably repeating the same work.
+   * Throws if the last commit's outcome is unknown. Starting a new transaction would complete that commit, and the
+   * application's retry of the same work would then create duplicates.
    */
   checkDecided(): void {
     if (this.state !== 'undecided') return

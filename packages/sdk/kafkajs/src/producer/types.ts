@@ -63,7 +63,7 @@ export type RecordMetadata = { topicName: string; partition: number; errorCode: 
   Record<'baseOffset' | 'logAppendTime' | 'logStartOffset' | 'offset' | 'timestamp', string>
 >
 
-/** Messages are written to each partition in the order of the calls. Concurrent calls share requests. */
+/** The send methods. Messages are written to each partition in call order, and concurrent calls share requests. */
 export type Sender = {
   /**
    * Sends messages to a topic. Resolves with a result for each partition when they are acknowledged according to

@@ -4,8 +4,8 @@ import type { Choices } from './choices.ts'
 
 export const RETRIES = 2
 /**
- * How many records before the last one the handler may leave unresolved. These never follow an offset gap, where the
- * two libraries commit different but equivalent offsets.
+ * The handler may fail only on this many records before the last one. None of them follows an offset gap, where the two
+ * libraries would commit different but equivalent offsets.
  */
 const FAILING_RECORDS = 3
 
@@ -97,8 +97,8 @@ function generateRound(
     end: choices.pick(['stop', 'disconnect']),
   }
   const partitions = logs.map((log) => generatePartition(choices, options, log))
-  // KafkaJS does not reset its retry count after a success, so a round has one lasting failure or only a few brief
-  // ones.
+  // Give a round either one lasting failure or a few brief ones, because KafkaJS does not reset its retry count after a
+  // success.
   const failures = choices.list(0, RETRIES, (): Action => ({ kind: 'throw', error: 'retriable', times: 1 }))
   const returns = choices.list(0, 2, (): Action => ({ kind: 'return' }))
   for (const action of [...returns, ...(options.interruption === null ? failures : [options.interruption])]) {

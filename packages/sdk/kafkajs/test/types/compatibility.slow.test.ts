@@ -1,4 +1,4 @@
-// The installation test runs the same checks on the packed declarations.
+// Checks the source's types against those of KafkaJS. The installation test does the same for the packed declarations.
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

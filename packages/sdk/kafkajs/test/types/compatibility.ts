@@ -40,7 +40,7 @@ type Paths<T, Depth extends unknown[] = [1, 1, 1, 1]> = '' | (
 type Assignable<From extends To, To> = [From, To]
 `
 
-/** One line for each check, so that the compiler's message can quote it. */
+/** Generates the type checks, one per line, so that a compiler error can quote the failing check. */
 function checks(): string[] {
   return [...readFileSync(ORIGINAL, 'utf8').matchAll(DECLARATION)].flatMap(([, kind, name = '', parameters]) => {
     const type = name + (parameters === undefined ? '' : (TYPE_ARGUMENTS[name] ?? '<{ a: 1 }>'))

@@ -64,8 +64,8 @@ function instant(units: bigint, digits: number, shown: (text: string) => string 
 const UNITS = { millis: 3, micros: 6, nanos: 9 } as const
 
 /**
- * Dates and timestamps are instants, times of day are strings. An invalid value, as may result from a wrong unit, stays
- * a number.
+ * Creates the logical types for times. Dates and timestamps decode to `Instant`, and times of day to strings. An
+ * invalid value, for example from a wrong unit, stays a number.
  */
 function timeTypes(avsc: Library): Record<string, LogicalClass> {
   const types: Record<string, LogicalClass> = { date: timeType(avsc, DATE) }

@@ -128,8 +128,8 @@ function parseText(text: string): RecordValue {
 }
 
 /**
- * Parses JSON and rejects lone surrogates, which UTF-8 would store as U+FFFD. They are found in the output of
- * `valueText`, which escapes no other surrogates.
+ * Parses JSON and rejects lone surrogates, which UTF-8 would store as U+FFFD. To find them, it serializes the value
+ * again and searches for `\ud` escapes, because `valueText` escapes a surrogate only if it is unpaired.
  */
 function parseForUtf8(text: string): RecordValue {
   const value = parseText(text)

@@ -82,7 +82,8 @@ export class Decimal {
     const [a, b] = [normalize(this), normalize(step)]
     if (a.sign === 0 || b.sign === 0) return a.sign === 0
     const zeros = a.point - a.digits.length - (b.point - b.digits.length)
-    // Capping the zeros is safe: they add only factors of 2 and 5, and the step has fewer than four of those per digit.
+    // Limit the power of ten, to keep the bigint small. Trailing zeros contribute only the factors 2 and 5, and `step`
+    // has fewer than four of each per digit, so more zeros cannot change the result.
     return (
       zeros >= 0 && (BigInt(a.digits) * 10n ** BigInt(Math.min(zeros, 4 * b.digits.length))) % BigInt(b.digits) === 0n
     )

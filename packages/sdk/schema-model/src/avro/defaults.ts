@@ -84,7 +84,10 @@ class DefaultWriter {
   }
 }
 
-/** Avro for Java accepts "0.0" for a field of type `float` or `double`, but not within a union or any other type. */
+/**
+ * Returns a field's default. Like Avro for Java, it accepts a quoted number such as "0.0" for a plain `float` or
+ * `double` field, but not within a union or any other type.
+ */
 function declaredDefault({ type: { type }, default: json }: AvroField): unknown {
   const isQuoted = (type === 'float' || type === 'double') && typeof json === 'string' && JAVA_DOUBLE.test(json.trim())
   return isQuoted ? Number.parseFloat(json) : json

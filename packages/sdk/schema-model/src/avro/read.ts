@@ -3,7 +3,10 @@ import { allReferences, type ResolvedReference } from '../limits.ts'
 import { type KnownTypes, parseType } from './parse.ts'
 import type { AvroType } from './types.ts'
 
-/** Parses a schema, and returns its type and the full names that its references declare. Throws `InvalidSchema`. */
+/**
+ * Parses a schema. Returns its type, and the full names of the types that its references declare. Throws
+ * `InvalidSchema`.
+ */
 export function readAvro(
   schema: string,
   references: readonly ResolvedReference[],

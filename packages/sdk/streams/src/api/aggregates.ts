@@ -90,7 +90,7 @@ export function max<V, T extends number | string>(of: (value: V) => T | null | u
 }
 
 /**
- * The infinity that never wins the comparison is treated as a missing value, as in
+ * Wraps `of` so that the given infinity counts as a missing value. This supports the idiom
  * `min((order) => order.price ?? Infinity)`.
  */
 function without<V, T>(infinity: number, of: (value: V) => T): (value: V) => T | null {
@@ -179,7 +179,10 @@ export interface CombinedAggregate<V> {
   result(states: States): Readonly<Record<string, unknown>>
 }
 
-/** Throws `MillraceError` CONFIG_INVALID if an aggregate lacks a function that the step `needs`. */
+/**
+ * Combines named aggregates into one. Throws `MillraceError` CONFIG_INVALID if an aggregate lacks a function that the
+ * step `needs`.
+ */
 export function combine<V>(
   step: string,
   aggregates: Readonly<Record<string, Aggregate<V, unknown>>>,
@@ -229,8 +232,8 @@ interface Part<V> {
 }
 
 /**
- * Restores the dates and byte arrays that a term lost when it was sent as JSON. It recomputes the term from the value,
- * and uses the result only if its JSON is the same.
+ * Restores the dates and byte arrays that a term (see `Terms`) lost in its trip through JSON. It recomputes the term
+ * from the value, and uses the result only if its JSON is the same.
  */
 function withTypes(term: unknown, { of }: Split, value: unknown): unknown {
   if (typeof term === 'number') return term

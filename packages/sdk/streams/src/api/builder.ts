@@ -15,8 +15,8 @@ export interface Origin<K, V> {
   /** Whether rows may be in a different partition from the one that their key maps to. */
   readonly isRekeyed: boolean
   /**
-   * Whether the application has set the key format. Otherwise a join adopts that of the other side, so that equal keys
-   * are co-partitioned.
+   * Whether the application has set the key format. If not, a join uses the other side's key format, so that equal keys
+   * land in the same partition.
    */
   readonly hasKeyFormat: boolean
   /** The topic that the key format belongs to: a schema registry may have the key schema only for that topic. */
@@ -79,7 +79,7 @@ export class Builder {
     this.nodes[at] = { ...step, stores: [...step.stores, store] }
   }
 
-  /** Stores are named after their step, so a name can collide with that of another step's store. */
+  /** Reserves a store's name, and rejects a duplicate. Store names are derived from step names, so they can collide. */
   private reserve(step: string, { name }: StoreSpec): void {
     const problem = `step ${step} needs the state store ${name}, which belongs to another step`
     if (this.stores.has(name))

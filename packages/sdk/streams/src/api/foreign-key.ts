@@ -68,7 +68,9 @@ export function joinForeignKey(
   return { ...left, input, value: json(), read: readStore(name), reads: [name] }
 }
 
-/** Responses are addressed to keys that are already encoded. */
+/**
+ * The key format of join responses. The subscriber's key is already encoded, so this only converts from and to Base64.
+ */
 const subscriberKey: Format<Subscriber> = {
   encode: ({ from }) => Buffer.from(from, 'base64'),
   decode: (bytes) => ({ from: Buffer.from(bytes).toString('base64') }),

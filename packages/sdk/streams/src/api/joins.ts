@@ -116,7 +116,10 @@ export function joinStreams<K, V, W>(
   return { ...left, input, value: json() }
 }
 
-/** The table is read in place, so only the stream may need repartitioning. A global table is on every worker. */
+/**
+ * Adds a stream-table join. Only the stream may need repartitioning, because the table is read in place. A global table
+ * needs none, because every worker has all of it.
+ */
 export function joinLookup<K, V>(
   builder: Builder,
   [stream, table]: readonly [Origin<K, V>, TableOrigin<unknown, unknown>],
@@ -178,8 +181,8 @@ export function joinAsOf<K, V, W>(
   // The store is created even if this join never holds records back, because the previous application version may have
   // left some in it.
   const held = heldStore(`${timers.name}-held`, left.key, left.value)
-  // Versions that come from a timer are emitted only after the watermark has passed their time, so records wait 1 ms
-  // longer for them.
+  // If the right side emits its versions from timers, they appear only after the watermark has passed their time. Left
+  // records must then wait 1 ms longer.
   const waitMs = builder.delayMs(right.input) !== undefined ? 1 : builder.comesLater(right.input) ? 0 : null
   const stores = { versions: name, timers: timers.name, held: held.name }
   const expires = builder.nodes.some((node) => hasTtl(node) && table?.reads.includes(node.name) === true)

@@ -36,7 +36,7 @@ export interface AnyProcessOptions {
   readonly onTimer?: ProcessStep['onTimer']
 }
 
-/** The options may be an instance of a class, which has fields of its own. */
+/** The option names of `process`. Unknown names are allowed, because a class instance may have extra fields. */
 const PROCESS = optionNames<AnyProcessOptions>(
   { state: any, outputs: any, onRecord: any, onTimer: any },
   { open: true },

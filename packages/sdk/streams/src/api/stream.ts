@@ -284,7 +284,7 @@ export class Windowed<K, V, W extends WindowOptions = WindowOptions> {
   }
 }
 
-/** The late records. They are counted, and dropped unless this stream is read. */
+/** Exposes a step's late records. They are always counted, and are dropped unless the `late` stream is used. */
 export interface WithLate<K, V> {
   readonly late: Stream<K, V>
 }
@@ -313,7 +313,7 @@ export class Table<K, V> {
     return new Table(this.builder, mappedTable(this.builder, this.origin, change))
   }
 
-  /** A value for which `keep` returns false is treated as deleted. */
+  /** Keeps the values for which `keep` returns true. Any other value is treated as a deletion of its key. */
   filter(keep: RecordFunction<K, V, boolean>): Table<K, V> {
     return new Table(this.builder, filteredTable(this.builder, this.origin, keep))
   }

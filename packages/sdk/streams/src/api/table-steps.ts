@@ -52,8 +52,8 @@ export function storedTable<K, V>(
   const source = builder.ensurePartitioned(origin, name)
   const expiry = createExpiry(name, ttl)
   const spec = { ...tableStore(name, source), ...(topic === undefined ? {} : { topic }) }
-  // Earlier releases kept no changelog for a table that stores its source topic's bytes unchanged, so such a table is
-  // seeded from that topic.
+  // A table that stores its source topic's bytes unchanged had no changelog in earlier releases, so seed it from that
+  // topic.
   const isTopic = topic !== undefined && spec.value === source.value && forState(source.key) === source.key
   const input = builder.step({
     type: 'table',

@@ -20,7 +20,7 @@ interface Lateness {
 }
 
 interface Aligned extends Lateness {
-  /** The start of any one window. Default: 1970-01-01T00:00Z, so that hourly windows start on the hour. */
+  /** A time at which some window starts. Default: 1970-01-01T00:00Z, so that hourly windows start on the hour. */
   readonly align?: Date | number
   /**
    * Windows of whole days start at midnight in this time zone, such as `Europe/Berlin`, also across daylight saving

@@ -84,7 +84,7 @@ function otherStructure(before: NodeDescription, after: NodeDescription): string
 }
 
 /**
- * Describes a change of key format, or returns null. Another format gives a key other bytes, and so another partition
+ * Describes a change of key format, or returns null. A new format changes a key's bytes, and with them its partition
  * and state entry. Custom formats cannot be compared.
  */
 function otherKeys(before: Description, after: Description, topics: readonly string[]): string | null {

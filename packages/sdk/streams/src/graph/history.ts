@@ -7,8 +7,8 @@ import { subTopologyName, type SubTopology, type Topology } from './topology.ts'
 /** The version history of an application, stored beside the description of the latest version. */
 export interface History {
   /**
-   * The version that introduced each step, for steps added after the first version. Older commits belong to a different
-   * step with the same name.
+   * The application version that added each step, omitting the first version's steps. Commits from before that version
+   * belong to a different step with the same name.
    */
   readonly since: Readonly<Record<string, number>>
   /** The steps that a version has dropped. */
@@ -100,8 +100,8 @@ function nextSteps(
     if (old.steps.has(step.name)) return since[step.name] ?? 0
     const last = dropped[step.name]
     const topics = [next.sourceTopics(step), next.originTopics(step)].flat(2)
-    // The state of a dropped step is still intact if no version without the step has processed its inputs, for example
-    // after a quick rollback.
+    // A dropped step's state is still valid if its inputs have not been processed since it was dropped, as after a
+    // quick rollback.
     const isIntact =
       last !== undefined && last.sides === String(next.sourceTopics(step)) && lastActiveVersion(topics) < last.version
     return isIntact ? last.since : version
@@ -145,14 +145,14 @@ function namedTopics({ parts }: Description): NamedTopics[] {
 }
 
 /**
- * Names the sub-topologies. One that shares a topic with a sub-topology of the stored version inherits its name, and
- * with that its tasks, state and transactions.
+ * Names the sub-topologies. If a sub-topology shares a topic with one in the stored version, it inherits that name, and
+ * therefore its tasks, state and transactions.
  */
 export function withNames(topology: Topology, stored: Description | undefined): Topology {
   const before = stored === undefined ? [] : namedTopics(stored)
   const inherited = namesFrom(before, topology.parts, new Set())
-  // When a new version splits a sub-topology, one half may inherit a name that is the other half's default name, and
-  // only one of them would run. In that case, each default name is reserved for its owner.
+  // If a new version splits a sub-topology, one half may inherit the other half's default name, and only one half would
+  // run. On such a collision, assign the names again, with each default name reserved for its own sub-topology.
   const isUnique = new Set(inherited).size === inherited.length
   const names = isUnique ? inherited : namesFrom(before, topology.parts, new Set(topology.parts.map(subTopologyName)))
   return { ...topology, parts: topology.parts.map((subTopology, at) => ({ ...subTopology, name: names[at] })) }

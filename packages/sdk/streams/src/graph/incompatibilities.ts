@@ -24,8 +24,8 @@ export interface Past {
 }
 
 /**
- * The steps whose results would be wrong if `after` resumed with the state of `before`. The state of those in
- * `dropState` may be dropped.
+ * Returns the steps whose results would be wrong if version `after` resumed with the state of version `before`. Removed
+ * steps that are listed in `dropState` are not reported.
  */
 export function findIncompatibilities(
   before: Description,
@@ -37,7 +37,7 @@ export function findIncompatibilities(
   const { losesState, added } = compareTopologies(before, after)
   const gone = losesState.map(({ step }) => step).filter((step) => !next.steps.has(step))
   const lost = losesState.flatMap(({ step, why }): Incompatibility[] => {
-    // A step of the same name would read the old state as its own.
+    // `dropState` applies only to removed steps, because a step that keeps its name would still read the old state.
     const isKept = next.steps.has(step)
     if (!isKept && dropState.includes(step)) return []
     const fix = isKept
@@ -67,7 +67,7 @@ function shapeOf(nodes: readonly NodeDescription[]): string {
   return JSON.stringify(nodes.map(({ type, settings }) => [type, settings['kind']]))
 }
 
-/** Returns the fix that works for any step, renaming it and dropping its state, worded as the end of a sentence. */
+/** Returns the advice to rename a step and drop its state, which works for any step. The text completes a sentence. */
 export function renaming(lineage: Lineage, name: string): string {
   const step = lineage.steps.get(name) as NodeDescription
   if (step.type === 'answer' || 'by' in step.settings) {

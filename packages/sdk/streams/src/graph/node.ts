@@ -60,7 +60,7 @@ export interface SinkNode {
   readonly partitionOf?: (key: unknown) => number | undefined
   /** The format that yields the bytes to partition by, for topics in which equal keys can have different encodings. */
   readonly partitionKey?: Format<unknown>
-  /** The fallback that an internal topic receives for a row that cannot be written. */
+  /** Builds the substitute record that is sent to an internal topic if a row cannot be written. */
   readonly fallback?: (row: Row) => Pick<Row, 'key' | 'value'>
 }
 

@@ -13,8 +13,8 @@ export function buildOutline({ application, parts, globalTables, internalTopics,
   const listed = new Set(parts.flatMap(({ nodes }) => nodes.flatMap(({ stores }) => stores)))
   const changelogs = internalTopics.filter(({ kind }) => kind === 'changelog')
   const all = changelogs.map(({ name }) => name.slice(`${application}-`.length, -'-changelog'.length))
-  // The node descriptions omit stores with `isAdded`. Such a store belongs to the same sub-topology as the store listed
-  // before it.
+  // Recover the stores marked `isAdded`, which node descriptions omit. In the list of changelogs, each follows a
+  // described store of the same sub-topology.
   const withAdded = (store: string): StoreSpec[] => {
     const later = all.slice(all.indexOf(store) + 1)
     const end = later.findIndex((name) => listed.has(name))

@@ -79,7 +79,7 @@ export function repartitionTopic(application: string, name: string): string {
 
 const GLOBALS = -1
 
-/** The sub-topologies that write to a repartition topic. All of their tasks send markers. */
+/** The sub-topologies that write to a repartition topic. Each of their tasks sends watermark markers to it. */
 export function writersOf({ parts }: Topology, topic: string): SubTopology[] {
   return parts.filter(({ sinks }) => sinks.some((sink) => sink.role === 'repartition' && sink.topic === topic))
 }

@@ -20,7 +20,10 @@ const UTF8 = new TextDecoder()
 
 /** The position after the last scalar that was read. */
 const cursor = { at: 0 }
-/** The last object that was read. A record usually reaches its sinks before the next one is read. */
+/**
+ * The last object read, for `isUnchanged`. One is enough, because a record usually reaches its sinks before the next is
+ * read.
+ */
 const last: { bytes: Uint8Array | null; names: readonly string[]; values: readonly unknown[] } = {
   bytes: null,
   names: [],
@@ -73,7 +76,7 @@ export function objectReader(names: readonly string[]): Read | undefined {
     const create = new Function('scalar', 'cursor', 'last', 'names', code) as (...parts: unknown[]) => Read
     readers.set(id, create(scalar, cursor, last, names))
   } catch (error) {
-    // Node can be started with --disallow-code-generation-from-strings.
+    // Tolerate EvalError, which Node throws if it runs with --disallow-code-generation-from-strings.
     if (!(error instanceof EvalError)) throw error
   }
   return readers.get(id)
@@ -109,7 +112,7 @@ function number(bytes: Uint8Array, start: number): number | undefined {
   const whole = (point < 0 ? at : point) - start
   if (whole === 0 || point === at - 1 || at - start > MAX_DIGITS) return undefined
   if (whole > 1 && bytes[start] === ZERO) return undefined
-  // A small integer needs no allocation.
+  // `| 0` lets V8 store a small integer without an allocation.
   if (point < 0) return whole < 10 ? digits | 0 : digits
   let scale = 1
   for (let index = point + 1; index < at; index++) scale *= 10

@@ -20,7 +20,7 @@ export interface ClientHandle {
   readonly release: () => Promise<void>
 }
 
-/** The application can have another copy of the client library, so `instanceof` would fail. */
+/** Recognizes a client by its methods. `instanceof` would fail if the application has its own copy of the library. */
 function isClient(value: unknown): boolean {
   return typeof (value as Partial<Client> | null)?.workGroup === 'function'
 }
@@ -34,7 +34,7 @@ export const STREAMS_CONNECTION_FIELDS = {
   client: { expected: 'the result of createClient', fits: isClient, optional: true, secret: true },
 }
 
-/** Throws `MillraceError` CONFIG_INVALID if the options name no cluster, or contradict each other. */
+/** Validates the connection options. Throws `MillraceError` CONFIG_INVALID if they name no cluster, or conflict. */
 export function resolveConnection(options: StreamsConnection, call: string): Connection {
   const { client, brokers, bootstrap = brokers } = options
   const given = pickConnection(options)
@@ -60,7 +60,7 @@ export function resolveConnection(options: StreamsConnection, call: string): Con
   return { ...given, bootstrap }
 }
 
-/** The default client ID is the name of the application. */
+/** Returns the caller's client, or creates a new one. The client ID defaults to the application's name. */
 export function openClient(connection: Connection, application: string): ClientHandle {
   if ('client' in connection) return { client: connection.client, release: () => Promise.resolve() }
   const client = createClient({ clientId: application, ...connection })

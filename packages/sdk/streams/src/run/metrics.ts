@@ -35,7 +35,7 @@ export interface StreamsMetrics {
   readonly standbys: readonly { readonly id: string; readonly recordsToRestore: number }[]
 }
 
-/** A scrape should not wait for long when the cluster is unavailable. */
+/** The request timeout for metrics. It is short, so that a scrape does not hang while the cluster is unavailable. */
 const TIMEOUT_MS = 2_000
 
 export async function workerMetrics(
@@ -65,7 +65,7 @@ async function taskMetrics(
     return { ...status, records: 0, commits: 0, failedRecords: 0, inputs: [], dropped: [], stores: [] }
   const { loop, state } = running
   const names = subTopology.stores.map(({ name }) => name)
-  // Reading the sizes fails if the task is just stopping.
+  // Ignore errors, because reading the sizes fails if the task is stopping.
   const sizes = await state.sizes(names).catch(() => [])
   return {
     ...status,

@@ -129,7 +129,7 @@ const CHOICES = {
   onOutOfRange: ['fail', 'earliest', 'latest'],
 } as const
 
-/** Throws `MillraceError` CONFIG_INVALID for invalid options. */
+/** Validates the options and applies their defaults. Throws `MillraceError` CONFIG_INVALID for invalid options. */
 export function runSettings(world: World, options: RunOptions, application: string): RunSettings {
   const { connection, dropState } = checkSettings(options, 'app.run')
   const { stateDir, commitInterval = 100, sessionTimeout = '10s', closeTimeout = '20s' } = options

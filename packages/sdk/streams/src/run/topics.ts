@@ -93,8 +93,8 @@ export async function prepareTopics(
 }
 
 /**
- * A deleted repartition topic may have held records that no task has processed. Its committed offsets were deleted
- * with it, so tasks cannot detect the loss later, as they do for a changelog.
+ * Rejects if a repartition topic was deleted, because it may have held unprocessed records. Tasks could not detect the
+ * loss later, since the topic's committed offsets were deleted with it.
  */
 async function checkNotDeleted({ admin }: Client, stored: Description, missing: readonly NewTopic[]): Promise<void> {
   const { application, internalTopics } = stored
@@ -102,7 +102,7 @@ async function checkNotDeleted({ admin }: Client, stored: Description, missing: 
     internalTopics.some((topic) => topic.kind === 'repartition' && topic.name === name),
   )
   if (deleted === undefined) return
-  // An application that starts over writes these records again.
+  // Nothing is lost if the application is starting over, because it will write the deleted records again.
   if ((await admin.groups.offsets(application)).every(({ offset }) => offset === 0)) return
   throw new MillraceError(
     'CONFIG_INVALID',
@@ -150,7 +150,7 @@ export async function checkTableAccess({ admin }: Client, { parts }: Topology, l
     })
 }
 
-/** A sub-topology has a task for each partition of its largest input. */
+/** Returns a sub-topology's task count, which is the highest partition count among its inputs. */
 export function countTasks({ sources }: SubTopology, counts: PartitionCounts): number {
   return Math.max(...sources.map(({ topic }) => counts.get(topic) ?? 0))
 }

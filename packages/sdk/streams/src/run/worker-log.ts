@@ -9,10 +9,7 @@ const MAX_KINDS = 100
 
 const ignore = (): void => undefined
 
-/**
- * The log of a worker without the option `log`: warnings and errors become process warnings. Repeats are counted
- * instead of emitted.
- */
+/** The default logger of a worker. It emits warnings and errors as process warnings, and only counts repeats. */
 export class WarningLog implements Logger {
   readonly debug = ignore
   readonly info = ignore

@@ -8,7 +8,7 @@ export interface World extends Pick<ClientWorld, 'now' | 'wallMs' | 'uuid' | 'af
   readonly disk: Disk
 }
 
-/** The file system that has the state directory. A database is a directory of files. */
+/** The file system that holds the state directory. A database is a directory of files. */
 export interface Disk {
   /** Returns a name that is the same for all workers that share this directory, and for no others. */
   identify(directory: string): string

@@ -9,8 +9,8 @@ import { type Expiry, type ExpiringStore, expiringStore } from './expiry.ts'
 import { emitComputed, emitDeletion, orNothing } from './tables.ts'
 
 /**
- * The field of a group's state that lists hashes of the values that could not be added, so that they are not subtracted
- * later. Values that `remove` rejects anyway are not listed.
+ * The state field that lists the hashes of values for which `add` failed, so that they are not subtracted later. Values
+ * that `remove` would also reject are not listed.
  */
 const UNCOUNTED = '$uncounted'
 
@@ -19,8 +19,8 @@ const UNCOUNTED = '$uncounted'
  * subtracted first. The output is a table. As in Kafka Streams, a key remains when all of its values have been
  * subtracted, with a count of 0.
  *
- * A value that cannot be added is treated as missing: the old one is still subtracted, and it is not itself subtracted
- * later.
+ * A value that cannot be added is treated as missing. The value that it replaces is still subtracted, but the failed
+ * value never is.
  */
 export class AggregateOperator {
   private readonly context: StepContext

@@ -17,7 +17,7 @@ export interface AsOfJoin extends Join {
    * records.
    */
   readonly waitMs: number | null
-  /** The table that has the versions, if its values expire. */
+  /** The table that supplies the versions. It is set only if the table's values expire. */
   readonly table: TableReader<unknown, unknown> | undefined
 }
 
@@ -47,7 +47,7 @@ export function asOf({ stores, keepMs, waitMs, table, kind, merge }: AsOfJoin): 
       const items = before?.items ?? []
       const at = items.findLastIndex((item) => item.time < time) + 1
       const next = items.toSpliced(at, items[at]?.time === time ? 1 : 0, { time, value, mark: 0 })
-      // The rows that still wait for their timers need their versions.
+      // Keep the versions that buffered rows will need when their timers fire.
       const horizon = Math.min(context.safeWatermark(), context.nextTimer()) - keepMs
       const first = next.findLastIndex((item) => item.time <= horizon)
       versions.set(key, { items: next.slice(Math.max(0, first)), last: 0 }, Math.max(timestamp, time))
@@ -57,8 +57,9 @@ export function asOf({ stores, keepMs, waitMs, table, kind, merge }: AsOfJoin): 
     const join = (row: Row): void => {
       const items = versions.get(row.key)?.items ?? []
       const version = items.findLast((item) => item.time <= row.timestamp)
-      // Look the current value up in the table, which may not have emitted its expiry yet. Expiry is detected by value,
-      // because a join that has lost one side can have the timestamp of an earlier version.
+      // The latest version may have expired without the table having emitted that yet, so check the table directly.
+      // Compare values rather than timestamps, because a joined row that has lost one side can revert to an earlier
+      // timestamp.
       const isCurrent = lookup !== undefined && version === items.at(-1) && lookup(row.key).timestamp === version?.time
       const unexpired = isCurrent ? lookup(row.key, undefined, row.timestamp) : undefined
       const hasExpired = isCurrent && !isDeepStrictEqual(unexpired?.value, lookup(row.key).value)

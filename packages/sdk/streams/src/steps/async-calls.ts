@@ -9,17 +9,17 @@ export interface AsyncCalls {
   /** Whether results are emitted in input order. */
   readonly isOrdered: boolean
   readonly timeoutMs: number
-  /** A call gets up to `maxBatch` rows, and waits for them for `maxWaitMs` at most. */
+  /** The maximum number of rows per call. A partial batch is sent after `maxWaitMs`. */
   readonly maxBatch: number
   readonly maxWaitMs: number
 }
 
-/** A commit waits for all calls, so the queue holds only as many as complete in this many rounds. */
+/** Limits the queue to this many rounds of concurrent calls, because a commit must wait for all queued calls. */
 const MAX_ROUNDS = 16
 
 /** A call counts as a straggler once its duration exceeds the typical duration by this factor. */
 const STRAGGLER_FACTOR = 4
-/** The weight of the last call in the typical duration. */
+/** The weight of the latest call in the moving average of call durations. */
 const SMOOTHING = 0.1
 
 /** Rows that share a call. */

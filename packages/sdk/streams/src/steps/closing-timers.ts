@@ -16,8 +16,8 @@ export interface Closing {
  * Returns a function that sets a timer for the end of a window. On an idle topic, the clock closes the window, but the
  * state needed to recognize or join further records is kept until `onPast`.
  *
- * A timer's mark is the index of the grace period with which it was stored. Unless that is the longest grace period,
- * the timer fires early and is set again.
+ * Each timer's `mark` is the index of the grace period with which it was stored. A timer stored with a grace period
+ * shorter than the longest fires early, and is then rescheduled.
  */
 export function closingTimers(
   context: StepContext,

@@ -76,7 +76,10 @@ export class EmittedRows<E extends Emission> {
     return this.emitted.get(row.key) ?? (this.isAdopting ? this.recomputeOld(row) : null)
   }
 
-  /** Returns what an earlier release has emitted for the old value, provided that it had the same functions. */
+  /**
+   * Reconstructs what an earlier release emitted for the row's old value, assuming that the user functions are
+   * unchanged.
+   */
   private recomputeOld({ key, old: value, oldTimestamp: timestamp, headers }: Row): E | null {
     return value === null ? null : orNothing(() => this.emitter.project({ key, value, timestamp, headers }, null)).value
   }

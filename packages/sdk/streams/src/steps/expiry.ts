@@ -12,8 +12,8 @@ export interface Expiry {
 }
 
 /**
- * Returns the stores for the timers and for the time of each key's timer. The latter reveals keys that have no timer or
- * a late one, because they were written before the TTL was added or shortened.
+ * Returns two stores: the timers, and each key's timer time. The second reveals keys whose timer is missing or too
+ * late, because they were written before the TTL was added or shortened.
  */
 export function expiryStores(expiry: Expiry | null, key: Format<unknown>): StoreSpec[] {
   if (expiry === null) return []
@@ -35,7 +35,10 @@ export function expiresAt(context: StepContext, { timers, ttlMs }: Expiry, key: 
 /** Called with the key and the value of an entry that has expired. */
 export type OnExpired = (key: unknown, value: unknown, time: number) => void
 
-/** How long an entry remains after it has expired, because timers fire with the next record. */
+/**
+ * How long past its TTL an entry is left to its timer before `expire` removes it. Timers fire only with the next
+ * record.
+ */
 const GRACE_MS = 1000
 
 /** A store whose entries may expire. */

@@ -41,7 +41,10 @@ export interface SubscriptionResponse {
   readonly value: string | null
 }
 
-/** A right value that cannot be sent is treated as missing, or the result would keep the previous one. */
+/**
+ * The fallback for a response whose right value cannot be sent. The value is reported as missing, so that the join
+ * result does not keep the previous one.
+ */
 export function withoutValue({ key, value }: Row): Pick<Row, 'key' | 'value'> {
   return { key, value: { of: (value as SubscriptionResponse).of, value: null } satisfies SubscriptionResponse }
 }
@@ -132,8 +135,8 @@ export function subscribe({ name, keyOf, kind, merge, left, right }: ForeignKeyJ
         return to === null ? own : [...own, right.keys.encode(to.key)]
       },
       replace(row, before, after) {
-        // Unsubscribe under both encodings of the key. An earlier release subscribed with the record's key, which may
-        // differ from the one in `before`.
+        // Unsubscribe under both encodings of the left key. Earlier releases subscribed with the record's key bytes,
+        // which may differ from those stored in `before`.
         if (before !== null)
           for (const from of new Set([before[0], encode(row.key)]))
             if (from !== after?.[0] || before[2] !== after[2]) send(row, before, { from, isOver: true })

@@ -108,7 +108,10 @@ class GroupWriter {
     if (after !== null) this.send(row, null, after)
   }
 
-  /** Writes a change of one group. If the format can no longer read the old value, its terms are subtracted alone. */
+  /**
+   * Emits a change to one group. If the old value can no longer be decoded, only its stored `Terms` are sent for
+   * subtraction.
+   */
   private send(row: Row, before: Membership | null, after: Membership | null): void {
     const old = before === null ? null : orNothing(() => this.values.decode(before[1])).value
     const headers = [...row.headers]

@@ -73,7 +73,7 @@ export class HeldRows {
     return this.keys.size > 0 && this.keys.has(this.context.keyId(key))
   }
 
-  /** Whether a row must wait behind buffered rows of its key that are not newer. */
+  /** Whether a row must wait because its key has buffered rows with the same or an earlier timestamp. */
   isBehind({ key, timestamp }: Row): boolean {
     return this.keys.size > 0 && (this.keys.get(this.context.keyId(key))?.first ?? Infinity) <= timestamp
   }

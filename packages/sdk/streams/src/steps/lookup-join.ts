@@ -5,8 +5,7 @@ import type { Join } from './stream-join.ts'
 import { emitComputed, lookUp, type TableReader } from './tables.ts'
 
 /**
- * Joins each record of a stream with the current value of a table: that of its own key, or of the key that `selectKey`
- * finds in it.
+ * Joins each stream record with a table's current value, looked up by the record's key or by the result of `selectKey`.
  */
 export function lookupJoin(
   table: TableReader<unknown, unknown>,
@@ -49,8 +48,8 @@ export function tableJoin({ left, right, kind, merge }: TablePair, store: string
       // Copy the fields, because a store updates its entries in place.
       return { left: a.value ?? null, right: b.value ?? null, timestamp: Math.max(a.timestamp, b.timestamp) }
     }
-    // If both sides derive from the same table, one change arrives twice. The first row emits its full effect, so
-    // remember what has been seen.
+    // If both sides derive from the same table, each change arrives once per side. The first arrival emits the full
+    // result, so track the changes already handled and skip the second.
     let lastSeen: { readonly changes: readonly Change[]; readonly count: number } | null = null
     return (row) => {
       const changes = context.changes.all
@@ -78,7 +77,9 @@ interface Joinable {
   readonly timestamp: number
 }
 
-/** The current value of a table-table join: it is computed from both sides, and stored nowhere. */
+/**
+ * Returns a reader for a table-table join. The joined value is not stored, but computed from both sides on each lookup.
+ */
 export function readJoined({ left, right, kind, merge }: TablePair): TableReader<unknown, unknown> {
   return (context) => {
     const [readLeft, readRight] = [left(context), right(context)]

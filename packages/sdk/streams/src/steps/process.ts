@@ -79,7 +79,7 @@ export class ProcessOperator implements ProcessContext {
   key: unknown = null
   timestamp = 0
   headers: readonly RecordHeader[] = NO_HEADERS
-  /** The value and bytes of the record, which the functions may forward. */
+  /** The current record's value and raw bytes, kept in case a user function forwards the value. */
   value: unknown = undefined
   bytes: Uint8Array | null = null
   readonly state: Record<string, KeyState<unknown>> = {}
@@ -96,7 +96,10 @@ export class ProcessOperator implements ProcessContext {
   private readonly times: Store<unknown, TimerTimes>
   private readonly emit: (row: Row) => void
   private readonly held: HeldRows
-  /** Event-time timers also fire for buffered rows, so that both are handled in timestamp order. */
+  /**
+   * The timer queue of each clock. The event-time queue also releases buffered rows, so that timers and rows are
+   * handled in timestamp order.
+   */
   private readonly queues: Readonly<Record<ProgramClock, Timers>>
 
   constructor(context: StepContext, step: ProcessStep) {
@@ -176,8 +179,8 @@ export class ProcessOperator implements ProcessContext {
   }
 
   /**
-   * Whether the key has a timer that is due before this row. The row must then wait, or it could reschedule a timer
-   * during a backlog that would already have fired in live processing.
+   * Whether the key has a timer that is due before this row. If so, the row must wait. Otherwise, when reading a
+   * backlog, it could reschedule a timer that would already have fired in live processing.
    */
   private hasTimerBefore(row: Row): boolean {
     const times = this.times.get(row.key)
@@ -211,7 +214,7 @@ export class ProcessOperator implements ProcessContext {
   /** Fires the key's due timers according to the state, so that timers that were rescheduled or cleared are skipped. */
   private fireTimers(clock: ProgramClock, time: number, key: unknown): void {
     const isDue = ([, timer]: [string, TimerTimes[string]]): boolean => timer.clock === clock && timer.at === time
-    // A timer can set another one for the same time.
+    // Loop, because a timer's callback can set another timer for the same time.
     for (let count = 1; ; count++) {
       const due = Object.entries(this.times.get(key) ?? {}).find(isDue)
       if (due === undefined) return

@@ -25,7 +25,8 @@ export interface Session {
 const KEPT_LATE = 3
 
 /**
- * Marks a timer that was set with `onChange`. If `emit` has changed since, its sessions still need their final results.
+ * Marks a timer that was set while `emit` was `onChange`. If a later version switches to `onClose`, the timer's
+ * sessions still need their final results.
  */
 const NOT_EMITTED = 1
 
@@ -39,8 +40,8 @@ export class SessionOperator {
   private readonly step: WindowStep
   private readonly gapMs: number
   /**
-   * How long a session is retained after its end. It can still merge with an open one, unless its final result was
-   * emitted.
+   * How long a session is retained after its end. During that time it can still merge with an open session, unless its
+   * final result was emitted.
    */
   private readonly keptMs: number
   private readonly sessions: Store<unknown, readonly Session[]>
@@ -134,7 +135,8 @@ export class SessionOperator {
   private forget(time: number, key: unknown): void {
     const all = this.sessions.get(key) ?? []
     const isFinal = this.step.emit === 'onClose'
-    // A late record can merge an open session with the previous one, as long as no final result was emitted.
+    // Keep the session before an open one, because a late record can merge the two as long as no final result was
+    // emitted.
     const kept = all.filter((session, index) => {
       const next = all[index + 1]
       if (!this.isOver(session, time)) return true

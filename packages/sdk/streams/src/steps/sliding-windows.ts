@@ -60,8 +60,8 @@ export class SlidingOperator {
     if (isIncomplete(row, this.context)) return
     const closed = this.context.watermark()
     if (time + this.sizeMs < closed) return forwardLate(this.context, this.late, row)
-    // Close the overdue windows first, so that this record counts only in open ones. The closed windows no longer have
-    // their other records.
+    // Close overdue windows first, so that this record counts only in open ones. A closed window cannot be recomputed,
+    // because its other records have been dropped.
     if (time < closed && this.step.emit === 'onClose') {
       this.close(closed - 1, key)
       this.setTimer(closed, key)
@@ -140,7 +140,7 @@ export class SlidingOperator {
   }
 }
 
-/** A placeholder for per-timestamp aggregates whose merge threw. Only the windows that contain all of them fail. */
+/** Stands in for the result of a merge that threw, so that only the windows that need this result fail. */
 class FailedMerge {
   readonly error: unknown
 

@@ -58,7 +58,7 @@ export function keyBy<K, V>(selectKey: RecordFunction<K, V, unknown>): OperatorF
   }
 }
 
-/** Each row goes to the output with the first condition that holds, otherwise to `rest`. */
+/** Routes each row to the first output whose condition holds, or to `rest` if none does. */
 export function branch<K, V>(conditions: Readonly<Record<string, RecordFunction<K, V, boolean>>>): OperatorFactory {
   return (context) => {
     const branches = Object.entries(conditions).map(([name, holds]) => ({ holds, emit: context.output(name) }))

@@ -46,9 +46,7 @@ export class StreamJoinOperator {
   private readonly setTimer: (end: number, key: unknown) => void
   private readonly emit: (row: Row) => void
   private readonly late: (row: Row) => void
-  /**
-   * The records of a key are stored in lists that span this much time. A record's matches are in two or three of them.
-   */
+  /** The time span of each stored list of a key's records. A record's matches lie in two or three lists. */
   private readonly spanMs: number
 
   constructor(context: StepContext, join: StreamJoin) {
@@ -107,7 +105,7 @@ export class StreamJoinOperator {
     return matches
   }
 
-  /** A pair that fails does not affect the record or its other pairs. */
+  /** Emits the result for one pair. If it fails, the record and its other pairs are still processed. */
   private emitPair(row: Row, side: SideName, match: Item<unknown> | null): void {
     const other = match === null ? null : match.value
     const { merge } = this.join
@@ -141,7 +139,7 @@ export class StreamJoinOperator {
     }
   }
 
-  /** After this time only a late record could have a match in the list. */
+  /** Returns when a list expires: the time after which only late records could match its items. */
   private expiry(start: number, side: SideName): number {
     return start + this.spanMs + this.sides[side].afterMs
   }

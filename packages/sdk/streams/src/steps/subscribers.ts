@@ -46,8 +46,8 @@ const PARTIAL: LinkKey = [NO_KEY, 'partial']
 const UNLINKED: Link = { previous: NO_KEY, next: '' }
 
 /**
- * The store of `Subscribers`. Without transactions it is written before the right table. Once the table has a deletion,
- * replaying that record emits nothing, so the deletion's unfinished fan-out must already be stored.
+ * The store of `Subscribers`. Without transactions it is written before the right table. Replaying a deletion that the
+ * table already has emits nothing, so the pending notifications must be stored first.
  */
 export function subscriberStore(name: string): StoreSpec<LinkKey, Link> {
   const partialMark = { key: PARTIAL, value: UNLINKED }
@@ -62,8 +62,8 @@ export function subscriberStore(name: string): StoreSpec<LinkKey, Link> {
 }
 
 /**
- * The left keys that refer to each right key. A subscription is an entry of the store. The entries of a right key are
- * also a doubly linked list, because a store has no synchronous scan. A partial commit can break the links, which are
+ * Tracks which left keys refer to each right key, with one store entry per subscription. The entries of a right key
+ * form a doubly linked list, because stores have no synchronous scan. A partial commit can break the links, which are
  * then rebuilt from the entries.
  */
 export class Subscribers {
@@ -105,7 +105,10 @@ export class Subscribers {
     if (link.next !== '') this.change([to, link.next], { previous: link.previous }, timestamp)
   }
 
-  /** Calls `send` with each subscriber of a right key before the next record. That can take many turns and commits. */
+  /**
+   * Calls `send` for each subscriber of a right key. This finishes before the next record is processed, but can span
+   * many turns and commits.
+   */
   notify(to: string, timestamp: number, send: Send): void {
     const fanOut = { to, last: '', timestamp, send }
     if (!this.hasBacklog) {

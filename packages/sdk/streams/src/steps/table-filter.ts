@@ -52,7 +52,8 @@ export class TableFilterOperator {
   }
 
   private wasEmitted(row: Row, { wasLeftOut }: { readonly wasLeftOut: boolean }): boolean | undefined {
-    // Even if the old value was filtered out, a downstream lookup may have seen it through the current filter.
+    // An old value that was filtered out counts as emitted if it passes the current filter, because a downstream lookup
+    // may have seen it.
     if (wasLeftOut) return this.passes(row.key, row.old, row.oldTimestamp) === true
     return this.context.adopting.has(this.filter.store) ? undefined : row.hadValue
   }

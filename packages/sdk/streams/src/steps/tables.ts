@@ -107,7 +107,7 @@ export function readStore<K, V>(store: string, expiry: Expiry | null = null): Ta
   }
 }
 
-/** Calls a function of a table with the new or the old value of a change. */
+/** Applies a table's user function to the new or the old value of a change. */
 export function applyTo(change: TableFunction, row: Row, which: 'value' | 'old'): unknown {
   const [value, timestamp] = which === 'old' ? [row.old, row.oldTimestamp] : [row.value, row.timestamp]
   return value === null ? null : change(value, new Row(row.key, value, { timestamp, headers: row.headers }))

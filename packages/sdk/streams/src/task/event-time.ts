@@ -5,8 +5,8 @@ import type { RecordHeader } from '@millrace/client'
 
 const DAY_MS = 86_400_000
 /**
- * How long, beyond its known delay, an idle input with a pending result may hold back other inputs. The limit is needed
- * because a timer can be a month away.
+ * How much longer than its known delay an idle input may hold back other inputs while it has a pending result. The
+ * limit is needed because the result's timer can be a month away.
  */
 const MAX_HOLD_MS = 2 * 3_600_000
 /** The time that a task needs to restart and discover the upstream tasks of added partitions. */
@@ -108,8 +108,8 @@ export function readMarker(headers: readonly RecordHeader[]): Marker | null {
 }
 
 /**
- * A watermark in the metadata of an offset. `idleFrom` is the watermark plus its lag, or null for an upstream task that
- * is active.
+ * A watermark as stored in offset commit metadata. `idleFrom` is the watermark plus its lag, or null if the upstream
+ * task is active.
  */
 type ChannelTime = readonly [time: number | null, idleFrom: number | null, next?: number]
 
@@ -123,7 +123,7 @@ export function finite(time: number): number | null {
 export interface PartitionOptions {
   readonly idleMs: number
   readonly now: number
-  /** The `snapshot` of the last commit. */
+  /** The watermarks stored with the last commit, as returned by `snapshot`. */
   readonly times: ChannelTimes
 }
 
@@ -184,8 +184,8 @@ interface Writer {
   readonly task: string
   readonly time: number
   /**
-   * The moment at which the idle task's `clock` equals its `time`. It is null while the task is active, since only that
-   * task knows what it still has to read.
+   * The time from which an idle writer's estimated event time advances with the clock, starting at `time`. It is null
+   * while the writer is active, since only the writer knows what it still has to read.
    */
   readonly idleFrom: number | null
   readonly next: number
@@ -212,8 +212,8 @@ export class RepartitionWatermark implements Watermark {
   next = Infinity
   readonly delayMs: number
   /**
-   * Upstream tasks that were idle before this task started may have records by now, so they count as active until this
-   * time: `idleMs` after the backlog was read.
+   * Until this time (`idleMs` after the backlog was read), upstream tasks that were idle before this task started count
+   * as active. They may have received records since.
    */
   idleAt = Infinity
   private awaitsWriters = true
@@ -293,7 +293,7 @@ export interface StepTiming {
   readonly lateMs: number
   /** How far, in event time, the step's results may lag behind its inputs. */
   readonly delayMs: number
-  /** The event time beyond which the clock fires no timer for now. */
+  /** Returns the highest event time up to which the clock may currently fire timers. */
   readonly clockLimit?: (() => number) | undefined
 }
 
@@ -313,7 +313,7 @@ export class StepWatermark implements Watermark {
   /** The input watermark at the arrival of each row that is in an asynchronous call, oldest first. */
   private readonly holds = new Set<{ readonly time: number }>()
 
-  /** `reached` is the `snapshot` of the last commit. */
+  /** `reached` is the value that `snapshot` returned at the last commit. */
   constructor(inputs: readonly Watermark[], timing: StepTiming, reached: number) {
     assert(timing.lateMs >= 0 && timing.delayMs >= 0, 'a step has a negative grace period or delay')
     this.inputs = inputs

@@ -9,7 +9,7 @@ import type { TaskOptions } from './task-options.ts'
 /** A fan-out can pause after this many items. Smaller fan-outs skip the overhead of pausing. */
 const ITEMS_PER_STEP = 16
 
-/** These steps emit at most one row for each that they receive, and do nothing afterwards. */
+/** The step types that emit at most one row per input row, and do no work after emitting it. */
 const ONE_TO_ONE: ReadonlySet<string> = new Set(['map', 'filter', 'peek', 'branch', 'keyBy', 'merge', 'lookup'])
 
 /**
@@ -66,7 +66,7 @@ export class FanOut {
   }
 }
 
-/** Whether a record is done as soon as this node has handled it. */
+/** Whether this node is the last to handle each record. */
 function comesLast(node: Node, subTopology: SubTopology): boolean {
   const { nodes, sources } = subTopology
   if (node.kind === 'source') return sources.findLast(({ topic }) => topic === node.topic) === node

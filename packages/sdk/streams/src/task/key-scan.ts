@@ -2,7 +2,7 @@ import type { FormatContext } from '@millrace/client'
 import type { Job } from './jobs.ts'
 import { type KeyCodec, withFieldOrder } from './keys.ts'
 
-/** The first `limit` keys between two bounds in byte order, or with `reverse` the last ones. */
+/** Selects the first `limit` keys between two bounds in byte order, or the last ones with `reverse`. */
 export interface ScanRange {
   readonly gte?: Uint8Array
   readonly lt?: Uint8Array

@@ -119,8 +119,8 @@ export function latin1(bytes: Uint8Array): string {
 const NO_TOPIC: FormatContext = { topic: '', part: 'key' }
 
 /**
- * Strings and numbers are their own ID; other keys are identified by their bytes. The first character distinguishes the
- * two kinds.
+ * Returns a key's ID for in-memory lookups. Strings and numbers are identified by value, and other keys by their
+ * encoded bytes. The first character distinguishes the two kinds.
  */
 function toKeyId<K>(key: K, format: Format<K>): string | number {
   if (typeof key === 'number') return key

@@ -61,10 +61,7 @@ export class Lists<K, T> {
     else if (items.length < head.items.length) this.store.set(at, { items, last: 0 }, timestamp)
   }
 
-  /**
-   * Calls `visit` with each item, in the order in which they were added. An item that it returns replaces the visited
-   * one.
-   */
+  /** Calls `visit` with each item in insertion order. If `visit` returns an item, it replaces the visited one. */
   visit(key: K, start: number, visit: (item: Item<T>) => Item<T> | void): void {
     const head = this.store.get({ key, start, part: 0 })
     if (head === undefined) return

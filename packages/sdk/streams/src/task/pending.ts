@@ -20,7 +20,7 @@ export class Pending {
   private readonly drains: (() => void)[] = []
   private readonly limits: (() => boolean)[] = []
   private readonly stragglers: (() => number)[] = []
-  /** Calls without a timeout, the oldest first. `since` is what `waitedMs` was when they began. */
+  /** The calls without a timeout, oldest first. `since` is the value of `waitedMs` when the call began. */
   private readonly watched = new Set<{ readonly since: number; readonly giveUp: (waitedMs: number) => void }>()
   private waitedMs = 0
   private failure: { readonly error: unknown } | null = null
@@ -84,7 +84,7 @@ export class Pending {
     for (const { reject } of this.waiting.splice(0)) reject(error)
   }
 
-  /** `run` flushes a partial batch when no more rows will arrive. */
+  /** Registers a callback that flushes a partial batch when no more rows will arrive. */
   onDrain(run: () => void): void {
     this.drains.push(run)
   }

@@ -25,7 +25,9 @@ export function termHeaders(step: string): { readonly added: string; readonly re
   return { added: ADDED_TERMS + step, removed: REMOVED_TERMS + step }
 }
 
-/** Processing time waits this long for the next record before it advances with the clock. */
+/**
+ * The idle timeout of a source that uses processing time. After this long without a record, its time follows the clock.
+ */
 const ARRIVAL_IDLE_MS = 1000
 
 /**
@@ -59,15 +61,15 @@ export class Source {
     return this.partition.hasUnread ? this.watermark.time : Infinity
   }
 
-  /** `unread` has the topics with records that were not processed yet. */
+  /** Advances the source's clock. `unread` lists the topics that have unprocessed records. */
   advance(clock: Clock, unread: readonly string[]): void {
     this.partition.hasUnread = unread.includes(this.node.topic)
     this.watermark.update(clock, this.partition)
   }
 
   /**
-   * Notes that this partition has been read to its end if it has no record in `heads`. That may have happened since the
-   * last `advance`.
+   * Marks the partition as fully read if `heads` has no record from it. It may have reached its end since the last
+   * `advance`.
    */
   noteEnd(heads: readonly ConsumedRecord[], clock: Clock): void {
     if (this.watermark instanceof InputWatermark && heads.length > 0 && heads[0]?.topic !== this.node.topic)
@@ -87,7 +89,7 @@ export class Source {
         if (this.head?.record !== record) this.head = { record, row: readRow(this.node, record, now) }
         time = this.head.row?.timestamp ?? -Infinity
       } catch {
-        // `read` reports the error.
+        // Ignore the error here, because `read` will report it.
         return -Infinity
       }
     return isPlausible(time, now) ? time : -Infinity
@@ -159,8 +161,8 @@ export function firstRecord(sources: readonly Source[], heads: readonly Consumed
     const isTable = sources.some(({ node }) => node.topic === head.topic && node.role === 'table')
     if (isTable && head.timestamp < (table?.timestamp ?? Infinity)) table = head
     if (source.keepMs < 0) continue
-    // `asOf` versions can be out of order, so read ahead those that were written first. Reading at most `keep` ahead
-    // bounds the state.
+    // The versions for an `asOf` join can be out of order, so prefer a version that was written before the other
+    // topics' next records. Read at most `keep` ahead, to bound the state.
     const isOldest = heads.every(({ timestamp }) => head.timestamp <= timestamp)
     const from = isOldest ? Math.min(time, head.timestamp) - source.keepMs : time
     if (version === null || from < version.from) version = { record: head, from }

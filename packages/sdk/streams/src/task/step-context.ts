@@ -37,10 +37,10 @@ export interface StepContext {
    */
   readonly adopting: Set<string>
   /**
-   * The lookups of this step set these flags when a function of a table throws, or reads headers, which are not stored.
+   * Flags that this step's lookups set when a table's user function throws, or reads headers (which are not stored).
    */
   readonly lookups: { hasFailed: boolean; needsHeaders: boolean }
-  /** Timers in event time, or by another `clock`. The step must have a store from `timerStore` with this name. */
+  /** Returns the timers for a clock, by default event time. `store` must name one of the step's `timerStore` stores. */
   timers(store: string, onTimer: OnTimer, clock?: TimerClock): Timers
   /**
    * Returns the step's watermark, less its grace period. Windows that end at or before it are closed. It never moves
@@ -67,11 +67,11 @@ export interface StepContext {
    */
   resume(row: Row, input: ConsumedRecord | null, receive: (row: Row) => void): void
   /**
-   * All values in milliseconds that the step's `late` setting has had in this state, by index. It is `[0]` for a step
-   * without one.
+   * Every grace period (`late`), in milliseconds, that the step has had since its state was created. It is `[0]` for a
+   * step without a grace period.
    */
   readonly gracePeriods: readonly number[]
-  /** Milliseconds since 1970. */
+  /** Returns the wall-clock time in milliseconds since 1970. */
   wallClock(): number
   readonly changes: Changes
   /** Expires a key's overdue values in the tables joined with this one. Call it before the key changes. */
@@ -83,14 +83,13 @@ export interface StepContext {
   onJoinedChange(expire: (key: unknown, time: number) => void): void
   /** The canonical form of a key. Needed where the bytes of keys are compared. */
   equalKey<K>(key: K): K
-  /** A string that only equal keys share. */
+  /** Returns a string ID for a key. Two keys have the same ID only if they are equal. */
   keyId(key: unknown): string
   /**
-   * Reports an error in one of several effects of a row or timer, so that the others still happen. Throws if the task
-   * has to stop.
+   * Reports an error without aborting the other effects of the current row or timer. Throws if the task has to stop.
    */
   failed(error: unknown, record: StreamRecord, step?: string): void
-  /** Logs a mistake that a worker tolerates. See `TaskHost.warn`. */
+  /** Logs an application mistake that does not stop the worker. See `TaskHost.warn`. */
   readonly warn?: ((message: string) => void) | undefined
   /** Increments a counter of the step, such as `late`. */
   count(counter: string): void

@@ -79,7 +79,7 @@ export class StepErrors {
     }
   }
 
-  /** Runs a call into the task. */
+  /** Runs one call from the host into the task. Rethrows any error with which the host stopped the task meanwhile. */
   call(run: () => void): void {
     this.beginCall()
     run()

@@ -30,7 +30,7 @@ export class StepTimers {
    */
   private readonly shiftMs: number
   private store: TimerStore | null = null
-  /** The watermark of the last commit that has begun, and of the last one that is complete. */
+  /** The watermarks of the most recently started commit and the most recently completed one. */
   private committing = -Infinity
   private committed = -Infinity
 

@@ -41,8 +41,8 @@ export interface StoreSpec<K = any, V = any> {
   /** The source topic of a table. */
   readonly topic?: string
   /**
-   * The source topic, if earlier releases restored the table from it instead of from a changelog. Compaction may have
-   * replaced its values with newer ones that the task has not processed yet.
+   * The table's source topic, if earlier releases restored the table from that topic instead of a changelog. After
+   * compaction, the topic may hold only newer values that the task has not processed yet.
    */
   readonly seed?: string
   /** What a query returns for a stored value; undefined to hide it from queries. Default: the value. */
@@ -65,8 +65,8 @@ export interface StoreSpec<K = any, V = any> {
    */
   readonly writeOrder?: 'first' | 'last' | 'around'
   /**
-   * An entry that reveals a partial commit to a step whose entries depend on each other. A non-transactional commit
-   * writes it first and deletes it last.
+   * A sentinel entry for detecting a partial commit, for steps whose entries depend on each other. A non-transactional
+   * commit writes it first and deletes it last.
    */
   readonly partialMark?: { readonly key: K; readonly value: V }
 }
@@ -233,7 +233,7 @@ export class TaskStore<K, V> implements Store<K, V> {
   }
 
   /**
-   * The changes since the last call, each key once. They must be committed, or the task be discarded. Throws
+   * Returns the changes since the last call, one per key. The caller must commit them or discard the task. Throws
    * `UnstorableError`.
    */
   takeChanges(): StoreChange[] {
@@ -345,7 +345,7 @@ export class TaskStore<K, V> implements Store<K, V> {
   }
 }
 
-/** Entries by the group and the id of their keys. */
+/** A two-level map of entries, indexed by each key's `group` and then its `id`. */
 class Entries<K, V> {
   bytes = 0
   private readonly groups = new Map<string | number, Map<string | number, Entry<K, V>>>()

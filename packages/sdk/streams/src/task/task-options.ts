@@ -5,7 +5,7 @@ import type { StepError } from './step-error.ts'
 import type { Store, StoreChange, StoredValue } from './store.ts'
 import type { TopicLimits, RecordContent } from './topic-limits.ts'
 
-/** A record to write. Without `partition` the key determines it. */
+/** A record to write. If `partition` is omitted, the key determines the partition. */
 export interface OutputRecord extends RecordContent {
   readonly topic: string
   readonly partition?: number | undefined
@@ -40,7 +40,10 @@ export interface TaskHost {
   isTurnOver?(): boolean
   /** Whether timers are paused. */
   holdsTimers?(): boolean
-  /** Logs a mistake that a worker tolerates. Without it, as in the test driver, the record fails. */
+  /**
+   * Logs an application mistake that does not stop the worker. If omitted, as in the test driver, the record fails
+   * instead.
+   */
   readonly warn?: (message: string) => void
   /**
    * Handles a record, window or timer that cannot be decoded, processed or encoded. Returning skips it, and throwing

@@ -20,13 +20,13 @@ import { NO_LIMITS, type TopicLimits } from './topic-limits.ts'
 import { forwarder, type Receivers, STEP_SUFFIX, stepWatermarks } from './wiring.ts'
 
 /**
- * One sub-topology for one partition. It has no threads, promises or clocks of its own: records and the time come in
- * through `process` and `advance`, and outputs leave through the host before these return, apart from those of
- * asynchronous steps.
+ * Runs one sub-topology for one partition. A task has no threads, promises or clocks of its own: `process` supplies
+ * records, and `advance` supplies the time. Outputs are passed to the host before these calls return, except for those
+ * of asynchronous steps.
  *
- * The cycle of a worker: `process` records; `await pending.settled()`; `commit()`; write outputs, changelog and offsets
- * in a transaction; write the changes to the database; `written()`. After a failure the task is discarded, and a new
- * one starts from the database.
+ * A worker repeats this cycle: `process` records; `await pending.settled()`; `commit()`; write outputs, changelog and
+ * offsets in a transaction; write the changes to the database; `written()`. After a failure the task is discarded, and
+ * a new one starts from the database.
  */
 export class Task {
   readonly id: string
@@ -46,7 +46,7 @@ export class Task {
   private readonly sinks: readonly SinkNode[]
   /** The watermarks of steps and sinks, in topological order. */
   private readonly watermarks: ReadonlyMap<string, StepWatermark>
-  /** Whether there was an earlier run that has committed something. */
+  /** Whether an earlier run of this task has committed anything. */
   private readonly hasRun: boolean
   /**
    * The last marker sent to each topic. Sending a record clears it, because downstream tasks then wait for a new
@@ -111,7 +111,7 @@ export class Task {
     )
   }
 
-  /** Which record to process next, given the next one of each topic that has any. */
+  /** Picks the record to process next. `heads` holds the next record of each topic that has one. */
   first(heads: readonly ConsumedRecord[]): ConsumedRecord | undefined {
     for (const source of this.sources) source.noteEnd(heads, this.clock)
     return heads.length > 1 ? firstRecord(this.ordering, heads, this.clock.realTime) : heads[0]
@@ -142,9 +142,11 @@ export class Task {
   }
 
   /**
-   * Advances the clock that detects idle inputs. The first call only fires the timers that were due before the start:
-   * the clock applies from the second call on. `unread` has the topics with records that this task has not processed
-   * yet. The application's timers fire by `wallClock`, which can jump.
+   * Advances the clock that detects idle inputs. The first call is an exception: it only fires the timers that were due
+   * before the task started.
+   *
+   * `unread` lists the topics with unprocessed records. `wallClock`, which can jump, drives the application's
+   * wall-clock timers.
    */
   advance(now: number, unread: readonly string[] = [], wallClock: number = now): void {
     const monotonic = Math.max(this.clock.now, now)
@@ -338,7 +340,7 @@ export class Task {
     return this.host.limits?.(topic) ?? NO_LIMITS
   }
 
-  /** Returns whether the watermark of the source may have changed. */
+  /** Processes a record from one source, and returns whether the source's watermark may have changed. */
   private read(source: Source, record: ConsumedRecord): boolean {
     const { time, isIdle } = source.watermark
     let row: Row | null = null

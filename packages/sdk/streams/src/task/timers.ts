@@ -61,7 +61,7 @@ export interface TimerQueueDeps {
   readonly scan: KeyScan<PartKey<string>>
   readonly jobs: Pick<Jobs, 'load'>
   readonly onTimer: OnTimer
-  /** Whether the other timers have to wait for the next call of `fire`. */
+  /** Returns whether to stop firing, and leave the remaining timers for the next call of `fire`. */
   readonly mustPause?: () => boolean
   readonly keyId?: (key: unknown) => string
 }
@@ -79,13 +79,14 @@ export class TimerQueue implements Timers {
   private readonly keyId: (key: unknown) => string
   private readonly buckets: TimerBuckets
   private readonly open = new Map<number, OpenBucket>()
-  /** Timers of the same time fire in the order in which they were set. */
+  /** The cursors, ordered by time and then by part, so that timers with equal times fire in the order they were set. */
   private readonly cursors = new Heap<Cursor>(
     (a, b) => a.time - b.time || a.part - b.part,
     (cursor, index) => void (cursor.index = index),
   )
   /**
-   * The time of the timers that are now firing, followed by the keys and marks that have already fired at that time.
+   * `firing` is the time of the timers now firing. `fired` holds the keys and marks already fired at that time, to skip
+   * duplicates.
    */
   private firing = -Infinity
   private readonly fired = new Set<string>()
@@ -179,7 +180,10 @@ export class TimerQueue implements Timers {
     return timer
   }
 
-  /** Deletes the part of the first cursor. Part 0 stays until the end, because it has the length of the list. */
+  /**
+   * Deletes the list part that the first cursor has finished. Part 0 is deleted last, because it stores the list's
+   * length.
+   */
   private finish(cursor: Cursor): void {
     const { key, start, part } = cursor
     const bucket = this.open.get(start) as OpenBucket

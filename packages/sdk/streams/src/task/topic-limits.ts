@@ -8,7 +8,7 @@ export interface TopicLimits {
   /** The maximum size of a batch. */
   readonly maxBytes: number
   readonly isCompacted: boolean
-  /** How far a timestamp may be before the clock, and after it. */
+  /** How far a timestamp may lie in the past (`beforeMs`) and in the future (`afterMs`). */
   readonly beforeMs: number
   readonly afterMs: number
   /** Timestamps that the broker has rejected although the limits allow them. */
@@ -31,7 +31,7 @@ export interface RecordContent {
   readonly timestamp: number
 }
 
-/** Record timestamps are integers, and not before 1970. */
+/** Converts a time to a valid record timestamp, which is a non-negative integer. */
 export function toTimestamp(time: number): number {
   return Math.max(0, Math.floor(time))
 }
@@ -78,7 +78,7 @@ function withLength(bytes: number): number {
   return lengthBytes(bytes) + bytes
 }
 
-/** A length is a signed varint. */
+/** Returns the size of a length encoded as a signed varint. */
 function lengthBytes(length: number): number {
   return Math.ceil((33 - Math.clz32(length)) / 7)
 }

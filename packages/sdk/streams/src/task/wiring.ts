@@ -11,7 +11,7 @@ export type Receivers = ReadonlyMap<string, Receive>
 /** The suffix that marks a step's entry among the committed watermarks of a source. */
 export const STEP_SUFFIX = ' @'
 
-/** These steps neither hold a row back nor look at the time, so they pass the watermark of their input on as it is. */
+/** The step types that neither delay rows nor use the time, and so forward their input's watermark unchanged. */
 const IMMEDIATE: ReadonlySet<string> = new Set([
   'map',
   'filter',
@@ -23,7 +23,7 @@ const IMMEDIATE: ReadonlySet<string> = new Set([
   'changes',
 ])
 
-/** Whether a node has a watermark of its own, which costs time for each record. */
+/** Whether a node needs its own watermark. Other nodes go without, because watermarks add overhead to every record. */
 function tracksTime(node: Node): boolean {
   return node.kind === 'step' ? !IMMEDIATE.has(node.type) : node.role === 'repartition'
 }

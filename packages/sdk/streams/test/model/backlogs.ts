@@ -9,7 +9,7 @@ import { type Arrival, type Disturbance, eventTime, Timeline } from './timeline.
 
 const MINUTE = 60_000
 
-/** The value of a record is its index. */
+/** A stream in which each record's value is its index. */
 type Ids = Stream<string, number>
 type Sides = Readonly<Record<'left' | 'right', readonly Arrival[]>>
 

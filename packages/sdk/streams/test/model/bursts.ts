@@ -1,4 +1,4 @@
-// However much work arrives at once, the turns and the commits of a task stay small.
+// Checks that a task's turns and commits stay small, however much work arrives at once.
 import { json, text } from '@millrace/client'
 import { type App, streams } from '@millrace/streams'
 import type { SubTopology } from '../../src/graph/topology.ts'

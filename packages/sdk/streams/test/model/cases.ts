@@ -41,7 +41,7 @@ export interface Case {
   readonly disturbances: readonly Disturbance[]
   /** Versions with compatible changes that must not affect the results. */
   readonly deployments?: readonly Deployment[]
-  /** How long the last record is in its topic before the run `once` begins. Default: 1. */
+  /** In the `once` run, the time between the last record's arrival and the program's start. Default: 1. */
   readonly backlogMs?: number
 }
 
@@ -67,7 +67,7 @@ export function timeCase(seed: number): Case {
   const extraLateMs = (): number => random.pick([0, 0, 5 * MINUTE, 3 * HOUR])
   const version = (number: number): Program => {
     const app = streams('model')
-    // An unrelated stream renumbers the sub-topologies.
+    // Sometimes add an unrelated stream, which renumbers the sub-topologies.
     if (random.chance(0.5)) app.stream('unrelated').to('copies')
     const shape = { lateMs, steps, extraLateMs, variesTime: true, isRevised: random.chance(0.5) }
     const program = programOf(new Flows(app, new Random(seed), shape))

@@ -27,7 +27,7 @@ interface Scenario {
   readonly window: WindowOptions
   readonly isRekeyed: boolean
   readonly versions: readonly [Version, ...Version[]]
-  /** The value of a record is its index. */
+  /** The input records. Each record's value is its index. */
   readonly arrivals: readonly Arrival[]
   readonly restarts: readonly Disturbance[]
   /**
@@ -37,7 +37,7 @@ interface Scenario {
   readonly punctual: readonly number[]
 }
 
-/** A result of the window, or of the aggregate with a TTL, where `ids` is empty for a deletion. */
+/** A result of the window or of the aggregate with a TTL. `ids` is empty for a deletion. */
 interface Result {
   readonly step: 'onClose' | 'onChange' | 'ttl'
   readonly key: string
@@ -47,7 +47,10 @@ interface Result {
   readonly writtenAt: number
 }
 
-/** Most gaps and delays are about as long as the window, so that records fall on both sides of its bounds. */
+/**
+ * Generates random records. Most gaps and delays are about one window long, so that records fall on both sides of
+ * window boundaries.
+ */
 function randomArrivals(random: Random, sizeMs: number): Arrival[] {
   const disorder = random.pick([0, 0.15, 0.4])
   const offsets = [

@@ -5,7 +5,7 @@ import type { Random } from './random.ts'
 
 const PLANNED = 'planned failure'
 const DAY = 86_400_000
-/** The size limit of the topics that have one. */
+/** The maximum record size in size-limited topics. */
 const MAX_BYTES = 2000
 export const TOO_LARGE = 'x'.repeat(MAX_BYTES)
 

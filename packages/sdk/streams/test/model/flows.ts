@@ -22,9 +22,9 @@ export interface Shape {
   readonly extraLateMs?: () => number
   readonly steps: number
   readonly failures?: Failures
-  /** Whether event times come from `at`, and some versions of `asOf` from a window. */
+  /** Whether event times come from the `at` option, and some `asOf` joins take their versions from a window. */
   readonly variesTime?: boolean
-  /** Whether this is a version with further stateless steps and another `keep`. */
+  /** Whether to build a revised version of the program, with extra stateless steps and a different `keep`. */
   readonly isRevised?: boolean
   /** Chooses the steps that are followed by `mapAsync`. If omitted, there are no asynchronous steps. */
   readonly calls?: Random | undefined
@@ -244,7 +244,7 @@ export class Flows {
     const merge = (left: Value, right: Value | null): Value => ({ u: left.u, x: 10 * left.x + (right?.x ?? -1) })
     return {
       ...before,
-      // The watermark also waits for the versions, which delays timers.
+      // Treat the result as unordered: its watermark also waits for the versions, which would delay downstream timers.
       isOrdered: false,
       text: `${text}.asOf(versions${isDelayed ? '.window' : ''}${isBehind ? '.keyBy(key)' : ''})`,
       stream: stream.asOf(stepName, versions, { keep, kind: 'left' }, merge),
@@ -265,8 +265,8 @@ export class Flows {
     const { stream, model, text } = before
     // Counts the records of a key until none has come for a minute.
     const stepName = this.name()
-    // A repartition topic preserves the order of a key's records, but advances the watermark only after all records of
-    // a commit.
+    // Repartition in half of the cases. That keeps each key's records in order, but makes the watermark lag until the
+    // end of each commit.
     const isBehind = this.names % 2 === 1
     const ordered = isBehind ? stream.keyBy((_, { key }) => key) : stream
     const [ofRecord, ofTimer] = [this.failures.flaw(), this.failures.flaw()]

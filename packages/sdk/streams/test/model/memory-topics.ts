@@ -11,7 +11,7 @@ export type Written = ConsumedRecord & { readonly writtenAt: number }
 
 export interface TopicOptions {
   readonly random: Random
-  /** By default, the topics accept everything. */
+  /** Returns a topic's limits. By default, topics accept every record. */
   readonly limits?: (topic: string) => TopicLimits
 }
 

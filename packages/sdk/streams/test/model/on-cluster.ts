@@ -41,7 +41,9 @@ function configsOf(random: Random): Configs {
   return { ...LENIENT, ...Object.fromEntries(Object.values(STRICT).filter(() => random.chance(0.6))) }
 }
 
-/** The settings of a topic when the worker starts, and when the records come. */
+/**
+ * Returns two random configurations for a topic: one for when the worker starts, and one for when the records arrive.
+ */
 function settingsOf(random: Random): readonly [first: Configs, last: Configs] {
   const first = configsOf(random)
   return [first, random.chance(0.4) ? configsOf(random) : first]

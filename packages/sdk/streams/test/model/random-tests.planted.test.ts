@@ -65,7 +65,7 @@ const BUGS: readonly (readonly [name: string, test: RandomTest, plantBug: () => 
     foreignKeyFaults,
     () => {
       plant(TaskStore, 'withPartialMark', () => (changes) => changes)
-      // Without the repair, a fan-out ends at a broken link, or never.
+      // Disable link repair too, so that a fan-out stops at a broken link or loops forever.
       plant(
         Subscribers,
         'relink',
@@ -144,7 +144,7 @@ const BUGS: readonly (readonly [name: string, test: RandomTest, plantBug: () => 
     'a join that moves object keys',
     upgradeFaults,
     () =>
-      // The check ignores a topic without a key format.
+      // Remove the key format, so that the check for moved keys skips this topic.
       plant(
         Builder,
         'add',

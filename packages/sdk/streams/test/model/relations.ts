@@ -16,7 +16,7 @@ export interface Relation {
 const HOUR = 3_600_000
 const reversible = { n: count<Value>(), s: sum((value: Value) => value.x) }
 
-/** A value for which a function fails counts as missing. */
+/** Drops the values for which the flawed function fails, since tables treat them as missing. */
 function passing(values: ReadonlyMap<string, Item>, { hits }: Flaw): Map<string, Item> {
   return new Map([...values].filter(([, { value }]) => !hits(value)))
 }
@@ -35,7 +35,7 @@ export class Relations {
     flows.steps--
     if (flows.random.chance(0.2)) return this.aggregated()
     const before = this.relation()
-    // Functions of a table can use the time of a value.
+    // Sometimes let the table's function depend on the value's timestamp.
     const byTime = before.hasTimes && flows.random.chance(0.3)
     const add = flows.random.pick([
       () => this.filtered(before, byTime),

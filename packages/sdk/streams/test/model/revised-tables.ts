@@ -6,7 +6,10 @@ import type { Arrival } from './timeline.ts'
 
 export interface RevisedOutput {
   readonly topic: string
-  /** Returns the differences between the last result of each key and a computation with the current functions. */
+  /**
+   * Compares each key's last result with what the current version would compute from scratch, and returns the
+   * differences.
+   */
   readonly compare: (input: readonly Arrival[], results: readonly Row[]) => string[]
 }
 

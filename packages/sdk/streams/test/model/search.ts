@@ -1,5 +1,5 @@
-// Looks for programs whose results depend on when they ran, or on what else has failed: `node search.ts --seconds 60`,
-// or `--seed 17` for one of them.
+// Searches for programs whose results depend on timing or on unrelated failures. Run `node search.ts --seconds 60`, or
+// pass `--seed 17` to run a single seed.
 import { randomInt } from 'node:crypto'
 import { parseArgs } from 'node:util'
 import { createTestCluster } from '@millrace/testing'

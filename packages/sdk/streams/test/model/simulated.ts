@@ -25,13 +25,13 @@ export interface ProgramOptions {
   readonly pattern: string
 }
 
-/** A repeated record changes the results of these steps in ways that the model cannot bound. */
+/** Matches the steps whose results the model cannot predict if a record is processed twice. */
 const COUNTS_REPEATS = /groupBy|aggregate|process|s (left|outer)|window\(\w+ \d+s\)/
 const MAX_SUB_TOPOLOGIES = 3
 
 /** A random program for real workers, and the batch computation that judges its results. */
 export class SimulatedProgram {
-  /** The tables of the current version that differ from those of the other versions. */
+  /** The output tables whose steps change with each version, as the current version defines them. */
   revisedOutputs: readonly RevisedOutput[] = []
   dropState: readonly string[] = []
   private readonly options: ProgramOptions
@@ -127,7 +127,7 @@ class SimulatedFlows extends Flows {
     }
   }
 
-  /** Half of these flows merge a repartition topic with an input that has more partitions. */
+  /** Returns a repartitioned flow. Half of the time, it is merged with an input that has more partitions. */
   private repartitioned(): Flow {
     const wide = super.source()
     const narrow = this.random.chance(0.5) ? super.source() : null

@@ -15,11 +15,11 @@ import type { MemoryTopics, TopicOptions } from './memory-topics.ts'
 
 export interface SteppingOptions extends TopicOptions {
   readonly idleMs: number
-  /** With `atLeastOnce`, a crash leaves the last commit without its offsets, and with only a part of its changes. */
+  /** Simulates `atLeastOnce`, where a crash loses the last commit's offsets and some of its changes. */
   readonly mayRepeat?: boolean
-  /** How many records, timers or steps of a job a turn has at most. The default is 40. */
+  /** The maximum number of records, timers or job steps per turn. Default: 40. */
   readonly stepsPerTurn?: number
-  /** By default, a commit is due in each step. */
+  /** The commit interval. By default, every step commits. */
   readonly commitInterval?: number
 }
 
@@ -150,7 +150,7 @@ function errorLog(messages: string[]): Logger {
   return log
 }
 
-/** A loop polls at least this often. */
+/** How far each step advances the clock. A task loop polls at least this often. */
 const STEP_MS = 1000
 /** The delay of the timer that a task sets after fetching end offsets. */
 const SHORT_MS = 5

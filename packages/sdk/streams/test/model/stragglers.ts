@@ -1,4 +1,4 @@
-// While one call of an asynchronous step hangs, the other slots keep working, and no result is lost.
+// Checks that while one call of an asynchronous step hangs, the other slots keep working and no result is lost.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { json } from '@millrace/client'
 import { collect, streams } from '@millrace/streams'

@@ -59,7 +59,7 @@ export interface Run extends SteppingOptions {
   readonly arrivals: readonly Arrival[]
   readonly disturbances: readonly Disturbance[]
   readonly deployments?: readonly Deployment[]
-  /** The first and last time of the clock. */
+  /** The start and end of the simulated time. */
   readonly from: number
   readonly to: number
 }

@@ -98,7 +98,7 @@ const ANSWERS: Readonly<Record<string, (events: Events) => readonly unknown[]>> 
     ),
 }
 
-/** The right results of a query, in the form of `resultsOf`. */
+/** Returns a query's expected results, in the format of `resultsOf`. */
 export function answersOf(query: string, events: readonly NexmarkEvent[]): string[] {
   const answer = ANSWERS[query]
   if (answer === undefined) throw new Error(`there is no answer for ${query}`)

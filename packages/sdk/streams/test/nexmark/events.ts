@@ -34,7 +34,7 @@ export const LATEST_MS = 500
 
 const STATES = ['OR', 'ID', 'CA', 'NY', 'WA']
 
-/** Seeded numbers: an integer from 0 to n - 1. */
+/** Returns a seeded generator of integers from 0 to n - 1. */
 export function randomNumbers(seed: number): (n: number) => number {
   let state = seed
   return (n) => {
@@ -43,7 +43,7 @@ export function randomNumbers(seed: number): (n: number) => number {
   }
 }
 
-/** 2 % people, 6 % auctions and 92 % bids, out of order by up to `LATEST_MS`. */
+/** Generates events: 2 % people, 6 % auctions and 92 % bids, out of order by up to `LATEST_MS`. */
 export function nexmarkEvents({
   count,
   start,

@@ -42,10 +42,10 @@ const highest = aggregator<Bid, Bid | null>({
 })
 
 export const QUERIES: Readonly<Record<string, (app: App) => void>> = {
-  /** Passes bids on. */
+  /** Forwards bids unchanged. */
   q0: (app) => eventsOf(app).bids.to('out'),
 
-  /** Prices in euros. */
+  /** Converts bid prices to euros. */
   q1: (app) =>
     eventsOf(app)
       .bids.map((bid) => ({ ...bid, price: bid.price * 0.908 }))

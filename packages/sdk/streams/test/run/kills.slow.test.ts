@@ -100,7 +100,7 @@ it('counts each record once while workers are killed during uploads, downloads a
     const [worker, directory = ''] = [workers[round % 2], directories[round % 2]]
     worker?.kill('SIGKILL')
     if (worker?.signalCode === null) await once(worker, 'exit')
-    // Every other time the disk is lost, too.
+    // In half of the rounds, delete the state directory too.
     if (round % 4 < 2) await rm(directory, { recursive: true, force: true })
     await cluster.client.admin.groups.removeMembers('sales')
     workers[round % 2] = startProcess(cluster, directory, options)
@@ -152,7 +152,7 @@ it('counts each record once while brokers are killed', async () => {
 it('stops when its disk is full, and continues when there is space', async () => {
   await using cluster = await salesCluster()
   const stateDir = await stateFolder()
-  // A limit for the size of files has the same effect on the database as a full disk.
+  // Simulate a full disk with a file size limit.
   const limited = 'ulimit -f 8 && exec "$0" "$@"'
   const args = [process.execPath, PROGRAM, JSON.stringify(cluster.connection), stateDir]
   const worker = spawn('bash', ['-c', limited, ...args], { stdio: ['ignore', 'ignore', 'pipe'] })

@@ -47,7 +47,7 @@ it('purges a repartition topic only up to the committed offset', async () => {
       unchecked: [],
     },
     outputs: {
-      /** While this commit is in flight, the task learns that no further record follows. */
+      /** Delays the commit until the task's position has moved past the transaction marker. */
       commit: async ({ offsets }) => {
         commits.push(offsets)
         await expect.poll(() => loop.positions).toMatchObject([{ offset: 2 }])

@@ -12,10 +12,7 @@ const recordings = JSON.parse(
   readFileSync(new URL('../kafka-streams/recordings.json', import.meta.url), 'utf8'),
 ) as Readonly<Record<string, { readonly in: readonly Input[] }>>
 
-/**
- * The records in the order in which a worker takes them: the one with the lowest timestamp among the next ones of all
- * topics.
- */
+/** Orders records as a worker would, by repeatedly taking from the topic whose next record has the lowest timestamp. */
 function inWorkerOrder(records: readonly Input[]): Input[] {
   const topics = ['a', 'b'].map((name) => records.filter(([topic]) => topic === name))
   return records.map(() => {

@@ -101,7 +101,7 @@ it.each([503, 403])(
         { before: 1, now: 2n ** 62n },
       ])
       await running.close()
-      // The schemas are known by now.
+      // The worker has cached the schemas, so it keeps working without the registry.
       await send(3)
       expect(await read(3)).toHaveLength(3)
     }

@@ -12,7 +12,8 @@ interface Rate {
 const START = Date.UTC(2026, 0, 1)
 
 /**
- * 3,000 values of one key, with more than a megabyte. The latest one comes first, so that no window closes meanwhile.
+ * 3,000 records with one key, over a megabyte in total. The latest comes first, so that no window closes while they are
+ * read.
  */
 const records = Array.from({ length: 3000 }, (_, at) => ({
   key: 'EUR',

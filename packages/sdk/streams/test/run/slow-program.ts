@@ -1,4 +1,4 @@
-// Takes 12 ms for each record, or for each timer. Runs until it is killed.
+// A program that takes 12 ms per record or per timer, and runs until it is killed.
 import { type ConnectionOptions, json } from '@millrace/client'
 import { type Stream, streams } from '@millrace/streams'
 import { quickenHeartbeats } from './heartbeats.ts'

@@ -8,7 +8,7 @@ import { startCluster, startWorker, stateFolder, untilRecords } from './workers.
 /** Enough records to exceed the 6 s session timeout if the task never yields. */
 const COUNT = 600
 
-/** Returns the number of results of two workers. */
+/** Runs two workers, and returns how many results they produce. */
 async function scores(slow: 'records' | 'timers'): Promise<number> {
   await using cluster = await startCluster({ topics: { events: {}, scores: {} } })
   const program = fileURLToPath(new URL('slow-program.ts', import.meta.url))

@@ -177,7 +177,7 @@ it('reads partitions that are added while it runs', async () => {
   const stateDir = await stateFolder()
   await using first = await startWorker(cluster, app, { stateDir })
   for (const topic of ['orders', 'prices']) await cluster.client.admin.createPartitions(topic, 3)
-  // The first worker checks again at each rebalance.
+  // Starting a second worker causes a rebalance, which makes the first worker notice the new partitions.
   await using second = await startWorker(cluster, app, { stateDir })
   await expect.poll(() => first.tasks.length + second.tasks.length).toBe(3)
   await using client = createClient(cluster.connection)

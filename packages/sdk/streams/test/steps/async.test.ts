@@ -3,7 +3,7 @@ import { json } from '@millrace/client'
 import { count, type Stream, streams, testDriver } from '@millrace/streams'
 import { expect, it } from 'vitest'
 
-/** Calls that end when the test says so. */
+/** Returns fake asynchronous calls that the test completes manually. */
 function calls(): {
   readonly begin: (value: number) => Promise<string>
   readonly open: Map<number, (error?: Error) => void>

@@ -32,7 +32,6 @@ export function events({
   })
 }
 
-/** Values by key, in the order of the list. */
 export function byKey<T extends { readonly key: string }>(list: readonly T[]): ReadonlyMap<string, readonly T[]> {
   const groups = new Map<string, T[]>()
   for (const item of list) groups.set(item.key, [...(groups.get(item.key) ?? []), item])

@@ -4,7 +4,7 @@ import { array, assert, boolean, constantFrom, integer, option, property, record
 import { expect, it } from 'vitest'
 import { type Event, events, sorted } from './events.ts'
 
-/** Two streams in one list, in the order of their arrival. */
+/** Generates the records of two streams, interleaved in arrival order. */
 const sides = tuple(events({ latestMs: 5000 }), array(boolean(), { minLength: 60, maxLength: 60 })).map(
   ([list, isLeft]) => list.map((event, index) => ({ ...event, topic: isLeft[index] === true ? 'left' : 'right' })),
 )
@@ -96,7 +96,7 @@ it('an as-of join deletes versions that no lookup can need any more', () => {
 
 const KEYS = ['a', 'b', 'c', '']
 
-/** Changes of two tables. */
+/** Generates random changes to two tables. */
 const changes = array(
   record({
     topic: constantFrom('left', 'right'),

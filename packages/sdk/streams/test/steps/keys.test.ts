@@ -2,7 +2,7 @@ import { json } from '@millrace/client'
 import { type App, count, type Stream, streams, type Table, testDriver } from '@millrace/streams'
 import { expect, it } from 'vitest'
 
-// Objects that differ only in field order are the same key, whichever partition their records come from.
+// Checks that objects that differ only in field order count as the same key, whichever partition they come from.
 
 interface Location {
   readonly shop: string

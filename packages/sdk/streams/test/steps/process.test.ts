@@ -2,7 +2,7 @@ import { json } from '@millrace/client'
 import { count, type Stream, streams, testDriver } from '@millrace/streams'
 import { expect, it } from 'vitest'
 
-/** Reports a key that was silent for a minute, and counts its records. */
+/** Builds an application that counts each key's records, and reports keys that have been silent for a minute. */
 function watching(): ReturnType<typeof streams> {
   const app = streams('watching')
   const input = app.stream('in', { value: json<string>() }) as Stream<string, string>

@@ -50,7 +50,7 @@ it.each([
   ['weeks that begin with the missing day', 7 * DAY, Date.UTC(2011, 11, 23, 10)],
   ['weeks that begin with the day after it', 7 * DAY, Date.UTC(2011, 11, 24, 10)],
 ])('%s have one end where a zone has left out a day', (_, length, alignMs) => {
-  // On Samoa 29 December 2011 was followed by the 31st.
+  // Samoa skipped 30 December 2011.
   const bounds = new DayWindows(length, length, { zone: 'Pacific/Apia', alignMs })
   const until = Date.UTC(2012, 0, 20)
   for (let time = Date.UTC(2011, 11, 10); time < until; time += HOUR) {

@@ -16,7 +16,7 @@ import { START } from '../steps/events.ts'
 const MINUTE = 60_000
 const NOW = START + 100 * MINUTE
 
-/** A task for the sub-topology that writes `out`, and the values that it writes there. */
+/** Starts a task for the sub-topology that writes `out`, and collects the values that it writes there. */
 function start(
   app: App,
   options: Partial<TaskOptions> = {},

@@ -17,7 +17,7 @@ class Worker {
   private offset = 0
   /** How many timers may fire in a call. */
   timersAtOnce = Infinity
-  /** Whether a crash can separate a commit from its offsets. */
+  /** Whether a crash can occur after a commit's changes are written but before its offsets are. */
   mayRepeat = false
 
   constructor(app: App) {

@@ -44,7 +44,7 @@ export interface Mark {
   readonly text: string | null
 }
 
-/** Lines over time, each with its name and last value at its end. */
+/** Renders a time series chart. Each line ends in a label with its name and last value. */
 export function lineChart(chart: LineChart): Markup {
   const { says, fromMs, toMs, nowMs, scale, marks = [] } = chart
   const { x, y } = projection(chart)

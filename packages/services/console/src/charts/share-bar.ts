@@ -1,6 +1,6 @@
 import { html, type Markup } from '@millrace/base'
 
-/** A fraction as a bar. Its number is shown next to it, so screen readers skip the bar. */
+/** Renders a fraction as a bar. It is hidden from screen readers, because the number appears next to it. */
 export function shareBar(share: number, tone: 'a' | 'e' | '' = ''): Markup {
   const width = Math.round(100 * Math.min(1, Math.max(0, share)))
   return html`<svg class="share wide" viewBox="0 0 100 6" preserveAspectRatio="none" aria-hidden="true">

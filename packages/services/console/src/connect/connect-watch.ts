@@ -16,8 +16,8 @@ const MAX_GROUPS = 100
 const MAX_ADDRESSES = 3
 
 /**
- * What is known about connectors and applications besides their groups. The connectors are not filtered by the user's
- * permissions.
+ * Information about connectors and stream applications that their groups do not provide. The connectors are not
+ * filtered by the user's permissions.
  */
 export interface ProgramWatches {
   readonly connect: ConnectWatch
@@ -92,7 +92,7 @@ export class ConnectWatch {
     late.abort()
   }
 
-  /** Asks the workers of a connector for a change, and reads its new state. */
+  /** Sends a change request to a connector's workers, then reads the connector's new state. */
   async change({ address }: ConnectCluster, workerRequest: WorkerRequest): Promise<void> {
     await requestWorker(address, { ...workerRequest, timeoutMs: 30_000 })
     await this.refresh()

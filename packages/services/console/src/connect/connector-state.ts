@@ -81,7 +81,7 @@ function parseStatus(given: unknown): RunStatus {
 
 type Fields = Readonly<Record<string, unknown>>
 
-/** A worker's response is untrusted, so it is validated field by field. */
+/** Narrows a value from a worker's untrusted response to an object. */
 export function asObject(value: unknown): Fields {
   return typeof value === 'object' && value !== null ? (value as Fields) : {}
 }

@@ -11,7 +11,7 @@ const MAX_SOURCES = 300
 export class SourceTopics {
   private readonly known = new Map<string, { readonly topics: readonly string[]; readonly untilMs: number }>()
 
-  /** Adds the topics to the sources. */
+  /** Returns the connectors with each source's active topics filled in. */
   async complete(address: WorkerAddress, connectors: readonly ConnectorState[]): Promise<readonly ConnectorState[]> {
     const sources = connectors.filter(({ kind }) => kind === 'source').slice(0, MAX_SOURCES)
     const open = sources.filter(

@@ -63,7 +63,7 @@ function textAt(bytes: Buffer, at: number, length: number): string {
   return length <= 0 ? '' : bytes.toString('utf8', at + 2, at + 2 + length)
 }
 
-/** A subscription has a version, the topics, and then the user data. */
+/** Reads the user data of a consumer subscription, which follows its version and topics. */
 function parseUserData(bytes: Buffer): string {
   let at = 6
   for (let left = bytes.readInt32BE(2); left > 0; left--) at += 2 + Math.max(0, bytes.readInt16BE(at))

@@ -6,7 +6,6 @@ export interface PageAssets {
   readonly script: string
 }
 
-/** A whole HTML page. */
 export function renderDocument(title: string, body: Markup, { style, script }: PageAssets): string {
   return `<!doctype html>\n${
     html`<html lang="en">

@@ -7,7 +7,7 @@ interface Entry {
   readonly menuItem: MenuItem
   readonly address: string
   readonly name: string
-  /** The shortcut: G, then this key. */
+  /** The key that opens this page when pressed after G. */
   readonly key: string
 }
 
@@ -31,7 +31,7 @@ const CLUSTER: readonly Entry[] = [
 /** This menu item appears only if the cluster has mirror topics. */
 const MIGRATION: Entry = { menuItem: 'migration', address: '/migration', name: 'Migration', key: 'M' }
 
-/** The menu, with the number of problems beside the items that show them. */
+/** Renders the menu. Each item shows the number of problems on its page. */
 export function menu(menuItem: MenuItem | null, snapshot: ClusterSnapshot | null): Markup {
   const problems = problemsAt(snapshot)
   const list = (entries: readonly Entry[]): Markup =>

@@ -19,7 +19,7 @@ export interface ChangePanel {
 }
 
 interface ChangeAction {
-  /** The path of a `Change`. */
+  /** The path that the form posts to, which must belong to a `Change`. */
   readonly address: string
   /** The button label, which states the effect, such as `Keep 30 days` or `Delete orders`. */
   readonly text: string
@@ -31,7 +31,7 @@ interface ChangeAction {
 
 const ONLY_SHOWS = 'This console is read-only, because login is not enabled. Use the command to make this change.'
 
-/** Shows a change with its effect, its command, and the button that makes it. */
+/** Renders a change's preview: its effect, the equivalent command and the confirmation button. */
 export function changePanel(panel: ChangePanel, { mayChange }: Pick<Visitor, 'mayChange'>): Markup {
   const { title, rows = [], effect = null, command, cancel } = panel
   const refusal = mayChange ? (panel.refusal ?? null) : ONLY_SHOWS

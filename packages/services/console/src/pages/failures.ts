@@ -15,7 +15,7 @@ export function toProblem(error: unknown): Pick<Failure, 'message' | 'fix'> {
   return { message: error instanceof Error ? error.message : String(error), fix: isFailure(error) ? error.fix : null }
 }
 
-/** Why the cluster rejects a change in validate-only mode; null if it accepts it. */
+/** Returns the reason why the cluster rejected a validate-only change, or null if it was accepted. */
 export async function rejectionReason(checked: Promise<void>): Promise<string | null> {
   try {
     await checked

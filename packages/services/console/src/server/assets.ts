@@ -14,7 +14,7 @@ interface Asset {
   readonly read: () => Promise<string>
 }
 
-/** The style and the script of the pages. Their URLs contain a hash, so browsers keep them until they change. */
+/** Serves the stylesheet and the script. Their URLs contain a hash, so browsers can cache them until they change. */
 export class Assets {
   readonly style: string
   private readonly styleText: string
@@ -64,7 +64,7 @@ function found(name: string): string | null {
  */
 async function scriptFrom(built: string | null): Promise<string> {
   if (built !== null) return readFileSync(built, 'utf8')
-  // An import would make the bundler a dependency of the installed package.
+  // Use `require`, because an import would make the bundler a dependency of the installed package.
   const { build } = createRequire(import.meta.url)('rolldown') as typeof import('rolldown')
   const input = fileURLToPath(new URL('../../browser/main.ts', import.meta.url))
   const { output } = await build({ input, write: false, platform: 'browser', output: { format: 'iife', minify: true } })

@@ -20,7 +20,7 @@ import { addLogin, loginUrl } from './login-routes.ts'
 import { Notices } from './notices.ts'
 import { errorView, waitingView } from './problems.ts'
 
-/** How often and how long a request right after startup waits for the first snapshot. */
+/** How many times, and at what interval, a request right after startup polls for the first snapshot. */
 const FIRST_WAITS = 60
 const FIRST_WAIT_MS = 50
 const MAX_BODY_BYTES = 1 << 20
@@ -213,7 +213,7 @@ function loginNeeded(): never {
   throw new PageError(401, 'Log in first.', 'Open the console in a browser.')
 }
 
-/** The URL of the page with the form that was sent. */
+/** Returns the URL of the page from which a form was submitted. */
 function pageOfForm({ headers: { referer = '' } }: FastifyRequest): string {
   if (!URL.canParse(referer)) return '/'
   const { pathname, search } = new URL(referer)

@@ -31,8 +31,8 @@ export function addForwarding(
 ): void {
   const mode = hasLogin ? 'login' : 'open'
   server.addHook('onRequest', async (request, reply) => {
-    // While security is being rolled out, only some nodes require a login. Those must not serve pages from an open
-    // console.
+    // While security is being rolled out, only some nodes require a login. Such a node must not relay pages from a node
+    // that requires none.
     if ((request.headers[FORWARDED] ?? mode) !== mode)
       return void (await reply.header('set-cookie', clearedCookie(request)).redirect('/', 303))
     const owner = readNodeId(request)

@@ -14,7 +14,7 @@ interface LoginForm {
   readonly ended?: string
 }
 
-/** A longer URL would not fit into a request. */
+/** The maximum length of the URL to return to after login. A longer one would not fit in a request. */
 const MAX_CHARACTERS = 10_000
 const ENDED = 'Your session has expired, so nothing was changed. Log in and try again.'
 

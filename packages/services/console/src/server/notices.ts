@@ -3,8 +3,8 @@ import { randomBytes } from 'node:crypto'
 const MAX_NOTICES = 1_000
 
 /**
- * Flash messages: the user's next page shows them once, such as the result of a change. A URL has only their ids, so a
- * link cannot inject text into the console.
+ * Flash messages, such as the result of a change, which the user's next page shows once. URLs carry only message IDs,
+ * so a link cannot inject text into the console.
  */
 export class Notices {
   private readonly messages = new Map<string, string>()

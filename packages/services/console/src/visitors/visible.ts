@@ -30,7 +30,7 @@ export interface Permissions {
   /** The topics and groups that the user may describe. */
   readonly topics: ReadonlySet<string>
   readonly groups: ReadonlySet<string>
-  /** What else the user may do with each topic. Whatever is missing here is denied. */
+  /** The operations besides Describe that the user may perform on each topic. Unlisted operations are denied. */
   readonly operations?: ReadonlyMap<string, readonly Acl['operation'][]>
   /** Whether the user may describe the cluster. */
   readonly seesCluster: boolean
@@ -122,7 +122,7 @@ function visibleTopic(topic: TopicState, permissions: Permissions): TopicState {
   return permissions.seesCluster ? described : withoutSizes(described)
 }
 
-/** These findings have the value of `min.insync.replicas` in their text. */
+/** The kinds of findings whose text reveals the value of `min.insync.replicas`. */
 const QUOTES_SETTINGS: ReadonlySet<Finding['kind']> = new Set(['writes-refused', 'no-spare-replica'])
 
 function withoutSizes(topic: TopicState): TopicState {
@@ -174,7 +174,10 @@ function visibleRetries({ retries }: GroupState, permissions: Permissions): Grou
   return permissions.seesCluster ? withoutErrorMessage(retries) : undefined
 }
 
-/** A finding can summarize many topics or groups. If one of them is hidden, it is rebuilt from the visible ones. */
+/**
+ * Returns the findings that the user may see. A summary that covers hidden topics or groups is rebuilt from the visible
+ * ones.
+ */
 function visibleFindings(whole: ClusterSnapshot, visible: Resources, { seesCluster }: Permissions): readonly Finding[] {
   const rebuilt = findingsAbout(visible)
   // Keep findings about the console's own missing ACLs. They name no resource, and explain why data is missing.

@@ -9,8 +9,8 @@ import { type Permissions, readPermissions, visibleTo, visibleWorkers } from './
 const VALID_MS = 10_000
 const WAIT_MS = 1_000
 /**
- * If permissions cannot be refreshed, the cached ones apply only to snapshots taken within this time after they were
- * read.
+ * How much newer than the cached permissions a snapshot may be and still be shown, if the permissions cannot be
+ * refreshed.
  */
 const MAX_AGE_MS = 30_000
 

@@ -14,7 +14,7 @@ let console: Console
 
 beforeAll(async () => {
   cluster = await createTestCluster({ nodes: 3 })
-  // Everything is on broker 1 and 2, so that there is something to balance.
+  // Put all replicas on brokers 1 and 2, so that there is something to balance.
   await cluster.client.admin.createTopic({
     name: 'orders',
     assignments: Array.from({ length: 6 }, () => [1, 2]),

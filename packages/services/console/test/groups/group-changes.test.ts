@@ -31,7 +31,7 @@ async function commit(name: string, offset: number): Promise<void> {
   await cluster.client.admin.groups.alterOffsets(name, [{ topic: name, partition: 0, offset }])
 }
 
-/** A topic with three records, and a group of the same name. */
+/** Creates a topic with three records, and a group with the same name. */
 async function create(name: string, offset: number): Promise<void> {
   await cluster.client.admin.createTopic({ name, partitions: 1 })
   await cluster.send(name, [{ value: 'a' }, { value: 'b' }, { value: 'c' }])

@@ -178,8 +178,8 @@ function fill(text: string, topic: string, group: string): string {
 }
 
 /**
- * Returns the markers that a response has and its request did not. The retry topic's name is masked for other markers,
- * because it contains the group's name.
+ * Returns the markers that appear in a response but not in its request. The retry topic's name contains the group's
+ * name, so it is masked while searching for other markers.
  */
 function revealed(markers: Iterable<string>, request: string, body: string): string[] {
   return [...markers].filter(
@@ -228,7 +228,7 @@ test('the crawl finds every marker for a super user', async () => {
 test.each(SEEDS)('every route shows only what the broker shows to the user (seed %i)', async (seed) => {
   const [user, draw] = [`user${seed}`, new Draw(new SeededRandom(String(seed)))]
   await admin.acls.create(randomAcls(`User:${user}`, draw))
-  // Creating a topic waits for all brokers, which then also have the ACLs.
+  // Create a topic as a barrier: the call waits for all brokers, so they all have the ACLs afterwards.
   await admin.createTopic({ name: `barrier${seed}`, partitions: 2 })
   await using client = clientOf(user)
   const answers = await askBroker(client)

@@ -6,7 +6,7 @@ import { type CheckResult, orOk } from './check-result.ts'
 const TIMEOUT_MS = 3_000
 const LOCAL = ['localhost', '127.0.0.1', '::1']
 
-/** Connects to the address that each broker advertises, as clients do after they got it from a bootstrap broker. */
+/** Connects to each broker's advertised address, as a client would after bootstrapping. */
 export async function checkAddresses(
   brokers: readonly BrokerDescription[],
   clusterId: string,

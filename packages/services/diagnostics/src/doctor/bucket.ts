@@ -41,7 +41,7 @@ const ADVICE: Readonly<Record<string, Advice>> = {
   },
 }
 
-/** Reports brokers that may not write to the bucket of tiered storage. A cluster without a bucket has no result. */
+/** Reports brokers that may not write to the tiered storage bucket. Returns nothing if the cluster has no bucket. */
 export function checkBucket({ settings, metrics }: BrokerReports): readonly CheckResult[] {
   const states = new Map<number, string>()
   // Earlier releases report the state only as a metric.
@@ -62,7 +62,7 @@ export function checkBucket({ settings, metrics }: BrokerReports): readonly Chec
   return orOk('bucket', found, 'The cluster owns its bucket.')
 }
 
-/** Reports the age of the newest restore point. A cluster without a bucket has no result. */
+/** Reports the age of the newest restore point. Returns nothing if the cluster has no bucket. */
 export function checkBackups({ settings }: BrokerReports): readonly CheckResult[] {
   const status = parseBackupStatus(settings ?? new Map())
   if (status === null) return []

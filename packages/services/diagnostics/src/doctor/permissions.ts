@@ -44,8 +44,8 @@ function describeAcls({ acls }: Admin): Promise<unknown> {
 }
 
 /**
- * Probes the permission to describe groups. This is skipped if the cluster has no groups, because it would create the
- * offsets topic. An empty list proves that only if the user may describe the cluster.
+ * Probes the permission to describe groups. The probe would create the offsets topic, so it is skipped if the cluster
+ * has no groups. An empty group list is conclusive only if the user may describe the cluster.
  */
 async function describeGroup(admin: Admin): Promise<void> {
   const mayHaveGroups =

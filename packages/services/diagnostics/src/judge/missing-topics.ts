@@ -5,7 +5,7 @@ import { formatNames } from '../text.ts'
 /** A group or a client ID that uses a topic which does not exist. */
 export interface MissingUse {
   readonly topic: string
-  /** The role `client` means that it has written no records, so it may only be checking whether the topic exists. */
+  /** How the topic is used. A `client` has written no records, so it may only be checking whether the topic exists. */
   readonly role: 'group' | 'producer' | 'client'
   readonly name: string
 }

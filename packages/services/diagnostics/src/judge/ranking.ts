@@ -30,10 +30,10 @@ const TOGETHER: Readonly<Partial<Record<FindingKind, readonly [what: string, mes
   'members-time-out': ['group', 'have members that time out'],
 }
 
-/** The findings about these topics and groups, in the form that a cluster snapshot has. */
+/** Returns the findings about these topics and groups, merged as in a cluster snapshot. */
 export function findingsAbout({ topics, groups }: Pick<ClusterSnapshot, 'topics' | 'groups'>): readonly Finding[] {
   const risks = [...groups.values(), ...topics.values()].flatMap(({ risk }) => risk ?? [])
-  // Skip broker findings, which a topic carries as its risk if it is filling that broker's disk.
+  // Skip broker findings. A topic that is filling a broker's disk has that broker's finding as its `risk`.
   const own = risks.filter(({ subject }) => subject?.type !== 'broker')
   // Do not merge missing-topic findings. Their subjects are groups, so a summary would list the wrong names.
   const { single = [], merged = [] } = Object.groupBy(own, ({ kind }) =>
@@ -42,7 +42,7 @@ export function findingsAbout({ topics, groups }: Pick<ClusterSnapshot, 'topics'
   return rankFindings([...single, ...mergeFindings(merged)])
 }
 
-/** Replaces many findings of one kind by one that names the first subjects. */
+/** Merges numerous findings of the same kind into a summary that names the first few subjects. */
 export function mergeFindings(findings: readonly Finding[]): readonly Finding[] {
   return [...Map.groupBy(findings, ({ kind }) => kind)].flatMap(([kind, same]): readonly Finding[] => {
     const [first] = same

@@ -21,7 +21,7 @@ const MIN_THROTTLED_MS = 3_000
  * succeeded.
  */
 const MIN_RETRIED_BATCHES = 10
-/** Only the worst clients get a finding of each kind. */
+/** The maximum number of clients reported for each kind of finding, worst first. */
 const MAX_CLIENTS = 3
 const SEE_LOG = 'The line "rejected a write" in the log of the broker has the details.'
 

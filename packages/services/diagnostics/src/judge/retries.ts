@@ -2,7 +2,9 @@ import { commandText, pluralize, roundedDurationText } from '@millrace/base'
 import type { WaitingRetries } from '@millrace/client/internal'
 import type { Finding } from '../finding.ts'
 
-/** A finding if the retries of a group wait because of an outage. Occasional retries are normal, and yield null. */
+/**
+ * Returns a finding if an outage is making a group's retries pile up. Occasional retries are normal, and yield null.
+ */
 export function diagnoseRetries(retries: WaitingRetries | undefined, nowMs: number): Finding | null {
   if (retries?.isOutage !== true) return null
   const { group, topic } = retries

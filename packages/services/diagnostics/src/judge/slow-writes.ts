@@ -114,7 +114,7 @@ function likelyCause(
   return fsyncs.some((own) => isSuspect(own) && standsOut(own, usual)) ? slowDisk(activity, waiting) : undefined
 }
 
-/** Returns whether these waits are more than twice as long as the usual ones, or slow more than twice as often. */
+/** Whether `own` has over twice the mean duration of the `usual` waits, or over twice their share of slow waits. */
 function standsOut(own: Waits, usual: readonly Waits[]): boolean {
   const total = sum(usual.map(({ count }) => count)) || 1
   const usualMs = sum(usual.map(({ count, meanMs }) => count * meanMs)) / total
@@ -217,7 +217,10 @@ function slowReplication(broker: number, links: readonly SlowLink[], activity?: 
   })
 }
 
-/** A quota cannot name an empty client id, so the command for such a client applies to its whole user. */
+/**
+ * Suggests a quota for a client. If its client ID is empty, the quota applies to its user, because quotas cannot name
+ * an empty ID.
+ */
 function limitText(client: ClientName, setting: string): string {
   const whom = client.clientId === '' ? `all clients of user ${client.user} together` : 'it'
   return `${whom}: ${quotaCommand(client, setting)}`

@@ -6,7 +6,10 @@ import { queryBroker, PeriodicTask, type RefreshContext } from './refresh-contex
 import { diagnoseUpgrade } from '../judge/upgrade.ts'
 
 const MINUTE_MS = 60_000
-/** Brokers serve the first request from memory, so after this timeout the cluster is considered unreachable. */
+/**
+ * The timeout of a refresh's first request. Brokers serve it from memory, so a timeout means that the cluster is
+ * unreachable.
+ */
 const FIRST_CALL_MS = 5_000
 
 /** Reads and tracks the cluster's identity, brokers and disks. */
@@ -29,7 +32,7 @@ export class BrokersReader {
     return this.brokers.filter(({ fenced }) => !fenced).map(({ id }) => id)
   }
 
-  /** Rejects if the cluster does not respond. */
+  /** Refreshes the cluster and broker data. Rejects if the cluster does not respond. */
   async refresh(context: RefreshContext): Promise<void> {
     const { admin, limits, world } = context
     const { clusterId, brokers, controllerId } = await admin.describeCluster({

@@ -4,7 +4,7 @@ import type { Finding } from '../finding.ts'
 export class FindingTracker {
   private since: ReadonlyMap<string, number | null> | null = null
 
-  /** The findings with the time at which they began, as far as it is known. */
+  /** Returns the findings with their start times filled in, where known. */
   withStartTimes(findings: readonly Finding[], nowMs: number): readonly Finding[] {
     const since = new Map<string, number | null>()
     const dated = findings.map((finding) => {

@@ -40,8 +40,8 @@ export async function findFirstRecords(
     .map(async (tracker) => [tracker, await fetchReportedLag(tracker, nodes)] as const)
   const reported = new Map(await Promise.all(answers))
   for (const [at, { tracker, position }] of asked.entries()) {
-    // This group was over the limit of coordinator queries. Leave it unchecked, so that the next refresh handles it
-    // early.
+    // The limit on coordinator queries was reached before this group. Leave it unchecked, so that the next refresh
+    // handles it early.
     if (denied.has(tracker) && !reported.has(tracker)) continue
     const { offset, state } = found[at] as FirstRecord
     tracker.recordFirstUnread(

@@ -8,11 +8,11 @@ import type { TopicTracker } from './topic-tracker.ts'
 
 const MINUTE_MS = 60_000
 const TREND_MS = 5 * MINUTE_MS
-/** The max number of markers expected at the end of a partition. */
+/** The maximum number of transaction markers expected at the end of a partition. */
 const MAX_MARKERS = 5
 /**
- * How soon to look up the first unread record again, by the last result. Even a record that was found may be compacted
- * away.
+ * The delay before the first unread record is looked up again, for each outcome of the last lookup. Even a found record
+ * is rechecked, because compaction may remove it.
  */
 const RECHECK_MS = { open: 0, denied: MINUTE_MS, found: 10 * MINUTE_MS }
 /**
@@ -86,7 +86,7 @@ export class GroupTracker {
     return [...(this.positions?.values() ?? [])].filter(({ unread }) => unread > 0)
   }
 
-  /** The partitions in which the group may have read everything, although its offset is not the end. */
+  /** Returns the partitions in which the group may be caught up even though its offset is below the end offset. */
   uncertainPositions(atMs: number): readonly TrackedPosition[] {
     return [...(this.positions?.values() ?? [])].filter(
       ({ unread, hasStayed, checkAtMs }) => unread > 0 && (unread <= MAX_MARKERS || hasStayed) && checkAtMs <= atMs,
@@ -215,7 +215,7 @@ export class GroupTracker {
   }
 }
 
-/** A start time is never in the future, even if the clock was set back. */
+/** Returns when a condition began, capped at `atMs` in case the clock was set back. */
 function since(knownMs: number | null, atMs: number): number {
   return Math.min(knownMs ?? atMs, atMs)
 }

@@ -186,8 +186,8 @@ async function endsAt(
   const topicPartitions = partitions.map(({ topic, partition }) => ({ topic, partition }))
   const found = await admin.partitionOffsets(topicPartitions, { timestamp }, limits)
   if (!found.includes(null)) return found
-  // Null can mean either no later record or no leader. Use the end offset only if the lookup still returns null after a
-  // leader has responded.
+  // A null offset means either that there is no later record or that there is no leader. So fetch the end offset, which
+  // proves that there is a leader, and use it only if a second lookup still returns null.
   const ends = await admin.partitionOffsets(topicPartitions, 'latest', limits)
   const again = await admin.partitionOffsets(topicPartitions, { timestamp }, limits)
   return found.map((offset, at) => offset ?? again[at] ?? ends[at] ?? null)

@@ -1,4 +1,4 @@
-// Finds out who uses topics that do not exist, for both the doctor and the console.
+// Finds the groups and clients that use nonexistent topics, for the doctor and the console.
 import { ErrorCode, isDeliveryTopic, isInternalTopic, NODE_USER, ownerOf, toChunks } from '@millrace/base'
 import { type Admin, BatchError, type CallOptions, type GroupDescription, KafkaError } from '@millrace/client'
 import type { MissingUse } from '../judge/missing-topics.ts'

@@ -72,8 +72,7 @@ export class OffsetHistory {
   }
 
   /**
-   * Whether the new sample can replace the last one, which adds nothing if it is in the middle of a rise or an idle
-   * period.
+   * Whether the new sample can replace the last one. A sample in the middle of a rise or an idle period is redundant.
    */
   private replacesLast({ offset, timeMs }: OffsetSample): boolean {
     const last = this.offsets.length - 1
@@ -101,7 +100,7 @@ export class OffsetHistory {
   private clear(): void {
     this.offsets = []
     this.times = []
-    // The ages of records before the new start can be queried from the brokers again.
+    // Allow older samples to be fetched from the brokers again.
     this.hasOlder = false
   }
 

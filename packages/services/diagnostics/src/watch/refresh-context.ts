@@ -96,7 +96,7 @@ export async function partialResults<T>(
   }
 }
 
-/** A message that ends with a command gets no full stop, so that the command can be copied. */
+/** Formats a message as a sentence. No period is added after a command, so that the command can be copied. */
 export function sentence(message: string): string {
   const end = message.includes('millrace acl add ') ? '' : '.'
   return `${message.charAt(0).toUpperCase()}${message.slice(1).replace(/\.$/, '')}${end}`

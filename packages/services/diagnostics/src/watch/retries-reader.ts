@@ -19,7 +19,7 @@ export function retrySchedules(topics: readonly TopicMetadata[]): ReadonlyMap<st
   return leaders
 }
 
-/** Asks the leaders of the schedules for the waiting retries, and returns them by retry topic. */
+/** Fetches the waiting retries from the leaders of the schedule topics, keyed by retry topic. */
 export async function readRetries(
   { client, gaps }: RefreshContext,
   topics: readonly TopicMetadata[],
@@ -47,8 +47,8 @@ export interface NodeRetries {
 }
 
 /**
- * Adds the messages of the last errors, which nodes do not report. A message stays null if the client may not read
- * the retry topic, or cannot within three seconds.
+ * Fills in the last error messages from the retry topics, because nodes do not report them. A message stays null if the
+ * read is denied or takes over three seconds.
  */
 export async function withErrorMessages(
   client: Client,

@@ -82,8 +82,8 @@ export class TopicTracker {
 
   recordSizes(sizes: TopicSizes, atMs: number): void {
     const before = this.sizeBefore
-    // `Math.abs` also resets the baseline if the clock was set back. Otherwise the growth would stay frozen until it
-    // caught up.
+    // `Math.abs` also resets the baseline if the clock was set back. Otherwise the growth would stay frozen until the
+    // clock caught up.
     if (before === null || Math.abs(atMs - before.atMs) > HOUR_MS) this.sizeBefore = { atMs, total: sizes.total }
     if (before !== null && atMs - before.atMs >= MINUTE_MS)
       this.growth = ((sizes.total - before.total) / (atMs - before.atMs)) * HOUR_MS

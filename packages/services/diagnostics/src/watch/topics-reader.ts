@@ -30,7 +30,7 @@ export class TopicsReader {
     })
   }
 
-  /** Rejects if the cluster does not respond. */
+  /** Reads the metadata of all topics. Rejects if the cluster does not respond. */
   private async readTopics({ admin, limits, slices }: RefreshContext): Promise<void> {
     const found = new Map<string, TopicTracker>()
     for await (const page of admin.topicPages(limits)) {
@@ -62,7 +62,7 @@ export class TopicsReader {
     }
   }
 
-  /** Leaders are queried one at a time, so that an unresponsive one delays and hides only its own partitions. */
+  /** Looks up offsets one leader at a time, so that an unresponsive leader affects only its own partitions. */
   private async offsetsAt(
     context: RefreshContext,
     offsetSpec: 'earliest' | 'latest',

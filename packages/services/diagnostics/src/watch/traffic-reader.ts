@@ -64,7 +64,7 @@ export class TrafficReader {
     this.isMissingRates = trackers.running.some((id) => trackers.brokers.get(id)?.writtenPerSecond === null)
   }
 
-  /** Reads at the next refresh, however long the last reading took. */
+  /** Forces a reading at the next refresh, however long the last reading took. */
   markDue(): void {
     this.periodicTask.markDue()
   }

@@ -2,9 +2,9 @@ import { MAX_TIMER_MS, TimeSlicer } from '@millrace/base'
 
 /** The clocks and timers of a watch. */
 export interface WatchWorld {
-  /** Milliseconds of a monotonic clock. */
+  /** The current time on a monotonic clock, in milliseconds. */
   now(): number
-  /** Epoch milliseconds. */
+  /** The current time in epoch milliseconds. */
   wallMs(): number
   /** Calls `run` once after `ms`, and returns a function that cancels it. The timer does not keep the process alive. */
   after(ms: number, run: () => void): () => void

@@ -29,7 +29,7 @@ test('clients, the doctor and the console report a deleted topic that is in use,
   await producer.send({ topic: 'orders', value: 'first' })
   await expect.poll(() => handled.mock.calls.length, WAIT).toBe(3)
   expect(await check()).toMatchObject([{ severity: 'ok' }])
-  // A topic is not missing merely because a list lacks it.
+  // A topic must not be reported as missing just because the topic listing omits it.
   expect(await findWaitingGroups(admin, ['billing'], { listed: new Set() })).toEqual([])
 
   await admin.deleteTopic('orders')

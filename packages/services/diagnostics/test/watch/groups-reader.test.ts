@@ -15,7 +15,7 @@ it.each([1, 2, 3, Infinity])('old records keep their age if their leader is miss
       offsetsOfAll: async () => [[{ topic: 't', partition: 0, offset: 5 }]],
     },
     firstRecords: async () => [],
-    // All records are younger than two days, and most of them older than one.
+    // Simulate records that are all less than two days old, and mostly more than one day old.
     partitionOffsets: async (asked: readonly unknown[], at: string | { timestamp: number }) => {
       const offset = typeof at === 'string' ? 100 : at.timestamp < NOW - 2 * DAY ? 0 : 99
       return asked.map(() => (lost-- > 0 ? null : offset))

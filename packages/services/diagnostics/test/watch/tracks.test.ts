@@ -24,7 +24,7 @@ const committed = (partition: number, offset: number): CommittedOffset => ({
   metadata: '',
 })
 
-/** A group with members that reads 100 records a minute from each partition, as long as `reads` allows it. */
+/** Simulates a group that reads 100 records a minute from each partition whenever `reads` returns true. */
 function simulate(minutes: number, reads: (partition: number, minute: number) => boolean) {
   const listing: GroupListing = { groupId: 'g', protocolType: 'consumer', state: 'Stable', type: 'consumer' }
   const group = new GroupTracker(listing)

@@ -58,8 +58,8 @@ export class BacklogThrottle {
 const OUTAGE_MS = 5_000
 
 /**
- * Separates a copy's backlog from new records at the source. Only the backlog is throttled: otherwise the copy of a
- * busy topic would never catch up.
+ * Distinguishes a mirror's backlog from newly produced records. Only the backlog is throttled, or the mirror of a busy
+ * topic would never catch up.
  */
 export class Backlog {
   /** Whether the partition is currently copying its backlog. */

@@ -39,7 +39,10 @@ export interface CopiedPartition extends TopicPartition {
 export interface CopyStatus extends TopicPartition {
   readonly source: string
   readonly state: 'copying' | 'in step' | 'stopped'
-  /** The end offset of the mirror. `sourceEnd` is the source's at its last response, or null before the first. */
+  /**
+   * The mirror's end offset. `sourceEnd` is the end offset that the source last reported, or null before its first
+   * response.
+   */
   readonly endOffset: number
   readonly sourceEnd: number | null
   /**

@@ -17,8 +17,8 @@ export class Losses {
   private deleted: { readonly from: number; readonly to: number; readonly count: number } | null = null
   private mayLackTombstones = false
   /**
-   * The first offset of a transaction that has ended at the source, but for whose marker the mirror has no free offset.
-   * Null if there is none.
+   * The first offset of a transaction that has ended at the source, but stays open in the mirror because no offset is
+   * free for its marker. Null if there is none.
    */
   withoutMarker: number | null = null
 

@@ -16,7 +16,7 @@ import { gaps } from './take-batches.ts'
 
 type Log = Pick<CopiedPartition, 'logStart' | 'endOffset' | 'batchAt' | 'openTransactions'>
 
-/** What the source reports about the open transactions of a copy. */
+/** What the source reports about a mirror's open transactions. */
 interface Source {
   readonly logStart: number
   hasRecords(transaction: OpenTransaction): Promise<boolean>
@@ -106,15 +106,15 @@ interface Lost {
   /** The index of the producer's next batch. */
   readonly before: number
   /**
-   * Whether the producer's next batch is a commit marker. It commits nothing that the source still has, so the abort
-   * marker can replace it.
+   * Whether the producer's next batch is a commit marker. If so, the abort marker can replace it, because the source no
+   * longer has any record that it would commit.
    */
   readonly isCommit: boolean
 }
 
 /**
- * Places abort markers in the gaps. If a gap is too short for all, priority goes to transactions with no commit marker
- * to replace, and then to the one whose producer writes again first.
+ * Inserts abort markers into the gaps. If a gap cannot hold them all, transactions without a commit marker to replace
+ * come first. Ties go to the producer that writes again soonest.
  */
 function withAborts(
   batches: readonly Uint8Array[],

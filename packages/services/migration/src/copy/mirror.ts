@@ -19,7 +19,7 @@ export interface MirrorDeps {
   readonly partitions: () => Iterable<CopiedPartition>
   /** Returns the current read limit for all mirror partitions together, which may be infinite. */
   readonly bytesPerSecond: () => number
-  /** Whether the copies must yield to clients of this cluster now. */
+  /** Whether mirroring must currently yield to this cluster's clients. */
   readonly isThrottled: () => boolean
 }
 

@@ -72,7 +72,10 @@ export class PartitionCopy {
   private sourceStart = 0
   private sourceEnd: number | null = null
   private caughtUpMs: number
-  /** Like `caughtUpMs`, but also inferred from the log, so it covers the time before this node became leader. */
+  /**
+   * When the mirror was last known to be caught up. Unlike `caughtUpMs`, it is also inferred from the log, so it covers
+   * the time before this node became leader.
+   */
   private knownCaughtUpMs: number
   private uncommitted = { bytes: 0, end: 0 }
   private emptyResponses = { count: 0, highWatermark: -1 }
@@ -155,8 +158,8 @@ export class PartitionCopy {
     await this.write(whole)
     if (batches.length > 0) this.lastTaken = { endOffset: to, sourceEpoch }
     this.losses.recordDeleted(endOffset, Math.min(response.logStart, local.endOffset))
-    // A large batch can fill the whole validation response. In that case, accept the epoch of the batch that was
-    // waiting for validation.
+    // The validation response has no new batches if one large batch filled it. In that case, accept the leader epoch
+    // that triggered the validation.
     this.sourceEpoch = (batches.length === 0 ? this.nextEpoch : null) ?? sourceEpoch
     this.nextEpoch = nextEpoch
     if (nextEpoch !== null || response.highWatermark < endOffset) this.isValidated = false
@@ -192,7 +195,10 @@ export class PartitionCopy {
     return response
   }
 
-  /** Compares the last batch with the source, which may have lost it in an election, or may be another cluster. */
+  /**
+   * Checks that the source still has the mirror's last batch. The source may have lost it in an election, or may now be
+   * a different cluster.
+   */
   private async validateEnd(): Promise<StoredBatches | null> {
     const { local } = this
     // Wait for replication first, because a new leader's records above the high watermark may still be replaced.
@@ -333,7 +339,8 @@ export class PartitionCopy {
 
   /**
    * Decides whether an empty response means that compaction has removed all records from `offset` on. A slow source
-   * also responds with nothing, so this requires several empty responses with the same end, and no record known there.
+   * also returns empty responses. So this requires several of them with the same high watermark, and no known record in
+   * that range.
    */
   private async hasNothingFrom(offset: number, { wasFirst, highWatermark }: StoredBatches): Promise<boolean> {
     if (!this.local.isCompacted) return false

@@ -9,7 +9,7 @@ export function otherRecordsAt(offset: number): CopyStopped {
   return new CopyStopped(`the source has other records at offset ${offset} than were copied`)
 }
 
-/** Throws if a batch of the source was corrupted in transit. It is fetched again. */
+/** Throws if a source batch was corrupted in transit, so that it is fetched again. */
 export function checkCrc(batch: Uint8Array): void {
   if (!crcMatches(batch, 0)) throw new Error(`the batch at offset ${baseOffset(batch, 0)} does not match its CRC`)
 }

@@ -9,7 +9,7 @@ interface Lookup {
   readonly response: Promise<readonly (number | null)[]>
 }
 
-/** Asks the source for offsets. Thousands of copies may begin at once, so their lookups are batched. */
+/** Looks up offsets at the source. Lookups are batched, because thousands of partitions may start mirroring at once. */
 export class SourceOffsets {
   private readonly admin: Pick<Client['admin'], 'partitionOffsets'>
   private readonly clock: ClientWorld

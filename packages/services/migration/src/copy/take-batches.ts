@@ -16,10 +16,10 @@ import {
 } from '@millrace/records'
 import { checkCrc, CopyStopped } from './problems.ts'
 
-/** Where a copy ends. */
+/** The end of a mirror partition's log. */
 export interface CopiedEnd {
   readonly endOffset: number
-  /** The leader epoch of the last batch at the source; null if the next batch may have any. */
+  /** The source's leader epoch for the last copied batch, or null to accept any epoch next. */
   readonly sourceEpoch: number | null
 }
 

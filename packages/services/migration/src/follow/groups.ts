@@ -37,7 +37,7 @@ export async function copyableGroups({ admin }: Client): Promise<readonly GroupL
   return (await admin.groups.list({ types: GROUPS_WITH_OFFSETS })).filter((group) => !isUnnamed(group))
 }
 
-/** Tells the operator what `copyableGroups` leaves out; null if nothing. */
+/** Returns a note for the operator about the groups that `copyableGroups` skips, or null if it skips none. */
 export async function skippedGroupsNote({ admin }: Client): Promise<string | null> {
   const groups = await admin.groups.list({ types: GROUPS_WITH_OFFSETS })
   return groups.some(isUnnamed) ? `${UNNAMED_GROUP.problem} ${UNNAMED_GROUP.fix}` : null
@@ -70,8 +70,8 @@ export class TargetOffsets {
   }
 
   /**
-   * Whether this partition's offset is still copied from the source. That stops once a client commits it here, and for
-   * the whole topic once the group's members read it here.
+   * Whether this partition's offset is still copied from the source. Copying stops for a partition once a client
+   * commits its offset here, and for a whole topic once the group consumes it here.
    */
   follows(topicPartition: PartitionId): boolean {
     const offset = this.get(topicPartition)

@@ -47,7 +47,7 @@ export class MetadataSync {
     this.timer = this.schedulePoll(GROUPS_MS)
   }
 
-  /** What has failed at the last poll; null if nothing has. */
+  /** The problems of the last poll, or null if it succeeded. */
   get problem(): string | null {
     return this.problems.size === 0 ? null : [...this.problems.values()].join('; ')
   }

@@ -7,12 +7,12 @@ export interface Translated {
   readonly settings: ReadonlyMap<string, string>
   /** The settings that were explicitly set at the source, but are unknown or have no effect here. */
   readonly ignored: readonly string[]
-  /** Values that this cluster does not accept, each with what the copy gets instead. */
+  /** The values that this cluster rejects, each with the replacement used for the mirror topic. */
   readonly replaced: readonly string[]
 }
 
 /**
- * Settings that each cluster keeps for itself: the mirror settings, the scheduler switch for a cutover, and replication
+ * Matches the settings that are never copied: the mirror settings, the scheduler switch for a cutover, and replication
  * throttles, which name brokers.
  */
 const OWN = /^mirror\.|^scheduler\.enable$|\.replication\.throttled\.replicas$/

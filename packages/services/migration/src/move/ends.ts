@@ -4,7 +4,7 @@ import { deniedTopics } from '../authorization.ts'
 import { readClusterId, otherCluster } from './identity.ts'
 import type { MovedTopic } from './moved-topics.ts'
 
-/** A partition of a copy, or of its source. */
+/** A partition of a mirror topic or of its source. */
 export interface MovedPartition {
   readonly topic: MovedTopic
   readonly partition: number

@@ -37,9 +37,11 @@ const SHARE_GROUP =
   'the progress of a share group is not copied: set its start offsets at the source, then delete it here'
 
 /**
- * Fails a migration back: the source gets the records written here since the promotion, and the offsets of the migrated
- * groups. No producer may write to the source meanwhile. Safe to rerun, even after the producers have moved back, as
- * long as the source has the last record from here. `topics` must include the related topics; see `withRelated`.
+ * Reverses a migration by copying the records written since the promotion, and the migrated groups' offsets, back to
+ * the source. No producer may write to the source meanwhile.
+ *
+ * It is safe to rerun, even after producers have moved back, as long as the source has this cluster's last record.
+ * `topics` must include the related topics; see `withRelated`.
  */
 export async function failBack(
   { source, target }: { readonly source: Client; readonly target: Client },
@@ -150,8 +152,8 @@ class Failback implements FailbackResult {
   }
 
   /**
-   * Whether the record at an offset after the promotion is known to have been copied back. The caller has found no
-   * difference there, but that proves nothing if one side lacks the record.
+   * Whether the record at `offset`, written after the promotion, is known to have been copied back. The caller's
+   * comparison cannot show this if one side no longer has the record.
    */
   private async wasCopiedBack(moved: MovedPartition, offset: number): Promise<boolean> {
     const { readers } = this.deps
@@ -213,8 +215,8 @@ class Failback implements FailbackResult {
         commit.offset,
       ]),
     )
-    // Skip offsets that were only copied from the source: the source's own offset is newer, even if it is lower. Copy
-    // them back only if they have expired there.
+    // Skip offsets that were merely mirrored from the source, whose own offset is more recent even if it is lower. Copy
+    // them back only if they have expired at the source.
     const own = all.filter(
       (commit) => !here.follows(commit) || !there.has(`${names.get(commit.topic)}/${commit.partition}`),
     )

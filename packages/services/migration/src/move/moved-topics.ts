@@ -41,7 +41,7 @@ export function isCopyable({ name, internal }: TopicMetadata): boolean {
   return !internal || isDeliveryTopic(name)
 }
 
-/** All topics of the cluster that were or are copied, sorted by name. */
+/** Lists the cluster's current and promoted mirror topics, sorted by name. */
 export async function movedTopics(client: Client): Promise<readonly MovedTopic[]> {
   const topics = (await client.admin.listTopics()).filter(isCopyable)
   return (await withSettings(client, topics)).flatMap(({ name, topicId, partitions, settings }) => {
@@ -74,7 +74,7 @@ export function offsetsText(offsets: readonly (number | null)[]): string {
 
 function parseOffsets(text: string, partitions: number): readonly (number | null)[] {
   const parts = text.trim().split(',')
-  // A partition that was added after the promotion has nothing from the source.
+  // Use offset 0 for partitions added after the promotion, since none of their records came from the source.
   const added = text.trim() === '' ? '' : '0'
   return Array.from({ length: partitions }, (_, at) => parts[at] ?? added).map((offset) =>
     offset === '' ? null : Number(offset),

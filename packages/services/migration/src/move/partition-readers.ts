@@ -18,7 +18,7 @@ import type { MovedTopic } from './moved-topics.ts'
 
 export type Sleep = (ms: number) => Promise<unknown>
 
-/** A record, with what its batch says about it. */
+/** A record with the attributes of its batch. */
 export interface StoredRecord extends BatchRecord {
   readonly kind: 'plain' | 'in a transaction' | 'marker'
   readonly hasBrokerTime: boolean
@@ -72,7 +72,7 @@ export class PartitionReaders implements Disposable {
     return isSameRecord(theirs, ours, moved.topic)
   }
 
-  /** Whether the copy has a record at this offset, and the source has none any more. */
+  /** Whether the mirror has a record at this offset that the source no longer has. */
   async isGoneAtSource(moved: MovedPartition, offset: number): Promise<boolean> {
     if (offset < 0) return false
     const [theirs, ours] = await Promise.all([this.source(moved).recordAt(offset), this.own(moved).recordAt(offset)])
@@ -154,7 +154,7 @@ export function storedRecords(batch: Uint8Array): readonly StoredRecord[] {
 }
 
 export function isSameRecord(theirs: StoredRecord, ours: StoredRecord, { isPromoted }: MovedTopic): boolean {
-  // A source that uses log append time assigns new timestamps to the records that are copied back.
+  // Ignore timestamps if the source uses log append time, because it assigns new ones to records that are copied back.
   const hasOwnTime = isPromoted && theirs.hasBrokerTime
   return (
     theirs.offset === ours.offset &&

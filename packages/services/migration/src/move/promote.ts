@@ -45,7 +45,7 @@ export interface Promotion {
   readonly promoted: readonly string[]
   /** Groups that resume here at the offsets of the source. */
   readonly groups: readonly string[]
-  /** What has failed without preventing the promotion, such as the copy of quotas; null if nothing has. */
+  /** A description of failures that did not block the promotion, such as copying quotas, or null. */
   readonly note: string | null
   /** Set if the topics were promoted but the command must be run again. `note` says why. */
   readonly isUnfinished?: true
@@ -102,8 +102,8 @@ async function promoteCopies(move: Move, options: PromoteOptions): Promise<Promo
     const { blocking, note } = classifyProblems(await checkAccess(clusters), ignoresAclErrors)
     return { ...NOTHING, problems: [...problems, ...blocking], note: joinNotes(skipped, note) }
   }
-  // Copy ACLs only after the checks, which catch a wrong source unless its topics are empty. ACLs from a wrong source
-  // would stay here forever.
+  // Copy ACLs only after the checks above, because ACLs from a wrong source would stay here forever. The checks detect
+  // a wrong source unless its topics are empty.
   const { blocking, note } = classifyProblems((await copyAccess(clusters)).problems, ignoresAclErrors)
   if (blocking.length > 0) return { ...NOTHING, problems: blocking, note }
   const { copied, failed } = await copyLastOffsets(clusters)
@@ -117,8 +117,8 @@ async function promoteCopies(move: Move, options: PromoteOptions): Promise<Promo
 }
 
 /**
- * Splits access problems into blocking ones and a note. They matter because ACLs and quotas are no longer copied after
- * the last promotion.
+ * Splits the problems with ACLs and quotas into those that block the promotion and a note about the rest. They cannot
+ * be left for later, because copying ends with the last promotion.
  */
 function classifyProblems(
   problems: readonly AccessProblem[],
@@ -273,7 +273,7 @@ function orphanProblems({ orphans }: Ends): readonly string[] {
 function partitionProblems(now: PartitionEnds, before: number | null, stable: number | null): readonly string[] {
   const { source, own } = now
   const name = movedPartitionName(now)
-  // The first poll needs a result too, or a producer that is still writing could not be detected.
+  // Require an end offset from both polls, or a producer that is still writing would go undetected.
   if (source === null || before === null || stable === null) return [`${name} has no leader at the source`]
   if (own === null) return [`${name} has no leader here, or was not created yet`]
   if (source > before) return [`${name}: a producer still writes to the source`]

@@ -1,5 +1,5 @@
-// A scheduled record must be delivered by exactly one cluster. The nodes never deliver while a topic or its schedule is
-// a mirror. These checks make sure that the other cluster has stopped before that changes.
+// A scheduled record must be delivered by exactly one cluster. Nodes never deliver while a topic or its schedule is a
+// mirror. These checks ensure that one cluster has stopped delivering before the other starts.
 import { isRetryTopic, ownerOf, scheduleTarget } from '@millrace/base'
 import { type Client, retryTopic } from '@millrace/client'
 import { parseBoolean } from '@millrace/settings'
@@ -9,11 +9,11 @@ import { relatedPairs } from './related-topics.ts'
 import { hasMembers } from './status.ts'
 
 const ENABLE = 'scheduler.enable'
-/** The group of `millrace scheduler`. It does not show which topics its members serve. */
+/** The consumer group of `millrace scheduler`. Describing it does not reveal which topics its members serve. */
 const SCHEDULER_GROUP = 'millrace-scheduler'
 /**
- * A longer schedule is assumed to have waiting records instead of being read in full, because producers are stopped
- * during this check.
+ * The most records to read from a schedule. A longer one is assumed to have waiting records, because producers are
+ * stopped during this check.
  */
 const MAX_READ_RECORDS = 200_000
 
@@ -22,7 +22,7 @@ export function schedulerCommand(topic: string, enable: 'true' | 'false'): strin
   return `millrace topic alter ${topic} --config ${ENABLE}=${enable}`
 }
 
-/** Finds what could deliver or schedule records at the source after the promotion of these copies. */
+/** Finds anything that could still deliver or schedule records at the source after these mirrors are promoted. */
 export async function checkSourceSchedulers(
   source: Client,
   topics: readonly MovedTopic[],
@@ -158,8 +158,8 @@ type SchedulerState = 'nodes' | 'process' | 'stopped' | 'unknown'
 async function schedulerState({ admin }: Client, schedule: string): Promise<SchedulerState> {
   const setting = toValueMap(await admin.topicConfigs(scheduleTarget(schedule) as string)).get(ENABLE)
   if (setting !== undefined) return parseBoolean(setting) ? 'nodes' : 'stopped'
-  // Millrace omits the setting unless it is overridden. It can still be recognized, because only Millrace marks
-  // schedule topics as internal.
+  // Millrace omits the setting unless it is overridden. Detect a Millrace cluster by its marking of schedule topics as
+  // internal.
   if ((await admin.describeTopic(schedule)).internal) return 'nodes'
   const groups = await admin.groups.list()
   return groups.some((group) => group.groupId === SCHEDULER_GROUP && hasMembers(group)) ? 'process' : 'unknown'

@@ -22,7 +22,7 @@ export interface StartResult {
   readonly known: readonly string[]
   readonly refused: readonly { readonly topic: string; readonly problem: string }[]
   /**
-   * The source topics that were skipped because their names start with `__` or `_confluent` and no pattern does.
+   * The source topics that were skipped because they start with `__` or `_confluent`, and no pattern has that prefix.
    * Undefined if there are none.
    */
   readonly leftOut?: readonly string[]
@@ -44,8 +44,8 @@ const UNKNOWN = 'the source has no such topic, or it holds the state of its brok
 const CHUNK_SIZE = 200
 
 /**
- * Creates a copy for each topic. The brokers then begin to copy records, ACLs and quotas. Idempotent: existing copies
- * stay. Throws if the brokers copy from another cluster.
+ * Creates a mirror for each topic, after which the brokers start copying records, ACLs and quotas. Existing mirrors are
+ * kept, so the call is idempotent. Throws if the brokers are configured with a different source.
  */
 export async function startMove(
   source: Client,
@@ -82,7 +82,7 @@ export function isCopyOf(copy: MovedTopic | undefined, topic: TopicWithSettings,
   return copy.sourceId === topic.topicId || copy.sourceId === ZERO_UUID
 }
 
-/** A topic of the source, and the name of its copy. */
+/** A source topic and the name of its mirror. */
 export interface NewCopy {
   readonly topic: TopicWithSettings
   readonly name: string
@@ -166,7 +166,7 @@ export function maxReplicas(topics: readonly TopicWithSettings[]): number {
  * restart keeps its ID.
  */
 async function raiseProducerIds(source: Client, target: Client): Promise<void> {
-  // Managed services refuse to show the settings of their brokers.
+  // Fall back to a default for the source, because managed services hide their broker settings.
   const [theirs, own] = await Promise.all([
     readFirstProducerId(source).catch(() => DEFAULT_FIRST_ID),
     readFirstProducerId(target),

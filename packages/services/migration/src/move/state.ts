@@ -25,7 +25,7 @@ export interface CopyState extends Pick<MovedTopic, 'name' | 'source' | 'partiti
   readonly warnings: readonly string[]
 }
 
-/** The state of all copies. */
+/** The state of all mirror topics. */
 export interface MigrationState {
   readonly copies: readonly CopyState[]
   /** The progress of each group, or null if the source was not queried. */
@@ -81,12 +81,13 @@ function copyState(topic: Topic, led: readonly CopyStatus[]): CopyState {
   const found = { ...copy, missing, behindMs, problems }
   if (led[0]?.state === 'stopped') return { ...found, state: 'stopped' }
   if (missing === null) return { ...found, state: 'unknown' }
-  // Also accept the leaders' view, because `missing` never reaches 0 while producers are writing.
+  // The mirror also counts as caught up if all its leaders say so, because `missing` never reaches 0 while producers
+  // are writing.
   const isInStep = topic.missing === 0 || (led.length >= partitions && led.every(({ state }) => state === 'in step'))
   return { ...found, state: isInStep && problems.length === 0 ? 'in step' : 'copying' }
 }
 
-/** Everything that is wrong, as sentences. */
+/** Returns all problems of the migration, as sentences. */
 export function listProblems({ copies, groups, problems }: MigrationState): readonly string[] {
   const ofGroups = (groups ?? []).flatMap(({ group, problem }) =>
     problem === undefined ? [] : `Group ${group}: ${problem}`,

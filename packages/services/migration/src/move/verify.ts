@@ -34,7 +34,7 @@ export interface VerifyOptions {
 }
 
 const CONCURRENCY = 4
-/** How many polls a mirror has to catch up with its source's end offset, in case the topic is being written to. */
+/** How many times to poll for a mirror to reach its source's end offset, in case the topic is being written to. */
 const MAX_POLLS = 20
 const POLL_MS = 250
 
@@ -161,8 +161,8 @@ class Comparison {
     const differing = new Set([...theirs].flatMap(([key, value]) => (ours.get(key) === value ? [] : [key])))
     for (const key of ours.keys()) if (!theirs.has(key)) differing.add(key)
     if (differing.size === 0) return null
-    // A side with a newer value beyond the compared range may have compacted the compared one away, even during the
-    // read. It may then show an older value or none. Any other difference is real.
+    // Tolerate an older or missing value on a side that has a newer value beyond the compared range. Compaction may
+    // have removed the compared value there, even during the read. Any other difference is real.
     const isOlder = (one: typeof ours, other: typeof ours, key: string): boolean =>
       Number.parseInt(one.get(key) ?? '-1', 10) < Number.parseInt(other.get(key) ?? '-1', 10)
     for await (const record of readCommitted(source, sourcePartition(moved), this.end))
@@ -253,7 +253,7 @@ function isSameBatch(one: Uint8Array, other: Uint8Array): boolean {
   )
 }
 
-/** Goes through a range of a partition, by batches or by records. */
+/** Iterates over an offset range of a partition, by batch or by record. */
 class Cursor {
   private readonly batches: AsyncIterator<Uint8Array, void>
   private readonly range: { readonly start: number; readonly end: number }

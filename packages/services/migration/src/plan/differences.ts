@@ -5,7 +5,7 @@ import { toValueMap } from '../move/moved-topics.ts'
 import { noteForNames, attentionNote, type PlanNote } from './notes.ts'
 import type { SourceView } from './source.ts'
 
-/** The source, and the settings of a broker of this cluster. */
+/** What is known about the source, plus the settings of one broker of this cluster. */
 interface Compared extends SourceView {
   readonly here: Properties
   readonly prefix: string

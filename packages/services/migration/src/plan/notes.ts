@@ -18,7 +18,7 @@ export function attentionNote(message: string, fix: string | null = null): PlanN
   return { kind: 'attend', message, fix }
 }
 
-/** A note whose message lists these names; none if there are no names. */
+/** Returns a note that lists these names, or no note if the list is empty. */
 export function noteForNames(names: readonly string[], note: (list: string) => PlanNote): readonly PlanNote[] {
   if (names.length === 0) return []
   const more = names.length - MAX_NAMED

@@ -31,8 +31,8 @@ const BYTES_PER_SECOND = 30_000_000
 const NOTHING = { topics: 0, partitions: 0, bytes: null, seconds: null }
 
 /**
- * Finds out what will be copied, how long it takes, and what will not arrive or will work in another way. Changes
- * nothing.
+ * Plans a migration without changing anything: what will be copied, how long it will take, and what will be missing or
+ * behave differently.
  */
 export async function planMove(
   source: Client,

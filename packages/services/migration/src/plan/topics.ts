@@ -161,7 +161,10 @@ async function formatAt(reader: BatchReader, position: BatchPosition, mayBeEmpti
   return 'unknown'
 }
 
-/** `seconds` is how long the copy takes, and `here` has the settings of a broker of this cluster. */
+/**
+ * Returns notes about topic settings that affect the migration. `seconds` is the estimated copy time, and `here` holds
+ * the settings of one broker of this cluster.
+ */
 export function checkSettings(
   topics: readonly TopicWithSettings[],
   { seconds, here }: { readonly seconds: number; readonly here: Properties },

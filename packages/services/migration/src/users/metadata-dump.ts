@@ -102,7 +102,7 @@ async function* readLines(file: string): AsyncGenerator<string, void, undefined>
   for await (const chunk of createReadStream(file) as AsyncIterable<Buffer>) {
     decoder ??= new TextDecoder(utf16OfText(chunk) ?? 'utf-8')
     const text = rest + decoder.decode(chunk, { stream: true })
-    // The next chunk may begin with the LF of a CR LF.
+    // Hold back a trailing CR, because its LF may be in the next chunk.
     const end = text.endsWith('\r') ? text.length - 1 : text.length
     const lines = textLines(text.slice(0, end))
     rest = (lines.pop() ?? '') + text.slice(end)

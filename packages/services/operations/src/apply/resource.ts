@@ -12,7 +12,8 @@ export const HIDDEN = '[hidden]'
  */
 export const PHASES = [
   'create topics',
-  // min.insync.replicas rises after replicas are added, and falls before they are removed.
+  // Order these phases so that min.insync.replicas is raised after replicas are added, and lowered before they are
+  // removed.
   'add replicas',
   'configure topics',
   'remove replicas',
@@ -78,7 +79,8 @@ export interface Planning {
   readonly updateSecrets: boolean
   readonly rotatePasswords: readonly string[]
   /**
-   * Whether to rewrite literal values of the file that the cluster hides. Hidden values never count as a difference.
+   * Whether to rewrite the file's literal values for settings that the cluster hides. Hidden values never count as a
+   * difference.
    */
   readonly rewriteHidden: boolean
   readonly problems: Problems

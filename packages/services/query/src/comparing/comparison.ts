@@ -19,7 +19,7 @@ export const OPERATORS: Readonly<Record<string, Operator>> = {
   '>=': '>=',
 }
 
-/** Notified of a comparison that is probably not what its author meant. The message is built lazily. */
+/** Called for a comparison that is probably not what the user meant. The message is built lazily. */
 export type OnWarning = (
   sentence: () => string,
   kind:
@@ -120,14 +120,14 @@ function compareTexts(a: string, b: string, { onWarning, isEquality }: CompareCo
   const left = spelledKey(a)
   const right = left === null ? null : spelledKey(b)
   if (left !== null && right !== null) return compareKeys(left, right)
-  // JavaScript compares UTF-16 code units, and SQLite compares UTF-8 bytes.
+  // Compare as UTF-8 bytes, like SQLite. JavaScript's UTF-16 order differs for characters above U+FFFF.
   if (!isEquality && /[\u{10000}-\u{10ffff}]/u.test(a + b)) return Buffer.compare(Buffer.from(a), Buffer.from(b))
   return compareKeys(a, b)
 }
 
 /**
- * Returns the `numberKey` of a text, with the text appended if its spelling is not canonical. Nothing is appended for a
- * number that is held as text only because of its length.
+ * Returns the `numberKey` of numeric text. A non-canonical spelling such as "1.10" is appended, so that it differs from
+ * "1.1". Nothing is appended for a number that is text only because of its length.
  */
 function spelledKey(text: string): string | null {
   const key = numberKey(text)

@@ -14,12 +14,11 @@ export function textOrBytes(bytes: Uint8Array): string | Uint8Array {
   return text === null || /[\0-\x08\x0e-\x1a\x1c-\x1f]/.test(text) ? bytes : text
 }
 
-/** Returns null if the bytes are not valid UTF-8. */
+/** Decodes UTF-8, or returns null if the bytes are invalid. */
 export function decodeUtf8(bytes: Uint8Array): string | null {
   return isUtf8(bytes) ? asBuffer(bytes).toString() : null
 }
 
-/** How bytes are shown where only text is possible: two hexadecimal digits for each. */
 export function hexText(bytes: Uint8Array): string {
   return asBuffer(bytes).toString('hex')
 }

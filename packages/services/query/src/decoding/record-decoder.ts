@@ -70,7 +70,10 @@ const PLAIN = {
 
 const NOTHING: PartValue = { value: null, form: 'none', error: null, source: null }
 
-/** Reads the keys and values of records: with the schema that a record names, else as JSON, as text, or as bytes. */
+/**
+ * Decodes record keys and values. It uses the record's schema if there is one, and otherwise tries JSON, then text,
+ * then raw bytes.
+ */
 export class RecordDecoder {
   private readonly chosen: Readonly<Record<RecordPart, DecoderName | null>>
   /** The schema decoders for keys and values. Each is null if a schemaless decoder was forced. */

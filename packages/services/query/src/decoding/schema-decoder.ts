@@ -25,8 +25,8 @@ const MAX_MISSING = 200
 const REFETCH_MS = 60_000
 
 /**
- * The byte lengths of a 64-bit integer and a UUID. With a leading zero byte, these appear to carry a schema ID, as do
- * all numbers from 2^24 to 2^56.
+ * The byte lengths of a 64-bit integer and a UUID. Such values look as if they carry a schema ID when their first byte
+ * is zero, as for all integers from 2^24 to 2^56.
  */
 const BINARY_LENGTHS: readonly number[] = [8, 16]
 
@@ -53,7 +53,7 @@ export class SchemaDecoder {
   private readonly lookups = new Map<string, SchemaLookup>()
   /** The time of the last lookup of each missing schema. */
   private readonly missing = new Map<string, number>()
-  /** The keys of `missing` are grouped here by the kind of record that named them. */
+  /** The keys of `missing`, grouped by the kind of record that referenced them. */
   private readonly missingByKind = new Map<string, Set<string>>()
   /** Why the last request to the registry failed. */
   private failure: string | null = null
@@ -181,7 +181,8 @@ export class SchemaDecoder {
     if (key === null) return type === null ? null : { schema: null, type, error: this.withoutSchema }
     const answer = this.lookups.get(cacheKey(key, record)) ?? this.notFetched(key, record)
     const mayBeBinary = type === null && BINARY_LENGTHS.includes(bytes.length) && schemaKeyOf(bytes, { part }) === key
-    // Keys are often binary. A value is more likely a corrupt record, unless the registry has no such schema.
+    // A key that cannot be decoded is probably plain binary data. A value is more likely corrupt, so it counts as
+    // binary only if the registry has no such schema.
     const isBinaryKey = mayBeBinary && part === 'key'
     if ('missing' in answer) {
       const isBinary = answer.isUnknown
@@ -221,7 +222,10 @@ function topicSubject({ topic, part }: FormatContext): string {
   return `${topic}-${part}`
 }
 
-/** The key includes the topic, because topics in different registry contexts can use one ID for different schemas. */
+/**
+ * Returns a schema's cache key. It includes the topic, because different registry contexts can use one ID for different
+ * schemas.
+ */
 function cacheKey(schema: SchemaKey, { topic }: ConsumedRecord): string {
   return `${schema} ${topic}`
 }

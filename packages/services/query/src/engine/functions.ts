@@ -208,7 +208,7 @@ function isRoundedAsText(value: SqlValue): boolean {
   return typeof value === 'number' && Number(value.toPrecision(15)) !== value
 }
 
-/** Returns a bigint, because SQLite would treat a JavaScript number as a double. */
+/** Converts a boolean to 1n or 0n. SQLite would treat a JavaScript number as a double. */
 function toSqlBoolean(isTrue: boolean): bigint {
   return isTrue ? 1n : 0n
 }
@@ -221,7 +221,7 @@ function toText(value: Scalar | Uint8Array): string {
   return typeof value === 'object' ? Buffer.from(value).toString() : String(displayValue(value))
 }
 
-/** Byte arrays sort after all other values. */
+/** Compares values when a byte array is involved. Byte arrays sort after all other values. */
 function orderWithBytes(a: Scalar | Uint8Array, b: Scalar | Uint8Array): number {
   if (typeof a !== 'object') return -1
   return typeof b === 'object' ? Buffer.compare(a, b) : 1

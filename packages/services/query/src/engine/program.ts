@@ -79,7 +79,7 @@ function raiseOomScore(): void {
   try {
     writeFileSync('/proc/self/oom_score_adj', '1000', { flag: 'r+' })
   } catch {
-    // The file exists only on Linux.
+    // Ignore the error, because the file exists only on Linux.
   }
 }
 
@@ -257,7 +257,7 @@ class Program {
   }
 }
 
-/** Keys and values are text, so that `key = 5` finds the key "5". */
+/** The column definitions of a topic's table. Keys and values are text, so that `key = 5` finds the key "5". */
 const TABLE = COLUMNS.map((name) => `${name} ${name === 'partition' || name === 'offset' ? 'integer' : 'text'}`).join()
 
 function asView(sql: string): string {

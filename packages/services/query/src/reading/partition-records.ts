@@ -43,8 +43,8 @@ export class PartitionRecords {
   /** The offset of the first record in this window that did not fit the budget. */
   private refused: number | null = null
   /**
-   * The `refused` offset of an earlier window. Later windows go at most halfway to it, so that they do not overflow
-   * again.
+   * The offset at which an earlier window exceeded the budget. Later windows extend at most halfway to it, so that they
+   * do not overflow again.
    */
   private crowded = Number.POSITIVE_INFINITY
 

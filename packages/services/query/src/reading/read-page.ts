@@ -113,7 +113,10 @@ interface PageSlice {
   readonly isFull: boolean
 }
 
-/** For a page around a time, `starts` are the offsets of that time. */
+/**
+ * Reads the records at the requested position. For a page centered on a time, `starts` holds each partition's offset at
+ * that time.
+ */
 async function readAt(
   client: Client,
   { at, count, maxBytes = BUDGETS.pageBytes, signal }: PageRequest,

@@ -207,7 +207,7 @@ export class ConditionParser {
   private path(): FieldPath {
     const path: (string | number)[] = []
     for (;;) {
-      // In `items.0` the tokens are `items` and `.0`.
+      // Handle an index such as `items.0`, which is tokenized as `items` and the number `.0`.
       if (this.next.kind === 'number' && this.next.text.startsWith('.')) {
         path.push(Number(this.next.text.slice(1)))
         this.at++

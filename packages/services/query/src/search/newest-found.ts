@@ -51,7 +51,7 @@ class PartitionFound {
     this.limits = limits
   }
 
-  /** The newest record is kept, however large it is. */
+  /** Adds a match. The newest match is always kept, however large it is. */
   add(record: ConsumedRecord): void {
     this.records.push(copyRecord(record))
     this.bytes += recordBytes(record)

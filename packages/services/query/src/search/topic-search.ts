@@ -22,7 +22,7 @@ export interface SearchOptions {
   readonly position?: SearchPosition | undefined
 }
 
-/** Where a search resumes: before these offsets. */
+/** The point at which a search resumes. It continues backwards from these offsets. */
 export interface SearchPosition {
   readonly topicId: string
   readonly before: Offsets
@@ -69,7 +69,7 @@ const TURN_MS = 15
 export class TopicSearch {
   private readonly options: SearchOptions
   private topicId = ''
-  /** The spans, newest first. Only the last can be fully read. Empty before the first run. */
+  /** The spans, newest first. All but the last still have unread offsets. Empty before the first run. */
   private spans: SearchSpan[] = []
   /** The end offset that the spans cover in each partition. */
   private readonly ends = new Map<number, number>()

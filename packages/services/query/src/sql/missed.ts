@@ -32,7 +32,7 @@ export async function missedNotes(
   ]
 }
 
-/** Detects records that were deleted before a following query could read them. */
+/** Detects records that were deleted before a query in follow mode could read them. */
 export class Skips {
   private readonly client: Client
   /** The offset after the last record, by partition. */

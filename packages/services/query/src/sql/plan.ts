@@ -149,8 +149,8 @@ async function planTopic(client: Client, topic: string, { bounds, pushdown, from
 }
 
 /**
- * Selects the partitions to read. Only these need a leader. A nonexistent partition is an error in the options, but
- * just matches nothing in the statement.
+ * Selects the partitions to read, which are the only ones that need a leader. Naming a nonexistent partition in the
+ * options is an error, whereas in the statement it just matches nothing.
  */
 function partitionsToRead(
   known: readonly number[],

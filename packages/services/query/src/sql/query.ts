@@ -73,7 +73,7 @@ function truncationNote({ topic, maxRecords, isFromStart }: TopicPlan): ResultNo
   return { kind: 'record-limit', message, topic, count: maxRecords }
 }
 
-/** In Node, a longer timer would fire at once. */
+/** The longest delay that Node's timers support. A longer one would fire at once. */
 const MAX_TIMER_MS = 2 ** 31 - 1
 
 function tooLong(maxMs: number): QueryLimitError {

@@ -40,7 +40,7 @@ export class RowWriter {
     this.parts = (['key', 'value'] as const).filter((part) => columns.has(part) || columns.has('error'))
   }
 
-  /** Rejects if the schema registry is unavailable: without it the result would be wrong. */
+  /** Converts records to rows. Rejects if the schema registry is unavailable, because the result would be wrong. */
   async write(records: readonly ConsumedRecord[]): Promise<readonly TopicRow[]> {
     const loading = this.decoder.prepare(records, this.parts)
     if (loading !== undefined) await loading

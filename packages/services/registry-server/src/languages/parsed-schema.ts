@@ -5,7 +5,7 @@ export { InvalidSchema, type ResolvedReference } from '@millrace/schema-model'
 export type SchemaType = 'AVRO' | 'PROTOBUF' | 'JSON'
 
 export interface Language {
-  /** Throws `InvalidSchema`, whose message says what is wrong and where. */
+  /** Parses a schema. Throws `InvalidSchema` with the problem and its location. */
   parse(schema: string, references: readonly ResolvedReference[]): ParsedSchema
 }
 
@@ -15,8 +15,8 @@ export interface ParsedSchema {
   /** The text for `normalize=true`, which is the same for equivalent schemas. */
   readonly normalized: string
   /**
-   * Returns the text that earlier releases stored for this schema. It may lack details, but finds the ID that producers
-   * already use.
+   * Returns the text that earlier releases stored for this schema. It may omit details, but is needed to find the ID
+   * that producers already use.
    */
   legacyText(isNormalized: boolean): string
   /** The name of the schema's record or message, or null if it has none. */

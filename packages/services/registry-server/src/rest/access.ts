@@ -40,7 +40,7 @@ export interface RegistryAccess {
   authenticate(source: RequestSource): Promise<RegistryUser>
 }
 
-/** The subjects `orders-key` and `orders-value` belong to the topic `orders`. */
+/** Returns a subject's topic, such as `orders` for `orders-key` or `orders-value`. */
 function topicOf(name: string): string {
   return name.replace(/-(?:key|value)$/, '')
 }
@@ -167,8 +167,8 @@ export class Permissions {
   readonly sees = (subject: string): boolean => this.has('DESCRIBE', subject)
 
   /**
-   * Whether the user may read this version. Access to a schema includes its references, without which it is unusable.
-   * But a deleted schema grants no access to a newer version that has reused the subject and number of its reference.
+   * Whether the user may read this version, either directly or because a readable schema references it. A deleted
+   * schema's reference does not count if that subject and version number have since been reused.
    */
   readonly reads = (requested: SubjectVersion): boolean => {
     const { schemas } = this.state
@@ -185,7 +185,10 @@ export class Permissions {
     return false
   }
 
-  /** `requested` is the name in the request, which may be an alias of `subject`. */
+  /**
+   * Throws unless the user may read this version. `requested` is the name in the request, which may be an alias of
+   * `subject`.
+   */
   checkReading(subject: string, version: number | 'latest', requested = subject): void {
     if (version === 'latest' ? !this.sees(subject) : !this.reads({ subject, version }))
       throw this.refusal('DESCRIBE', subject, requested)

@@ -37,7 +37,7 @@ export function authorizerSettings(properties: ReadonlyMap<string, string | null
 }
 
 export interface ClusterAuthorizerDeps {
-  /** Must be authorized to describe the cluster and its configs. */
+  /** A client that may describe the cluster and its configs. */
   readonly client: Client
   readonly log: Logger
   /** Overrides for the brokers' authorizer settings, which Apache Kafka hides. */
@@ -47,7 +47,7 @@ export interface ClusterAuthorizerDeps {
 /** Authorizes access to subjects in a standalone registry, using a recent copy of the cluster's ACLs and settings. */
 export class ClusterAuthorizer {
   private readonly deps: ClusterAuthorizerDeps
-  /** `authorizer` is null if the cluster has none. */
+  /** The cached authorizer (null if the cluster has none), and when it was read. */
   private known: { readonly authorizer: Authorizer | null; readonly readMs: number } | null = null
   private failure: { readonly error: Error; readonly atMs: number } | null = null
   private reading: Promise<void> | null = null
@@ -57,7 +57,7 @@ export class ClusterAuthorizer {
     this.deps = deps
   }
 
-  /** Rejects with a retriable error if the current ACLs are unknown. */
+  /** Returns a user who is authorized by the current ACLs. Rejects with a retriable error if they are unknown. */
   async user(name: string, host: string): Promise<RegistryUser> {
     const refreshing = this.refreshIfDue()
     if (this.reading !== null) await Promise.race([refreshing, sleep(WAIT_MS, undefined, { ref: false })])
@@ -98,7 +98,7 @@ export class ClusterAuthorizer {
     this.failure = null
   }
 
-  /** Never rejects: a failure is logged. */
+  /** Reloads the ACLs if a refresh is due. Logs failures instead of rejecting. */
   async refreshIfDue(): Promise<void> {
     const { known, failure } = this
     const dueMs = failure === null ? (known?.readMs ?? -Infinity) + VALID_MS : failure.atMs + RETRY_MS

@@ -55,7 +55,7 @@ export class Parameters {
     return [this.query[name] ?? []].flat()
   }
 
-  /** The part of the list that `offset` and `limit` ask for. */
+  /** Returns the slice of the list selected by the `offset` and `limit` parameters. */
   page<T>(list: readonly T[], max = MAX_LISTED): readonly T[] {
     const [offset, limit] = ['offset', 'limit'].map((name) => this.integer(name)) as [number, number]
     const first = Math.max(0, offset)

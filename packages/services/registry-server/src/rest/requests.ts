@@ -65,8 +65,8 @@ export class Requests {
   }
 
   /**
-   * Makes a change in two phases: costly work, interleaved with other requests, and then the decision, with other
-   * writers excluded. Starts over if a concurrent change requires more work.
+   * Makes a change in two phases. The costly work runs first, interleaved with other requests. The decision is then
+   * made with other writers excluded. Starts over if a concurrent change requires more work.
    */
   async changeAfterWork<T>(client: Client, start: () => Work<Decision<T>>): Promise<T> {
     await this.current()

@@ -14,7 +14,7 @@ import { addServerRoutes, type ServerInfo, type ShownInfo } from './server-route
 import { addSettingRoutes } from './setting-routes.ts'
 import { addSubjectRoutes } from './subject-routes.ts'
 
-/** Enough for the largest schema, with its quotes and line breaks escaped. */
+/** The request body limit, which fits the largest schema with its quotes and line breaks escaped. */
 const MAX_BODY_BYTES = 4 << 20
 const REQUEST_MS = 30_000
 /** The maximum length of a subject in a URL, with each character escaped. */
@@ -85,10 +85,7 @@ export function addRoutes(server: FastifyInstance, requests: Requests, info: Sho
   addSettingRoutes(server, requests)
 }
 
-/**
- * Clients other than browsers may use any host name. From browsers, cross-origin requests and DNS rebinding are
- * rejected.
- */
+/** Rejects cross-origin and DNS rebinding requests from browsers. Other clients may use any host name. */
 function checkOrigins(server: FastifyInstance): void {
   const names = { own: [hostname()], domains: localDomains(), further: [], origin: '', advice: ADVICE }
   server.addHook('onRequest', async ({ headers }) => {

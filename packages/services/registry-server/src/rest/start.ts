@@ -17,11 +17,11 @@ export interface RegistryOptions {
   readonly topic: OpenRegistryLog
   readonly log: Logger
   readonly host: string
-  /** 0 picks any free port. */
+  /** The port to listen on, or 0 for any free port. */
   readonly port: number
   readonly info: ServerInfo
   readonly limits?: Partial<Limits>
-  /** Null disables authentication and authorization. */
+  /** The access control, or null to disable authentication and authorization. */
   readonly access?: RegistryAccess | null
   /**
    * Returns false while the cluster rejects the registry's own credentials or permissions. The readiness probe then

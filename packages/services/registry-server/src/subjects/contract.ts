@@ -95,7 +95,7 @@ function problemOfRule(rule: Members, list: (typeof RULE_LISTS)[number]): string
   return typeof type === 'string' ? null : 'it has no type'
 }
 
-/** An entry of `over` replaces the entry of `under` with the same name. */
+/** Merges metadata. Entries of `over` replace those of `under` with the same name. */
 export function mergeMetadata(under: Metadata | null, over: Metadata | null): Metadata | null {
   if (under === null || over === null) return over ?? under
   const sensitive = [...new Set([...(under.sensitive ?? []), ...(over.sensitive ?? [])])]

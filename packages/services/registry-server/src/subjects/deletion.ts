@@ -17,7 +17,7 @@ export interface VersionDeletion extends SubjectDeletion {
   readonly version: number | 'latest'
 }
 
-/** Returns the versions that were deleted. */
+/** Deletes a subject, and returns the deleted versions. */
 export function deleteSubject(
   state: RegistryState,
   { subject, permanent }: SubjectDeletion,
@@ -76,7 +76,7 @@ export function deleteVersion(state: RegistryState, request: VersionDeletion): D
   return { records, answer: version.version }
 }
 
-/** A context is created with its first subject, and remains until it is deleted. */
+/** Deletes a context. Contexts are created with their first subject, but are removed only by this call. */
 export function deleteContext(state: RegistryState, context: string): Decision<null> {
   if (!listContexts(state).includes(context) || context === DEFAULT_CONTEXT) throw restErrors.noContext(context)
   if (state.schemas.contextNames.includes(context)) throw restErrors.contextNotEmpty(context)
@@ -131,7 +131,10 @@ function stillNeeded(schemas: SchemaIndex, deleted: readonly Version[]): Readonl
   return needed
 }
 
-/** Nothing of a subject remains after its last version is deleted, so that a subject of the same name starts afresh. */
+/**
+ * Returns the records that permanently delete these versions. Deleting the last version removes everything about the
+ * subject, so that its name can be reused from scratch.
+ */
 function permanentDeletion(state: RegistryState, versions: readonly Version[]): readonly NewRecord[] {
   const [{ subject } = { subject: '' }] = versions
   const isLast = versions.length === state.schemas.versionsOf(subject).length

@@ -17,7 +17,7 @@ import type { Work } from './work.ts'
 export interface GivenSchema {
   readonly schemaType: SchemaType
   readonly schema: string
-  /** Version -1 means the latest. */
+  /** The schema's references. Version -1 means the latest. */
   readonly references: readonly Reference[]
   readonly metadata: Metadata | null
   readonly ruleSet: RuleSet | null
@@ -45,7 +45,8 @@ export class Draft {
   private readonly index: SchemaIndex
   private readonly schemas: ParsedSchemas
   /**
-   * Whether references may resolve to retained versions. This is allowed only in lookups that include deleted versions.
+   * Whether references may resolve to retained versions (permanently deleted, but still referenced). This is allowed
+   * only in lookups that include deleted versions.
    */
   private readonly findsRetained: boolean
   private last: ReadSchema | null = null

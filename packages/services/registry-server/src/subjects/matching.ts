@@ -71,7 +71,8 @@ function* isEquivalent(schema: StoredSchema, read: ReadSchema, search: Search): 
   if (sameReferences(read.references, schema.references, draft.context)) {
     // Compare canonical forms, because another registry may have formatted the stored text differently.
     if ((yield* formOfDraft(read, 'canonical')) === (yield* schemas.formHash(schema, 'canonical'))) return true
-    // Karapace stores JSON schemas with the members of objects sorted by name.
+    // Try the draft's normalized form for JSON schemas even without `normalize`, because Karapace stores them with
+    // sorted members.
     const form = normalize ? 'normalized' : schema.schemaType === 'JSON' ? 'canonical' : null
     return form !== null && (yield* formOfDraft(read, 'normalized')) === (yield* schemas.formHash(schema, form))
   }

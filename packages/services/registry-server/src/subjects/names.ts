@@ -56,7 +56,7 @@ export function checkSubject(subject: string): void {
 export function checkSettingsSubject(subject: string): void {
   if (subject.length > MAX_CHARACTERS) throw invalid(subject, `it has more than ${MAX_CHARACTERS} characters`)
   if (/\p{Cc}/u.test(subject)) throw invalid(subject, 'it has control characters')
-  // Such a name would be stored, and then read back as a different subject.
+  // Reject a name with several context prefixes, which would be read back as a different subject.
   if (plainSubject(subject) !== subject) throw invalid(subject, 'it has more than one context')
 }
 

@@ -69,8 +69,8 @@ export function unrecordedIdsRecords({ schemas, recordedIds }: RegistryState): r
 }
 
 /**
- * Returns records that keep a shared ID resolving to the same schema after a deletion. Such an ID resolves to the
- * schema written last, so that schema is written again.
+ * Returns the records that keep an ID resolving to the same schema after a deletion, when several schemas share that
+ * ID. The schema written last wins, so the current winner is written again.
  */
 export function meaningRecords(schemas: SchemaIndex, deleted: readonly Version[]): readonly NewRecord[] {
   const shared = deleted.filter(({ schema }) => schemas.sharesId(schema))

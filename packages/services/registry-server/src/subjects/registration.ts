@@ -159,7 +159,7 @@ function assignId(
   )
 }
 
-/** An import may replace a version, unless that would change what other schemas mean. */
+/** Throws if an import would replace a version in a way that changes the meaning of other schemas. */
 function checkReplaceable(schemas: SchemaIndex, { subject, version, schema }: NewVersion): void {
   const before = schemas.referenced(subject, version)
   if (before === null || before.schema.identity === schema.identity) return

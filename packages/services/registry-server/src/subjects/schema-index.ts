@@ -14,7 +14,7 @@ interface ContextSchemas {
 
 const NONE: readonly never[] = []
 
-/** All versions of all subjects, found by subject, id, guid, content and reference. */
+/** Indexes the versions of all subjects by subject, ID, GUID, content and reference. */
 export class SchemaIndex {
   /** The versions of each subject, in ascending order. */
   private readonly subjects = new Map<string, Version[]>()
@@ -298,7 +298,7 @@ export class SchemaIndex {
     this.characters -= schema.schema.length
     if (byIdentity.get(schema.identity) !== schema) return
     byIdentity.delete(schema.identity)
-    // After an import, the same content may exist under another ID.
+    // If an import has stored the same content under another ID, index that schema instead.
     const others = this.findByGuid(schema.guid).filter(
       ({ context, identity }) => context === schema.context && identity === schema.identity,
     )

@@ -186,7 +186,9 @@ function replace<T>(settings: Map<string, T>, subject: string | null, value: T |
   else settings.set(name, value)
 }
 
-/** Metadata and rules that another registry has accepted are not validated again. */
+/**
+ * Parses a stored schema. Its metadata and rules are not validated, because another registry may have accepted them.
+ */
 function parseContent(value: Record<string, unknown>): SchemaContent {
   const { schema, schemaType, references, metadata, ruleSet } = value
   if (typeof schema !== 'string') throw new Error('the record has no schema')

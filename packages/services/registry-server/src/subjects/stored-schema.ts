@@ -6,7 +6,7 @@ import { restErrors } from './rest-error.ts'
 /** The maximum number of references per schema, including transitive references. */
 export const MAX_REFERENCES = 1000
 
-/** The wire format has four bytes for the schema ID. */
+/** The highest schema ID that fits the four bytes of the wire format. */
 export const HIGHEST_ID = 2 ** 31 - 1
 
 export interface Reference {
@@ -40,8 +40,8 @@ export interface NewVersion {
   readonly schema: StoredSchema
   readonly deleted: boolean
   /**
-   * Marks this version as the target of all existing references to it, even though its record was rewritten after
-   * theirs.
+   * Whether existing references still point to this version, even though its record was rewritten after the referring
+   * schemas were registered.
    */
   readonly isMeant?: boolean
 }

@@ -50,7 +50,7 @@ export type BrokenListener = (offset: number, reason: string, key: SchemaKey | n
 
 /**
  * Temporarily applies records, starting at `offset`, so that later decisions in the same transaction see them. Returns
- * a function that undoes this. If it could not be undone, changes nothing and returns null.
+ * an undo function. If the change would be irreversible, it applies nothing and returns null.
  */
 export type Preview = (records: readonly NewRecord[], offset: number) => (() => void) | null
 

@@ -46,7 +46,7 @@ export class SchemasTopic {
     throw this.unusable(`has cleanup.policy=${policy}, which deletes schemas after some time`, fix)
   }
 
-  /** Does nothing if the topic exists. */
+  /** Creates the topic unless it exists. */
   async create(limits: CallOptions): Promise<void> {
     const known = await this.admin.describeTopic(this.name, limits).catch(nullFor(UNKNOWN))
     if (known !== null) return

@@ -37,7 +37,7 @@ export function topicLog(options: TopicLogOptions): OpenRegistryLog {
   }
 }
 
-/** All instances of a group write with this id, so that each fences the others. */
+/** Returns the transactional ID that all instances of a group share, so that they fence each other. */
 export function registryTransactionalId(group: string): string {
   return `schema-registry-${group}`
 }

@@ -50,8 +50,8 @@ interface WriteBatch {
 const MAX_CALLS = 50
 
 /**
- * How long a fenced instance waits for the fencing instance to write, in case it has died. Jitter keeps waiting
- * instances from retrying together.
+ * How long a fenced instance waits for the other instance's write before retrying, in case that instance has died.
+ * Jitter keeps waiting instances from retrying together.
  */
 const PAUSES = { first: 200, max: 2_000, jitter: 2 }
 

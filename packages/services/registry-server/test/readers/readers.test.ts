@@ -6,7 +6,10 @@ import { decode, encode, CONTEXT, withId } from './records.ts'
 
 const PROTOBUF = { schemaType: 'PROTOBUF' }
 
-/** `message Cart { message Note {…} map<string, string> tags = 1; message Label {…} }`, as serializers register it. */
+/**
+ * Returns the compiled descriptor that serializers register for `Cart`, whose map entry message lies between other
+ * nested messages.
+ */
 function compiledCart(): string {
   const text = (name: string, number: number): object => ({ name, number, type: 9, label: 1 })
   const nestedType = [

@@ -25,7 +25,7 @@ const VALUES = [
 ]
 const PROTO = 'syntax = "proto3"; message A { string x = 1; }'
 const SCHEMAS = ['"int"', '"string"', '{}', '{"type":"object"}', '{"type":"record","name":"A","fields":[]}', PROTO]
-/** Names repeat often, so that lookups sometimes succeed. */
+/** A small pool of names, so that random lookups sometimes succeed. */
 const NAMES = [
   'a',
   'a',

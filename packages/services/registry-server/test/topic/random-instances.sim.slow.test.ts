@@ -6,7 +6,10 @@ const SEEDS = 2 * inject('depth')
 /** The first seed. With every fourth seed, the cluster itself has no faults. */
 const FIRST = Number(process.env['MILLRACE_SEED'] ?? 3)
 
-/** Acknowledged records must survive power cuts, and the checks need the uncompacted log. */
+/**
+ * Broker settings: fsync so that acknowledged records survive power cuts, and no compaction because the checks need the
+ * full log.
+ */
 const PROPERTIES = {
   'flush.mode': 'fsync',
   'log.cleaner.enable': 'false',

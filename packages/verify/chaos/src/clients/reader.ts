@@ -47,7 +47,7 @@ async function follow(context: ClientContext, following: FollowOptions): Promise
   following.ranges.end()
 }
 
-/** The options of a consumer that resumes at the last position of the client, or starts at the first record. */
+/** Returns consumer options that resume at the client's last position, or else start at the first record. */
 export function resumeOptions({ names }: ClientContext, { partitions, ranges, committedOnly }: FollowOptions) {
   const assign = partitions.map((topicPartition) => {
     const offset = ranges.position(topicPartition)
@@ -64,7 +64,7 @@ export function take({ names, recorder }: ClientContext, ranges: ReadRanges, bat
   ranges.add({ topic: names.plain(topic), partition }, values)
 }
 
-/** Adds what a client reads to the history. */
+/** Returns a `ReadRanges` that records a client's reads in the history. */
 export function recordPolls(recorder: Recorder, client: string, more: Partial<Operation> = {}): ReadRanges {
   return new ReadRanges(recorder.nowUs, ({ topic, partition, values, from, invokedUs, endedUs }) => {
     const position = from === null ? { moved: true } : { from }

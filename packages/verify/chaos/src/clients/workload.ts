@@ -15,7 +15,7 @@ import { createTopics, deleteAll, Names, QUICK_TOPIC, WRITES_TOPIC } from './top
 import { transfer } from './transfers.ts'
 import { write } from './writer.ts'
 
-/** What a workload needs. */
+/** The options of `createWorkload`. */
 export interface WorkloadOptions {
   /** `host:port` of one or more brokers. */
   readonly bootstrap: readonly string[]

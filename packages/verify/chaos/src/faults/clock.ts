@@ -20,7 +20,7 @@ function shiftDates(file: string): void {
         const text = readFileSync(file, 'utf8')
         if (text !== '') shiftMs = Number(text)
       } catch {
-        // The file is empty or missing for a moment while it is replaced.
+        // Keep the previous shift. The file is briefly empty or missing while it is replaced.
       }
     }
     return realNow() + shiftMs
@@ -51,7 +51,7 @@ export class NodeClock {
     this.option = `--import=${pathToFileURL(join(seen, module)).href}`
   }
 
-  /** Resolves when the node has the new time. */
+  /** Shifts the node's clock, and resolves once the node has picked up the change. */
   async shift(byMs: number): Promise<void> {
     this.shiftMs += byMs
     writeFileSync(this.file, String(this.shiftMs))

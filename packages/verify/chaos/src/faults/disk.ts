@@ -4,9 +4,9 @@ import { basename, join } from 'node:path'
 import { SerialQueue, run, tryRunSync } from '../nodes/commands.ts'
 import { Throttle, whyNoThrottle } from './throttle.ts'
 
-/** The image is a sparse file, so only written blocks take space. */
+/** The size of the disk image. It is a sparse file, so only written blocks take space. */
 const DISK_BYTES = 4 * 1024 ** 3
-/** The space left free when filling the disk, for the file system's own blocks for the filler file. */
+/** The space left free when filling the disk, so that the file system can store the filler file's metadata. */
 const SPARE_BYTES = 1024 ** 2
 
 /**
@@ -74,7 +74,10 @@ export class ImageDisk {
     })
   }
 
-  /** Ends a hang. Bypasses the queue of changes, where a power cut may be waiting for the hung process to exit. */
+  /**
+   * Ends a hang. This bypasses the queue of changes, because a queued power cut may be waiting for the hung process to
+   * exit.
+   */
   async resume(): Promise<void> {
     const { release } = this
     this.release = null
@@ -106,7 +109,7 @@ export function unmountImages(chosen: (name: string) => boolean, { remove }: { r
   for (const device of readdirSync('/sys/block')) {
     const image = findBackingFile(device)
     if (image === null || !chosen(basename(image))) continue
-    // A frozen file system would block its processes forever.
+    // Unfreeze the file system first, or its processes would block forever.
     for (const directory of findMountPoints(device)) tryRunSync(['fsfreeze', '--unfreeze', directory])
     // Unmount lazily, because a process that was just killed may still have files open.
     tryRunSync(['umount', '--lazy', `/dev/${device}`])

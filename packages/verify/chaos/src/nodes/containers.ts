@@ -88,7 +88,7 @@ class ContainerNode extends ProcessNode {
 
   protected override async signal(signal: NodeJS.Signals): Promise<void> {
     await docker('kill', '--signal', signal, this.name).catch(async (error: unknown) => {
-      // The container may have exited by itself.
+      // Ignore the error if the container has already exited.
       const state = await docker('inspect', '--format', '{{.State.Running}}', this.name)
       if (state.trim() === 'true') throw error
     })

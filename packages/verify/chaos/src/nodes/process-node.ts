@@ -109,7 +109,7 @@ export class ProcessNode extends KillableProcess implements ChaosNode {
   private launch(): void {
     // Do not pass on variables such as KAFKA_LISTENERS, which would reconfigure the node.
     const inherited = Object.entries(process.env).filter(([name]) => !/^(?:KAFKA|MILLRACE)_/.test(name))
-    // The node stops itself when the IPC channel is closed.
+    // The node exits together with this process, because it stops when its IPC channel closes.
     const child = this.spawnWithFiles(this.command(), this.files.log, {
       errorFile: this.files.errors,
       ...currentSystem().background,

@@ -4,7 +4,7 @@ import type { ChaosReport } from '../types.ts'
 const S = 1_000_000
 /** The time window shown before and after a conflicting operation. */
 const AROUND_US = 1 * S
-/** Limits on the operations shown: around all violations together, around each violation, and in the sample. */
+/** The maximum number of operations shown around all violations in total, around each violation, and in the sample. */
 const MAX_AROUND = 6_000
 const MAX_AROUND_ONE = 300
 const MAX_SAMPLED = 600

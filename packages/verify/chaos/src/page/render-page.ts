@@ -37,7 +37,7 @@ export function renderPage(report: ChaosReport): string {
   }`
 }
 
-/** Runs in the browser. */
+/** The page's script, which runs in the browser. */
 const SCRIPT = `
 const data = JSON.parse(document.getElementById('data').textContent)
 const timeline = new (${String(Timeline)})(document, data)

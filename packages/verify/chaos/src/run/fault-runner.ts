@@ -139,7 +139,7 @@ export class FaultRunner {
 
   private async disturbLinks({ forMs, network }: PlannedFault): Promise<void> {
     const { environment } = this.deps
-    // Concurrent network faults share the network state.
+    // Apply the combined state of all active network faults, except for `but`, which is ending.
     const apply = (but?: PlannedFault['network']): Promise<void> =>
       environment.links(mergeStates(this.networks.filter((state) => state !== but)))
     try {

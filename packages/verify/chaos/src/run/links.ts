@@ -82,8 +82,8 @@ function cutPair(nodes: readonly number[], draw: Draw): readonly Link[] {
 }
 
 /**
- * Cuts links so that each node reaches only its neighbours in a ring, and so sees a different majority. Three nodes are
- * all neighbours, so there each node receives only from the next.
+ * Cuts links so that each node reaches only its neighbours in a ring, and so sees a different majority. With three
+ * nodes that would cut nothing, so each then receives only from the next node.
  */
 function ring(nodes: readonly number[]): readonly Link[] {
   const { length } = nodes

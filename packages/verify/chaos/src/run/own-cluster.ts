@@ -19,8 +19,8 @@ export interface OwnClusterOptions {
 }
 
 /**
- * An existing cluster, which is left running. Without `containers` its operator injects the faults. Rejects with
- * `MillraceError` if a container is not running.
+ * Wraps an existing cluster, which is left running afterwards. Without `containers`, the operator must inject the
+ * faults. Rejects with `MillraceError` if a container is not running.
  */
 export async function ownCluster({
   bootstrap,
@@ -40,7 +40,7 @@ export async function ownCluster({
   }
 }
 
-/** A node in a container that somebody else has created. It is never deleted, and neither are its files. */
+/** A node in a container that the user created. Neither the container nor its files are ever deleted. */
 class ContainerNode implements ChaosNode {
   readonly id: number
   readonly name: string

@@ -20,8 +20,8 @@ export interface PlannedFault {
 export interface Mix {
   readonly lengthMs: number
   /**
-   * Whether all replicas must be in sync before the mix starts. Otherwise a destructive fault could hit the only copy
-   * of an acknowledged record, or a second of three voters, and cause a false violation.
+   * Whether all replicas must be in sync before the mix starts. Otherwise a destructive fault could destroy the only
+   * copy of an acknowledged record, or leave two of three voters damaged, and cause a false violation.
    */
   readonly needsSync: boolean
   /** The faults, sorted by start time. */
@@ -149,7 +149,8 @@ function drawFault(kind: FaultKind, { fromMs, nodes, busy }: FaultSlot, draw: Dr
   if (isNetworkFault(kind)) return { ...fault, nodes: [], network: drawNetwork(kind, nodes, draw) }
   if (kind === 'rolling-restart') return { ...fault, nodes: shuffle(nodes, draw) }
   const idle = nodes.filter((node) => !busy.includes(node))
-  // Prefer a node without a fault. There is none during a rolling restart, which clock jumps may overlap.
+  // Prefer a node without an active fault. A clock jump during a rolling restart finds no such node, so fall back to
+  // any.
   const victim = [draw.pick(idle.length > 0 ? idle : nodes)]
   if (kind !== 'clock-jump') return { ...fault, nodes: victim }
   return { ...fault, nodes: victim, byMs: draw.between(1, 600) * S * draw.pick([1, -1]) }

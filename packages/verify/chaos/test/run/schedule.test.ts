@@ -40,7 +40,7 @@ function countsOf(mixes: readonly Mix[]): ReadonlyMap<FaultKind, number> {
   return counts
 }
 
-/** An hour with all faults on three nodes, for each seed. */
+/** A one-hour schedule for each seed, with all fault kinds on three nodes. */
 const HOURS = SEEDS.map((seed) => mixesOf(seed))
 
 describe('the schedule of faults', () => {
@@ -51,7 +51,7 @@ describe('the schedule of faults', () => {
 
   test('has every kind of fault within ten minutes, and several times in an hour', () => {
     for (const seed of SEEDS) {
-      // Allow half a minute of the ten for waiting until replicas are in sync.
+      // Check 9.5 minutes instead of 10, leaving half a minute for replicas to get back in sync.
       expect(countsOf(mixesOf(seed, { minutes: 9.5 })).size).toBe(FAULTS.length)
       expect(Math.min(...countsOf(HOURS[seed] ?? []).values())).toBeGreaterThanOrEqual(5)
     }

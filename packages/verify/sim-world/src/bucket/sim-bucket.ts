@@ -5,13 +5,13 @@ import { type BucketRequest, SimObjectStore } from './sim-object-store.ts'
 /** The latency of a bucket, and its fault rates per 1,000 requests. */
 export interface BucketFaults {
   readonly delayMeanUs: number
-  /** The response is 503, and the request has no effect. */
+  /** Requests that are rejected with status 503 and have no effect. */
   readonly refusedPer1000: number
   /** Requests that never get a response. Half of them take effect. */
   readonly hangsPer1000: number
-  /** The request takes effect, but its caller gets an error. */
+  /** Requests that take effect, but return an error to the caller. */
   readonly lostPer1000: number
-  /** The request takes effect after about `lateMeanUs`. Half of the callers get an error before that. */
+  /** Requests that take effect only after about `lateMeanUs`. Half of them return an error before then. */
   readonly latePer1000: number
   readonly lateMeanUs: number
 }
@@ -32,7 +32,7 @@ export type BucketFault = 'refused' | 'hangs' | 'lost' | 'late'
 export interface BucketDeps {
   readonly schedule: Schedule
   readonly random: Random
-  /** The entries in a page of a listing. The default is 1,000. */
+  /** The number of entries per page of a listing. The default is 1,000. */
   readonly pageEntries?: number
   /** Called before a process's write or removal takes effect. `bytes` is null for a removal. */
   readonly changing?: (key: string, bytes: Uint8Array | null, by: Incarnation) => void

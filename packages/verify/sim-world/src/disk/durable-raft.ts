@@ -15,7 +15,9 @@ export class DurableRaft implements RaftMirror {
   hardState: HardState | null = null
   damage: string | null = null
   extent = new LogExtent()
-  /** The process that has the store open. `opening` numbers the times that stores were opened on the machine. */
+  /**
+   * The process that has the store open, or null. `opening` is the sequence number of that open call on the machine.
+   */
   openIn: { readonly over: boolean } | null = null
   opening = 0
   private entries: Entry[] = []

@@ -24,14 +24,14 @@ export class Page {
   }
 }
 
-/** The bits of the sectors that are completely within [from, to) of a page. */
+/** Returns a bit mask of the sectors that lie entirely within the byte range [from, to) of a page. */
 function wholeSectors(from: number, to: number): number {
   const first = Math.ceil(from / SMALLEST_SECTOR)
   const end = Math.floor(to / SMALLEST_SECTOR)
   return end <= first ? 0 : ((1 << end) - 1) & ~((1 << first) - 1)
 }
 
-/** The bits of the sectors that overlap [from, to) of a page. */
+/** Returns a bit mask of the sectors that overlap the byte range [from, to) of a page. */
 function touchedSectors(from: number, to: number): number {
   return ((1 << Math.ceil(to / SMALLEST_SECTOR)) - 1) & ~((1 << Math.floor(from / SMALLEST_SECTOR)) - 1)
 }
@@ -63,8 +63,8 @@ const ZEROS = new Uint8Array(PAGE_BYTES)
 /**
  * A file's content as processes see it (`cached`), and as it is on disk (`durable`).
  *
- * The two differ in dirty pages, and also after a failed write or bit rot. Such a page is marked clean, so no sync
- * repairs it, but reads return the right content until a power cut.
+ * The two versions differ in dirty pages, and in pages hit by a failed write or bit rot. A damaged page is marked
+ * clean, so no sync repairs it. Reads return its intact cached content until a power cut.
  */
 export class FileContent {
   /** Identifies the file in the digest, because its name may change. */
@@ -80,7 +80,10 @@ export class FileContent {
   private cached: Image = []
   private durable: Image = []
   private durableSize = 0
-  /** The smallest size since the last sync. Durable bytes below it are still durable. */
+  /**
+   * The smallest size that the file has had since the last sync. Truncations have not affected the synced bytes below
+   * it.
+   */
   private lowest = 0
   private readonly dirty = new Set<number>()
   private captures: PendingSync[] = []
@@ -281,7 +284,10 @@ export class FileContent {
     if (this.cached[index] === page) this.dirty.delete(index)
   }
 
-  /** Makes the size durable. Pages beyond it are removed, except those that the kernel has written back since. */
+  /**
+   * Makes the file size durable, and drops the on-disk pages beyond that size. Pages written after the sync began are
+   * kept.
+   */
   private persistSize({ size, order, version }: Pick<PendingSync, 'size' | 'order' | 'version'>): void {
     this.sized = order
     this.durableSize = size

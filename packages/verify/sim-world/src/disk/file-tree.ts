@@ -3,7 +3,7 @@ import type { DirEntry, IoErrorCode, Random } from '@millrace/base'
 import type { DurableRaft } from './durable-raft.ts'
 import { FileContent } from './file-content.ts'
 
-/** Every call to the disk splits a path, so the results are cached. */
+/** Caches the components of each path, because every disk call has to split a path. */
 const splitPaths = new Map<string, readonly string[]>()
 const MAX_SPLIT_PATHS = 10_000
 
@@ -259,8 +259,9 @@ export function filesWithin(entry: Entry): FileContent[] {
 }
 
 /**
- * Simulates a non-atomic, file-by-file backup: `later` is limited to the names in `earlier`, and random files get their
- * earlier content. A Raft store that changed in between may be inconsistent.
+ * Simulates a backup that copied files one by one between two snapshots. Removes the files that `earlier` lacks from
+ * `later`, and reverts random files to their earlier content. A Raft store that changed in between may end up
+ * inconsistent.
  */
 export function mixWithEarlier(later: Directory, earlier: Directory, random: Random): void {
   for (const name of later.entries.keys()) if (!earlier.entries.has(name)) later.entries.delete(name)

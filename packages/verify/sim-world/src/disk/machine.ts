@@ -40,7 +40,7 @@ export interface Caller {
   readonly path: string | null
 }
 
-/** A full disk has free space again after at most this time. */
+/** The longest time for which a disk stays full. */
 const FULL_MAX_US = 20_000_000
 
 /** The file tree and disk space of one machine, shared by all its processes. */

@@ -5,7 +5,6 @@ import type { Incarnation } from '../interfaces.ts'
 import { type FileContent, PAGE_BYTES } from './file-content.ts'
 import type { Call, Caller, DeviceRequest, Machine } from './machine.ts'
 
-/** The file that is opened, and how. */
 export interface Opened {
   readonly path: string
   readonly content: FileContent
@@ -128,7 +127,8 @@ export class SimFile implements File {
       try {
         machine.check('sync', this.path)
       } catch (error) {
-        // ENOSPC does not poison a file that is overwritten, because the caller retries the whole write.
+        // A failed sync makes the handle unusable. The exception is ENOSPC in overwrite mode, where the caller retries
+        // the whole write.
         if (this.how !== 'overwrite' || (error as IoError).code !== 'ENOSPC') this.poison = error as IoError
         content.failSync(capture, machine.backgroundRandom, machine.faults.survivesPercent)
         throw error
@@ -136,7 +136,7 @@ export class SimFile implements File {
       machine.schedule.note('synced', content.id)
       content.completeSync(capture)
     }
-    // After the death of the process the kernel may still complete the sync.
+    // The kernel may still complete the sync after the process has died.
     const abandon = (random: Random): void => {
       if (random.below(2) === 0) content.completeSync(capture)
       else content.cancelSync(capture)
@@ -172,8 +172,8 @@ export class SimFile implements File {
       this.allocate(at + bytes.length)
     } catch (error) {
       this.writeSome(at, bytes, machine.backgroundRandom)
-      // A full disk loses no pages; after any other failure earlier pages may be lost, so the file accepts no more
-      // writes.
+      // Reject further writes, because the failure may have lost earlier pages. ENOSPC is exempt, because it loses no
+      // pages.
       if ((error as IoError).code !== 'ENOSPC') this.poison ??= error as IoError
       throw error
     }
@@ -248,7 +248,7 @@ export class SimFile implements File {
     this.machine.runAsync(this.caller, this.ending(done), work, request)
   }
 
-  /** Wraps a callback so that the call stops counting as in flight before it runs. */
+  /** Wraps a call's callback, so that the call no longer counts as in flight when the callback runs. */
   private ending<T>(done: Done<T>): Done<T> {
     return (error, value) => {
       this.inFlight--

@@ -7,7 +7,7 @@ import { DurableRaft } from './durable-raft.ts'
 import type { Caller, Machine } from './machine.ts'
 import { Directory } from './file-tree.ts'
 
-/** On a full disk a write is retried after this time. */
+/** The delay before a write to a full disk is retried. */
 const RETRY_US = 1_000_000
 /** The size of a write without its entries. */
 const WRITE_BYTES = 256

@@ -62,7 +62,7 @@ export class Damager {
       : this.misdirect(file, files[this.random.below(files.length)] as FileAt)
   }
 
-  /** Returns false if there is no such file. */
+  /** Corrupts the file at `path`. Returns false if it does not exist. */
   corruptFile(path: string, how: Corruption): boolean {
     const { names } = this.machine
     const content = names.find(path)

@@ -50,7 +50,9 @@ export abstract class FaultyDisk {
     return this.chance.below(CHANCES) < slowPer100k ? usual * SLOWER : usual
   }
 
-  /** Throws if `failNext` asked for it, or with the probability of the fault rates. */
+  /**
+   * Throws an injected I/O error, either at random according to the fault rates, or because `failNext` requested it.
+   */
   check(operation: Operation, path: string): void {
     this.broken.check(path)
     if (this.persistentFaultOf(path)?.fails === operation) this.fail(operation, path, 'EIO')
@@ -91,7 +93,7 @@ export abstract class FaultyDisk {
   }
 }
 
-/** Whether a failure of this operation loses a copy of the data. A node discards a replica that it cannot read. */
+/** Whether a failure of this operation loses a replica, because a node discards replicas that it cannot read. */
 function costsCopy(operation: Operation): boolean {
   return operation === 'read' || operation === 'open'
 }

@@ -1,6 +1,5 @@
 import type { FaultBudget } from '../interfaces.ts'
 
-/** Options of a fault budget. */
 export interface FaultBudgetOptions {
   readonly brokers: readonly number[]
   readonly voters: readonly number[]
@@ -13,9 +12,9 @@ export interface FaultBudgetOptions {
 }
 
 /**
- * Creates a budget that limits which disks may lose synced data, so that committed data always survives. It protects a
- * majority of the voters, and one of any `min.insync.replicas` brokers. A node counts as damaged until `recovered` is
- * called.
+ * Creates a budget that limits which disks may lose synced data, so that committed data always survives. A majority of
+ * the voters stay intact, and fewer than `min.insync.replicas` brokers are damaged at a time. A node counts as damaged
+ * until `recovered` is called.
  */
 export function createFaultBudget(options: FaultBudgetOptions): FaultBudget {
   return new DiskFaultBudget(options)

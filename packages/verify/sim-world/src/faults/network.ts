@@ -48,7 +48,7 @@ export class Link {
     return this.cutSinceUs !== null
   }
 
-  /** The link is partitioned or clogged. */
+  /** Whether no packets get through, because the link is partitioned or clogged. */
   get isSilent(): boolean {
     return this.cutSinceUs !== null || this.clogUntilUs > this.schedule.nowUs
   }
@@ -87,8 +87,8 @@ export class Link {
   }
 
   /**
-   * Heals the partition. Returns false if there was none. Lost packets are retransmitted after a delay that grows with
-   * its duration, like TCP's backoff.
+   * Heals the partition, and returns false if the link was not partitioned. As with TCP's backoff, the longer the
+   * partition lasted, the later the lost packets are retransmitted.
    */
   heal(): boolean {
     const { cutSinceUs } = this

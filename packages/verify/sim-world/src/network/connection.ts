@@ -30,7 +30,7 @@ export interface ConnectionDeps {
 export interface Dial {
   readonly kind: Kind
   readonly to: Address
-  /** Only used for streams between nodes. */
+  /** The stream's lane. It applies only to streams between nodes. */
   readonly lane: Lane
   /** Creates the connecting end. */
   near(connection: Connection, out: Pipe): ConnectionEnd
@@ -69,7 +69,10 @@ export class Connection {
   private readonly name: string
   private readonly deps: ConnectionDeps
   private broken = false
-  /** Whether one machine has rebooted and forgotten the connection, so that it resets it on the next packet. */
+  /**
+   * Whether one machine has rebooted and forgotten the connection, and will respond to the next packet with a TCP
+   * reset.
+   */
   private resets = false
   private silentS = 0
   private readonly keepaliveS: number
@@ -139,7 +142,8 @@ export class Connection {
       this.other(side)?.out.discard()
       if (!process.host.on) out.stopSending()
       else if (gone) out.giveUp(GONE)
-      // If the dead process had not read everything, its machine sends a reset, which may arrive before earlier data.
+      // Half of the time, simulate a process that died with unread data. Its kernel then sends a TCP reset, which can
+      // overtake data in flight.
       else if (this.there.random.below(2) === 0) out.sever(GONE, this.there.faults.deliverAfterBreakPercent)
       else out.hangUp(GONE)
       this.onEndClosed(side.end)

@@ -18,7 +18,6 @@ export interface Packet {
 
 export const NOTHING = new Uint8Array(0)
 
-/** Creates the packet that ends a stream. */
 export function endPacket(streamEnd: StreamEnd): Packet {
   return { parts: [], bytes: NOTHING, length: 0, written: undefined, streamEnd, atUs: 0 }
 }

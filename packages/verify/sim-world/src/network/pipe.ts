@@ -8,12 +8,12 @@ import type { Slab } from './slab.ts'
 const WINDOW_BYTES = 256 * 1024
 /** The largest chunk that a socket delivers. */
 const CHUNK_BYTES = 64 * 1024
-/** One in this many chunks is split, or merged with the next. */
+/** One in `SPLIT_ONE_IN` chunks is split, and one in `ONE_IN_IS_JOINED` is merged with the next chunk. */
 const SPLIT_ONE_IN = 8
 const ONE_IN_IS_JOINED = 2
 /** The rest of a split chunk arrives within this time. */
 const CUT_US = 300
-/** One in this many writes is copied up to `WAIT_US` after the call returns, instead of immediately. */
+/** For one in this many writes, the kernel copies the sender's buffers late: up to `WAIT_US` after the call returns. */
 const ONE_IN_WAITS = 8
 const WAIT_US = 100
 
@@ -138,7 +138,7 @@ export class Pipe {
     this.sever(streamEnd, this.deps.link.isPartitioned ? 0 : 100)
   }
 
-  /** The receiving socket was closed: data in flight is dropped. */
+  /** Drops the data in flight, because the receiving socket was closed. */
   discard(): void {
     this.isDiscarding = true
     this.inFlight = []
@@ -246,7 +246,7 @@ export class Pipe {
     return 1 + random.below(random.below(2) === 0 ? Math.min(8, length - 1) : length - 1)
   }
 
-  /** Merges a packet with those behind it that have arrived, too. */
+  /** Merges a packet with the following packets that have already arrived. */
   private join(packet: Packet): void {
     const { schedule, link, slab } = this.deps
     while (packet.bytes.length > 0) {

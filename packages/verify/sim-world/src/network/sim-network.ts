@@ -124,7 +124,7 @@ export class SimNetwork implements Network, ConnectionDeps, Sockets {
 
   dial(process: Process, dial: Dial): void {
     const connection = new Connection(`s${++this.dials}`, this, process, dial)
-    // A process may exit in the middle of an event. Code that runs in the rest of that event must not send anything.
+    // Send nothing if the process has exited. Its code can keep running until the end of the current event.
     if (process.incarnation.over) return
     this.connections.add(connection)
     connection.begin()

@@ -1,9 +1,9 @@
 import { concatInto } from '@millrace/base'
 
 const SLAB_BYTES = 64 * 1024
-/** Larger chunks get an ArrayBuffer of their own. */
+/** The size above which a chunk is allocated in a separate ArrayBuffer. */
 const OWN_BYTES = 8 * 1024
-/** Bytes between two chunks, so that they start at unaligned offsets. */
+/** The padding between chunks, which makes them start at unaligned offsets. */
 const GAP_BYTES = 3
 
 /** Memory for received data. As with Node's sockets, each chunk is a `Buffer` somewhere in a larger ArrayBuffer. */

@@ -2,7 +2,7 @@ import { withGuard } from './guard.ts'
 import type { Guard } from './guard.ts'
 import type { SimSchedule } from './schedule.ts'
 
-/** Yields to the real event loop after this many events. */
+/** The number of simulated events between yields to the real event loop. */
 const EVENTS_PER_YIELD = 20_000
 
 /** The stop conditions of `drive`. The first that is met ends it. */

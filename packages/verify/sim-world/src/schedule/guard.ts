@@ -55,7 +55,7 @@ export class Guard {
   armed = false
   /** Increases with every promise that is created or settled. */
   promises = 0
-  /** The first error of a replaced function. It is kept because simulated code may have caught it. */
+  /** The first error thrown for a forbidden call. It is saved here because the simulated code may swallow it. */
   caught: Error | null = null
   driving = false
   private readonly replaced: Replaced[] = []
@@ -112,7 +112,7 @@ export class Guard {
     Object.defineProperty(owner, name, { get: () => value, set: () => {}, configurable: true, enumerable: true })
   }
 
-  /** `new Date(ms)` is allowed, `new Date()` is not. */
+  /** Replaces `Date`, so that `new Date()` throws in simulated code but `new Date(ms)` still works. */
   private replaceDate(): void {
     const { check } = this
     const real = Date

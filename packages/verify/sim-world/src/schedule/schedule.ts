@@ -162,7 +162,7 @@ export class SimSchedule implements Schedule, IncarnationOwner {
     if (Number.isFinite(untilUs)) this.nowUs = Math.max(this.nowUs, untilUs)
   }
 
-  /** Called by events that were cancelled. */
+  /** Called when an event is cancelled. */
   cancelled(): void {
     this.dead++
     if (this.dead > SWEEP_FROM && this.dead * 2 > this.queue.size) this.sweep()

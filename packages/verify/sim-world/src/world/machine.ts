@@ -43,7 +43,7 @@ export interface ProcessDeps {
 export class VirtualMachine {
   readonly storage: SimStorage
   readonly clock: SimClock
-  /** The process that runs; null if there is none. */
+  /** The running process, or null if there is none. */
   incarnation: Incarnation | null = null
   protected readonly deps: VirtualMachineDeps
 
@@ -74,7 +74,7 @@ export class VirtualMachine {
     else this.storage.killed()
   }
 
-  /** Pauses the process for this time. Events that become due wait. */
+  /** Pauses the process for `us` microseconds. Its events are delayed until it resumes. */
   stall(us: number): void {
     const { schedule } = this.deps
     const { incarnation } = this

@@ -2,7 +2,7 @@ import type { Random, Timer, Timers } from '@millrace/base'
 import type { Incarnation, Schedule } from '../interfaces.ts'
 import type { ProcessClock } from './clock.ts'
 
-/** Timers fire up to this much late, as in a busy event loop. */
+/** The maximum random delay added to a timer, to imitate a busy event loop. */
 const LATE_US = 1000
 
 /** The timers of one process. They follow its own monotonic clock. */
@@ -21,8 +21,8 @@ export class SimTimers implements Timers {
   }
 
   /**
-   * Timers with a delay of 0 run in the next turn, in call order. They take 1 µs, so that time advances even in an
-   * endless chain of them.
+   * Sets a timer. Timers with a delay of 0 run in the next turn, in call order. Each takes 1 µs, so that an endless
+   * chain of such timers cannot stop the clock.
    */
   after(delayUs: number, run: () => void): Timer {
     if (delayUs <= 0) return this.schedule.post(1, this.incarnation, run, this.incarnation.name)

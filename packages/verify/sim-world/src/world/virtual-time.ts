@@ -4,7 +4,7 @@ import type { Incarnation } from '../interfaces.ts'
 import { createSchedule, type SimSchedule } from '../schedule/schedule.ts'
 import { EPOCH_MS, SimClock } from './clock.ts'
 
-/** Timers that are due at the same microsecond run in the order in which they were set. */
+/** All timers share this lane, so that timers due at the same microsecond run in the order in which they were set. */
 const LANE = 'virtual time'
 const WALL_START_MS = 1_700_000_000_000
 const MAX_ROUNDS = 10_000
@@ -13,7 +13,7 @@ const MAX_ROUNDS = 10_000
 export class VirtualTime implements Clock, Timers {
   readonly schedule: SimSchedule
   readonly incarnation: Incarnation
-  /** Timers that are set and have neither run nor been cancelled. */
+  /** The number of timers that have neither fired nor been cancelled. */
   pendingTimers = 0
   private readonly clock: SimClock
   private endOfTurnCallbacks: (() => void)[] = []

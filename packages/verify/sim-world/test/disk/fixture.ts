@@ -92,7 +92,6 @@ export class Bench {
     this.incarnation = this.schedule.newIncarnation('n1')
   }
 
-  /** Runs events until the condition holds. */
   until(condition: () => boolean, what = 'the condition'): void {
     while (!condition()) if (!this.step()) throw new Error(`${what} never came true`)
   }

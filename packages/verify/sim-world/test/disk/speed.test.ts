@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest'
 import { Bench } from './fixture.ts'
 
 const PAGE = 4096
-/** A page takes 1 ms, and a request at least 2 ms. */
+/** At this speed, transferring a page takes 1 ms, and every request takes at least 2 ms. */
 const SPEED = { bytesPerSecond: 1000 * PAGE, iops: 500, latencyUs: 1000, cacheBytes: 20 * PAGE }
 const pages = (count: number): Uint8Array => new Uint8Array(count * PAGE)
 

@@ -268,7 +268,7 @@ class Program {
 }
 
 describe('Whatever a program does', () => {
-  // The program keeps its files open while it renames them.
+  // Skip Windows, because the program renames files that are still open.
   const systems = SYSTEM_NAMES.filter((system) => system !== 'windows')
   test.each(systems)('it reads what it wrote, and after a power cut what it synced, byte for byte, on %s', (system) => {
     const everything = steps(

@@ -97,7 +97,7 @@ export class ByteNotes implements ByteHandler {
   }
 }
 
-/** Two nodes, `a` listens and `b` has opened a stream to it. */
+/** Two connected nodes: `a` listens, and `b` has opened a stream to it. */
 export interface PeerPair extends Bench {
   readonly a: Incarnation
   readonly b: Incarnation

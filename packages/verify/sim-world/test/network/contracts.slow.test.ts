@@ -6,8 +6,8 @@ import type { SimSchedule } from '../../src/schedule/schedule.ts'
 import { bench } from './bench.ts'
 
 /**
- * Hosts the contract suites in virtual time. A heartbeat keeps events coming, because some tests count otherwise idle
- * turns.
+ * Runs the contract suites in virtual time. A 1 ms timer keeps the event loop turning, because some tests count turns
+ * while nothing else happens.
  */
 function virtually(run: SimSchedule) {
   const heart = run.newIncarnation('heart')

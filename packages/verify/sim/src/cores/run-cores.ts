@@ -8,7 +8,7 @@ export interface CoresOptions {
   /** The first seed; null for a random one, which is printed. */
   readonly first: number | null
   readonly count: number
-  /** No seed starts after this time; null for no limit. */
+  /** The time limit after which no more seeds are started, or null for no limit. */
   readonly seconds: number | null
   readonly json: boolean
 }
@@ -37,10 +37,10 @@ export const CORES: Readonly<Record<string, Core>> = {
   replication: (seed, trace) => runGroup({ ...optionsForSeed(seed), seed, ...(trace && { trace }) }).events,
 }
 
-/** Stops a kind of state machine after this many failures. */
+/** The number of failures after which a state machine is no longer run. */
 const MANY_FAILURES = 10
 
-/** The flush mode, and whether unclean elections are allowed, depend on the seed. */
+/** Derives the flush mode, and whether unclean elections are allowed, from the seed. */
 function optionsForSeed(seed: number): { flushMode: 'fsync' | 'pagecache'; unclean: boolean } {
   return { flushMode: seed % 2 === 0 ? 'fsync' : 'pagecache', unclean: seed % 5 === 0 }
 }

@@ -58,7 +58,7 @@ export class BatchList {
     return this.bases[at] === base ? at : -1
   }
 
-  /** Whether the batch at `index` is the same as the one at `other` in another list. */
+  /** Whether this list's batch at `index` equals the batch at index `other` of `list`. */
   same(index: number, list: BatchList, other: number): boolean {
     return (
       this.bases[index] === list.bases[other] &&

@@ -18,7 +18,10 @@ const MAX_BYTES = 4096
 export class ClusterIds {
   private known: Uuid | null = null
 
-  /** Until the cluster is bootstrapped its ID may change, because the only disk that has the ID can be lost. */
+  /**
+   * Checks that all directories have the same cluster ID. The ID may still change before bootstrap completes, because
+   * the only disk that stores it can be lost.
+   */
   check(machines: readonly MachineDirectories[], isBootstrapped: boolean): void {
     let first = this.known
     for (const { host, storage, config } of machines)

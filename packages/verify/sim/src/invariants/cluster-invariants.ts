@@ -159,8 +159,8 @@ export class ClusterInvariants implements Invariants {
   }
 
   /**
-   * Updates the model after a process stopped itself. In its last event, it may have written and acknowledged records,
-   * or begun a truncation.
+   * Updates the model with a process's last event before it stopped itself. That event may have written and
+   * acknowledged records, or begun a truncation.
    */
   private lastEvent(watch: ReplicaWatch): void {
     const { mirror, model, replica } = watch
@@ -361,8 +361,8 @@ export class ClusterInvariants implements Invariants {
 }
 
 /**
- * Whether a failed disk caused a quarantine. A read cannot tell it from a bad sector, so a log may be quarantined
- * before a write takes the directory offline.
+ * Whether a log was quarantined because its whole disk failed. A read error looks like a bad sector, so the broker may
+ * quarantine the log before a failed write takes the directory offline.
  */
 function metFailedDisk(reason: string | null): boolean {
   return reason?.includes(DISK_FAILED) === true

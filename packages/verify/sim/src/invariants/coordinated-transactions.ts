@@ -3,7 +3,7 @@ import { decodeTransactionRecord, type TransactionPartitions, TransactionStatus 
 
 const { PrepareCommit, PrepareAbort, CompleteCommit, CompleteAbort } = TransactionStatus
 
-/** A transaction whose outcome was decided. Its markers have this producer epoch. */
+/** A transaction whose outcome has been decided, with the producer epoch of its markers. */
 export interface EndedTransaction {
   readonly transactionalId: string
   readonly producerId: number

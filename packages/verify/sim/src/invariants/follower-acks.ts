@@ -41,7 +41,7 @@ export class FollowerAcks {
     for (const { brokerId, brokerEpoch, durableEnd } of inspection.followerAcks) {
       if (durableEnd < 0) continue
       const made = this.made.get(brokerId)
-      // Skip a follower that has moved on to a new leader or process, which this leader cannot know yet.
+      // Skip a follower that has restarted or switched to a newer leader, because this leader cannot know that yet.
       if (made !== undefined && made.leaderEpoch > leaderEpoch) continue
       const same = made?.leaderEpoch === leaderEpoch
       if (same && made.brokerEpoch > brokerEpoch) continue

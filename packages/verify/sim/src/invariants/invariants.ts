@@ -16,16 +16,19 @@ export interface InvariantsOptions extends Files {
   readonly uncleanElection?: boolean
   /** Further compacted topics, besides `COMPACTED_TOPIC`. Their replicas' logs are not compared. */
   readonly compacted?: readonly string[]
-  /** Returns the `min.insync.replicas` values of a topic's config requests that may still take effect. */
+  /** Returns the `min.insync.replicas` values that pending config requests may still set for a topic. */
   readonly requestedMinimums?: (topic: string) => readonly number[]
   /** The virtual time. The default is always 0. */
   readonly nowUs?: () => number
   /**
-   * Called when a leader takes over despite having lost committed records to disk damage, because no other replica was
-   * known to have them.
+   * Called when a replica that lost committed records to disk damage becomes leader. This is allowed if no other
+   * replica was known to have those records.
    */
   readonly damageCost?: (partition: string) => void
-  /** Called after a permitted unclean election, whenever a replica runs that may still hold the discarded records. */
+  /**
+   * Reports that clients may still see records that a permitted unclean election discarded. Called whenever a replica
+   * that may hold such records runs.
+   */
   readonly allowedLoss?: (partition: string) => void
 }
 
@@ -46,7 +49,10 @@ export interface PartitionObserver {
 export interface Invariants {
   /** Additional checks. Set this before the first node starts. */
   observer: PartitionObserver | null
-  /** Call when a process starts, and give it the returned world, which records its Raft writes and peer messages. */
+  /**
+   * Call when a process starts. The process must use the returned `World`, which records its Raft writes and peer
+   * messages.
+   */
   nodeSpawned(node: number, incarnation: string, world: World): World
   /** Call when `startNode` has returned. */
   nodeStarted(node: number, view: NodeView): void
@@ -67,8 +73,8 @@ export interface Invariants {
   /** Call when a broker tells a client that records are missing. */
   denied(denial: MissingOffsetReport): void
   /**
-   * Whether a partition with an empty ISR and ELR may wait for an operator. It may if nothing was ever committed, or
-   * all its last complete replicas have lost data.
+   * Whether a partition with an empty ISR and ELR is allowed to stay leaderless until an operator acts. This is the
+   * case if nothing was ever committed, or if every replica that was last known to be complete has lost data.
    */
   needsOperator(topicId: string, partition: number): boolean
   /** The offset up to which a node has compacted the first partition of a topic; 0 if it has no replica. */

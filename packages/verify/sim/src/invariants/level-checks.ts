@@ -12,7 +12,7 @@ import {
 import { assertInvariant } from './assert-invariant.ts'
 
 const BROKER_RESOURCE = 4
-/** A snapshot is checked after a finalization, and at every index that is a multiple of this. */
+/** The number of entries between snapshot checks. A snapshot is also checked after a finalization. */
 const SNAPSHOT_INTERVAL = 8
 
 /**
@@ -44,7 +44,7 @@ function checkRecords(source: string, records: readonly MetadataRecord[], image:
   }
 }
 
-/** Checks that state with an old and a new format gives the same image, whichever format it was loaded from. */
+/** Checks that `image` matches the committed image in all state whose format changes when an upgrade is finalized. */
 export function checkSameState(source: string, image: ClusterImage, committed: ClusterImage): void {
   const [actual, expected] = [convertedState(image), convertedState(committed)]
   assertInvariant(

@@ -33,7 +33,7 @@ export class LimitChecks {
     return watchRetained((name, retained) => this.running?.components.push({ name, retained }))
   }
 
-  /** Call when a process starts, and give it the returned world. */
+  /** Starts checking a new process. Returns the `World` that the process must use. */
   spawned(incarnation: Incarnation, world: World): World {
     this.processes.set(incarnation, { components: [], events: 0 })
     return this.stackFrames === undefined ? world : withSmallStack(world, this.stackFrames, this.fail)

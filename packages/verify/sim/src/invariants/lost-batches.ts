@@ -7,8 +7,8 @@ import type { ReplicaMirror } from './replica-mirror.ts'
 import type { ReplicaWatch } from './replica-watch.ts'
 
 /**
- * Checks a batch that a follower truncated. It must not have been committed before the leader's epoch, because the
- * leader has all such batches.
+ * Checks that a batch that a follower truncated was not committed in an earlier leader epoch. The current leader must
+ * have all such batches.
  */
 export function lostToLeader({ model, mirror, replica, name }: ReplicaWatch, before: BatchList, at: number): void {
   const committed = model.committed.find(before.bases[at] as number)
@@ -53,9 +53,9 @@ export function isLost(
 }
 
 /**
- * Called when a new leader lacks the committed batch `at`. Checks that no intact replica has it, unless the topic
- * allows unclean elections. This also applies to restored replicas, and to elections by the operator, who waits until
- * all brokers are running.
+ * Checks that no intact replica has the committed batch `at`, which the new leader lacks. Topics that allow unclean
+ * elections are exempt. Restored replicas are not exempt, and neither are forced elections, because the operator waits
+ * until all brokers are running.
  */
 export function checkNoBetterCopy(model: PartitionModel, at: number, deps: PartitionCheckDeps): void {
   const { name, state, committed, mirrors } = model

@@ -36,8 +36,8 @@ export class MetadataChecks {
   readonly reused = new Set<string>()
   private committed = 0
   /**
-   * Whether a multi-entry decision is in progress: brokers have left some ISRs, but their own state has not changed
-   * yet.
+   * Whether the controller is partway through a decision that spans several entries. It has removed brokers from some
+   * ISRs, but has not yet updated the brokers' state.
    */
   private isLeaving = false
   private readonly changes: Change[] = []
@@ -50,7 +50,9 @@ export class MetadataChecks {
     this.decided = decided
   }
 
-  /** Call this for every committed entry, even without metadata, because a snapshot can be taken at any index. */
+  /**
+   * Applies a committed entry. Call it even for entries without metadata, because a snapshot can be taken at any index.
+   */
   entryCommitted(index: number, kind: EntryKind, payload: Uint8Array): void {
     this.committed = index
     this.countParts(kind, payload)
@@ -148,7 +150,7 @@ export class MetadataChecks {
     }
   }
 
-  /** A replica in a full directory may lead only if no in-sync replica has space. */
+  /** Checks that a replica in a full directory leads only if no in-sync replica has free space. */
   private checkLeaderHasSpace({ leader, isr, replicas, directories, ...partition }: PartitionImage): void {
     const hasSpace = (id: number): boolean =>
       this.image.brokers.get(id)?.fullDirectories.includes(directories[replicas.indexOf(id)] as Uuid) !== true

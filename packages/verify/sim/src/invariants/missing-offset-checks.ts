@@ -41,7 +41,7 @@ export class MissingOffsetChecks {
     this.model = model
   }
 
-  /** Call it after each step of a replica. */
+  /** Records a replica's current state. Call it after each step of the replica. */
   ran({ mirror: { node }, leads, logStart }: ReplicaWatch, atUs: number): void {
     const committedEnd = this.model.end
     this.highestStart = Math.max(this.highestStart, logStart)

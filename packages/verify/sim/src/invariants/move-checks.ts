@@ -7,7 +7,10 @@ import type { PartitionObserver } from './invariants.ts'
 export class MoveChecks implements PartitionObserver {
   private readonly image: ClusterImage
   private readonly replicas = new Map<string, readonly number[]>()
-  /** For each partition and replica set, the last index at which it had that assignment with no move in progress. */
+  /**
+   * For each pair of partition and replica set, the last metadata index at which the partition had those replicas and
+   * was not being moved.
+   */
   private readonly settledAt = new Map<string, number>()
   private readonly cordoned = new Set<number>()
   private readonly uncordonedAt = new Map<number, number>()

@@ -42,7 +42,7 @@ export class PartitionModel {
   readonly followerAcks: FollowerAcks
   readonly written = new WrittenBatches()
   readonly denials = new MissingOffsetChecks(this)
-  /** The epoch after the last unclean election; -1 if there was none. */
+  /** The leader epoch that began with the last unclean election, or -1 if there was none. */
   uncleanEpoch = -1
   private readonly leaderships = new Map<number, Leadership>()
   private readonly elected = new Map<number, number>()
@@ -115,8 +115,8 @@ export class PartitionModel {
   }
 
   /**
-   * Checks KIP-966: if a replica's departure leaves the ISR below `min.insync.replicas`, it has all committed records.
-   * It must then stay in the ELR, unless it may have lost data.
+   * Checks the ELR rule of KIP-966. A replica whose removal shrinks the ISR below `min.insync.replicas` has all
+   * committed records, so it must be in the ELR unless it may have lost data.
    */
   private checkElr(now: PartitionImage, old: PartitionImage): void {
     const enough = neededInSync(now, this.deps.minInsyncReplicas(now.topic))
@@ -332,8 +332,7 @@ export class PartitionModel {
     }
     if (to > this.end) this.end = to
     const why = (): string => `${name} commits up to ${to} in epoch ${epoch}; ${partitionText(this.state)}`
-    // Check only the range that this leader commits. It may be a paused former leader whose successors have committed
-    // more.
+    // Check only the range that this leader commits. If the leader was paused, newer leaders may have committed more.
     const part = { from, to }
     for (const id of inspection.maximalIsr) if (id !== mirror.node && !this.wentAway(id)) this.mustHold(id, part, why)
     for (const id of this.state.isr) if (!inspection.maximalIsr.includes(id)) this.mustHold(id, part, why)
@@ -363,7 +362,7 @@ export class PartitionModel {
     this.by.push(epoch)
   }
 
-  /** A follower must have everything below its high watermark. */
+  /** Checks that a follower has every record below its high watermark. */
   checkFollower(watch: ReplicaWatch, from: number): void {
     if (this.uncleanEpoch >= 0) return
     const { mirror, replica, name } = watch
@@ -399,8 +398,8 @@ export class PartitionModel {
   }
 
   /**
-   * StrongIsr: every replica that may be elected cleanly has all committed records of [from, to), on disk if brokers
-   * sync.
+   * Checks the StrongIsr invariant: a replica eligible for a clean election has all committed records in [from, to). In
+   * fsync mode, they must be on disk.
    */
   mustHold(id: number, { from, to }: OffsetRange, why: () => string): void {
     const { committed } = this

@@ -38,8 +38,8 @@ interface Committed {
 }
 
 /**
- * Checks Raft's invariants, named as in etcd's TLA+ specification where possible. Checks are incremental: entries are
- * checked when written or committed, and promises when sent.
+ * Checks Raft's invariants, named as in etcd's TLA+ specification where possible. The checks are incremental: entries
+ * are checked when they are written or committed, and votes and acknowledgements when they are sent.
  */
 export class RaftChecks {
   readonly counts = { entries: 0, commits: 0, elections: 0, snapshots: 0, transfers: 0 }
@@ -74,8 +74,8 @@ export class RaftChecks {
   }
 
   /**
-   * Forgets a node's promises after its disk is restored from a backup. This covers all its voter identities, because
-   * the backup may predate a wipe.
+   * Forgets what a node has promised its peers, after its disk is restored from a backup. This includes its former
+   * voter identities, because the backup may predate a wipe.
    */
   restored(node: number): void {
     for (const key of this.terms.keys()) if (isVoterOf(node, key)) this.terms.delete(key)
@@ -170,8 +170,8 @@ export class RaftChecks {
   }
 
   /**
-   * Whether the bootstrap entry may be replaced within its term. It may if it was never durable, or if every copy was
-   * lost before the commit.
+   * Whether the bootstrap entry may be overwritten in the same term. This is allowed if the entry was never durable, or
+   * if every copy was lost before it was committed.
    */
   private isVoid(formation: Written, writer: RaftWatch): boolean {
     if (!formation.answered) return true
@@ -279,8 +279,8 @@ export class RaftChecks {
     const { store } = watch
     for (let index = store.firstIndex; index <= this.committed.length; index++) {
       const { by, term: wrote, checksum } = this.committed[index - 1] as Committed
-      // A late vote may elect a leader of an old term. It may lack entries of newer terms, and it cannot commit
-      // anything.
+      // Skip entries committed in this term or later. A delayed vote can elect a leader of an old term that lacks them,
+      // which is harmless because it cannot commit anything.
       if (by >= term) continue
       const held = store.entry(index)
       assertInvariant(
@@ -316,8 +316,8 @@ export class RaftChecks {
   }
 
   /**
-   * Section 5.4.2 of the Raft paper: a leader commits an entry of an earlier term only together with one of its own
-   * term.
+   * Checks that a leader commits entries of earlier terms only together with an entry of its own term (section 5.4.2 of
+   * the Raft paper).
    */
   private checkCommitsOwnTerm({ store, name }: RaftWatch, { term, commitIndex, voters }: RaftView): void {
     if (store.term(commitIndex) === term) return

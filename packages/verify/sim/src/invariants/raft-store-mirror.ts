@@ -9,10 +9,10 @@ export interface HeldEntry {
 
 /** The content of an open Raft store, and how much of it is durable. */
 export class RaftStoreMirror {
-  /** The log after all writes, including those that are not durable yet. */
+  /** The log's index range, including writes that are not durable yet. */
   firstIndex = 1
   lastIndex = 0
-  /** The durable state. */
+  /** The last durable log index, and the durable hard state. */
   durableLast = 0
   hardState: HardState | null = null
   private readonly entries = new Map<number, HeldEntry>()

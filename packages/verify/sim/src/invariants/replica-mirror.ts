@@ -39,14 +39,19 @@ export class ReplicaMirror {
   directoryId: Uuid
   logStart = 0
   durableEnd = 0
-  /** The offset above which the previous process may have truncated the log as it stopped itself. */
+  /**
+   * Records above this offset may be missing, because the previous process may have been truncating the log when it
+   * stopped itself.
+   */
   private truncatedAbove = Number.POSITIVE_INFINITY
   /** The durable end before the log was reopened. Everything below must still be there. */
   durableBefore = 0
   /**
-   * live: a running broker serves the replica. down: the node does not run, or has not opened the log yet; durable
-   * records still count. suspect: the broker has quarantined the replica. lost: a power cut may have lost acknowledged
-   * records, because brokers do not sync.
+   * The state of the replica:
+   * - `live`: a running broker serves it.
+   * - `down`: the node is not running, or has not opened the log yet. Its durable records must still exist.
+   * - `suspect`: the broker has quarantined it.
+   * - `lost`: a power cut may have lost acknowledged records, because brokers do not sync.
    */
   state: 'live' | 'down' | 'suspect' | 'lost' = 'live'
   private readonly files: Files
@@ -84,8 +89,8 @@ export class ReplicaMirror {
   }
 
   /**
-   * Whether the replica is expected to have its records. Undetected damage is considered only if records turn out to be
-   * missing.
+   * Whether the replica is expected to have its records. This ignores undetected disk damage, which callers check for
+   * only if records are missing.
    */
   get counts(): boolean {
     return this.state === 'live' || this.state === 'down'
@@ -170,7 +175,7 @@ export class ReplicaMirror {
       : `the segment files end at offset ${end}, but the broker has the log end at ${log.endOffset}`
   }
 
-  /** `delayed` holds the segment's last bytes, which have not been written to the file yet. */
+  /** Reads a segment's new batches. `delayed` holds its last bytes, which have not been written to the file yet. */
   // oxlint-disable-next-line max-params -- one segment, and how to read it.
   private readSegment(path: string, size: number, delayed: readonly Uint8Array[], check: boolean): string | null {
     const length = size - this.position
@@ -195,7 +200,7 @@ export class ReplicaMirror {
       this.list.push({ base, next: nextOffset(bytes, at), epoch: leaderEpoch(bytes, at), crc: storedCrc(bytes, at) })
       this.transactions.read(bytes, at)
       this.onBatch?.(bytes.subarray(at, at + batch))
-      // Damaged records cannot be decoded.
+      // Skip a damaged log, because its records cannot be decoded.
       if (this.coordinated !== null && !this.damaged) this.coordinated.read(bytes, at)
       at += batch
     }

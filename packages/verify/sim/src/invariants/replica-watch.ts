@@ -63,7 +63,7 @@ export class ReplicaWatch {
     model.reread(this, before, anew || made === 'on' || made === 'recovered' ? 'anew' : made)
   }
 
-  /** A new leader neither serves nor reuses the offsets that were deleted before its election. */
+  /** Checks that a new leader neither serves nor reuses offsets that were deleted before its election. */
   checkDeleted(deletedEnd: number): void {
     const { logStart } = this.replica.log
     assertInvariant(
@@ -73,7 +73,7 @@ export class ReplicaWatch {
     )
   }
 
-  /** Checks that need only this replica. */
+  /** Runs the checks that involve no other replica. */
   check(): void {
     this.replica.checkInvariants()
     this.replica.log.inspection.checkInvariants()

@@ -4,8 +4,8 @@ import { decodeBatch, type RecordValue } from '@millrace/metadata'
 import { assertInvariant } from './assert-invariant.ts'
 
 /**
- * A setting without effect, to which each create request gives a unique value. It reveals which request created a
- * topic.
+ * The config key that tags each CreateTopics request with a unique value, so that a topic can be traced to the request
+ * that created it. The setting has no other effect.
  */
 export const MARK = 'flush.ms'
 

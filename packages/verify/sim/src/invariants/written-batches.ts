@@ -35,8 +35,8 @@ export class WrittenBatches {
   }
 
   /**
-   * A leader epoch has one leader, which writes each offset once. So two logs with the same epoch at an offset must
-   * have the same batch there.
+   * Checks that all logs with the same leader epoch at an offset have the same batch there. This must hold because each
+   * epoch has one leader, which writes each offset once.
    */
   private checkSingleWriter(
     watch: ReplicaWatch,

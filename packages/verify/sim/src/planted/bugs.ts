@@ -22,7 +22,7 @@ import { TIERED_BUGS } from './tiered-bugs.ts'
 import { TRANSACTION_BUGS } from './transaction-bugs.ts'
 import { UNDELETE_BUGS } from './undelete-bugs.ts'
 
-/** The planted bugs by what they break. */
+/** The planted bugs, grouped by the component that they break. */
 export const BUG_GROUPS: ReadonlyMap<string, readonly PlantedBug[]> = new Map([
   ['raft', RAFT_BUGS],
   ['replication', REPLICATION_BUGS],

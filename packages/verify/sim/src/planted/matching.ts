@@ -36,8 +36,8 @@ const TOKEN =
 const KEYWORD =
   /^(as|async|await|break|case|catch|const|continue|delete|else|false|for|function|if|in|instanceof|let|new|null|of|return|switch|this|throw|true|try|typeof|undefined|void|while|yield)$/
 /**
- * A match in another file with renamed identifiers must keep this many names. Shorter fragments have too many false
- * matches.
+ * The number of identifiers that must be unchanged if the code has both moved to another file and had identifiers
+ * renamed. A lower number gives too many false matches.
  */
 const MIN_KEPT_NAMES = 3
 
@@ -72,8 +72,8 @@ function leastRenamed(matches: readonly Match[]): readonly Match[] {
 }
 
 /**
- * Finds the matches in which at least half of the names are unchanged. A member that the file still uses cannot have
- * been renamed.
+ * Finds the places that match the pattern with at least half of its identifiers unchanged. A member does not count as
+ * renamed if the file still uses its old name.
  */
 function matchesIn(file: string, source: readonly Token[], pattern: readonly Token[]): Match[] {
   const isUsedMember = (name: string): boolean => name.includes('.') && source.some(({ key }) => key === name)

@@ -37,7 +37,10 @@ export function createMutants(bugs: readonly PlantedBug[], sources = CHECKOUT): 
   return mutants
 }
 
-/** Finds an error in a run's output that a stale replacement caused, or returns null. */
+/**
+ * Searches a run's output for an error caused by a patch whose replacement code is out of date. Returns null if there
+ * is none.
+ */
 export function staleError({ lines }: Mutant, output: string): string | null {
   for (const [, error = '', frame = ''] of output.matchAll(/((?:Reference|Type)Error: .*)(\n\s+at .*)?/g))
     if (/^Reference|is not a (function|constructor)/.test(error) || lines.some((line) => frame.includes(line)))

@@ -15,7 +15,7 @@ export interface Finding {
   /** The number of seeds tried, including the seed that found the bug. */
   readonly seeds: number
   readonly realMs: number
-  /** The error that a stale replacement threw. Such a bug does not count as found. */
+  /** The error thrown by the bug's patch if its code is out of date, or null. Such a bug does not count as found. */
   readonly broken: string | null
 }
 

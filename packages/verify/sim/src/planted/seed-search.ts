@@ -26,7 +26,7 @@ export class SeedSearch {
   over = false
   /** True while a process is checking whether the lowest failing seed also fails without the bug. */
   concluding = false
-  /** The error that shows that the replacement is stale. */
+  /** The error thrown by the bug's patch if its code is out of date, or null. */
   broken: string | null = null
   private readonly known: number | null
   private readonly range: SeedRange

@@ -17,7 +17,6 @@ import { Simulation } from './simulation.ts'
 import { tableValues } from './plan/small-limits.ts'
 import { UndeletesRun } from './scenarios/undeletes-run.ts'
 
-/** Options of a run. */
 export interface RunOptions {
   /** How many lines of the trace the report contains. The default is 0, and 60 if an invariant is violated. */
   readonly traceLines?: number

@@ -233,8 +233,8 @@ export class Simulation implements NodeWatcher {
   }
 
   /**
-   * Returns the nodes that may stay down for good. The rest must have all committed data, and the cluster must have
-   * formed, which needs all voters.
+   * Returns the nodes that may stay down permanently. This is allowed only if the other nodes have all committed data,
+   * and if the cluster has already formed, because forming it needs all voters.
    */
   private mayLose(): readonly number[] {
     if (this.invariants.counts.commits === 0 || !this.operations.membership.isWhole) return []

@@ -26,7 +26,9 @@ export function heldBackWork(seed: number): (cluster: SimulatedCluster) => Promi
   }
 }
 
-/** A producer with acks=0 closes its connection while its compressed batches are still queued in the broker. */
+/**
+ * Tests a producer with acks=0 that closes its connection while its compressed batches are still queued in the broker.
+ */
 async function closeAfterSending(cluster: SimulatedCluster, draw: Draw): Promise<void> {
   const process = cluster.startProcess('sender')
   const count = draw.pick([20, 60])
@@ -39,7 +41,7 @@ async function closeAfterSending(cluster: SimulatedCluster, draw: Draw): Promise
       compression,
       batchBytes: 400_000,
     })
-    // Only large batches are decompressed off the event loop.
+    // Favor large values, because only large batches are decompressed off the event loop.
     const value = 'x'.repeat(draw.pick([1_000, 100_000, 100_000]))
     await Promise.all(Array.from({ length: count }, () => producer.send({ topic: 'unanswered', value })))
     await client.close()
@@ -51,8 +53,8 @@ async function closeAfterSending(cluster: SimulatedCluster, draw: Draw): Promise
 }
 
 /**
- * Two consumers share a quota. One uses part of it to tail a topic, and the other must be able to use the rest to read
- * a backlog.
+ * Tests two consumers that share a quota. One tails a topic, and the other must be able to use the rest of the quota to
+ * read a backlog.
  */
 async function shareQuota(process: SimulatedProcess, draw: Draw): Promise<void> {
   const client = process.client()

@@ -20,7 +20,10 @@ export class Migration {
   readonly source: string
   readonly copy: string
   readonly isCompacted: boolean
-  /** Writes to both topics with the same producer ID, like a producer that cuts over without a restart. */
+  /**
+   * The producer for both the source and the mirror. It keeps its producer ID, like an application that cuts over
+   * without a restart.
+   */
   readonly producer
   private readonly transactional
   private readonly prefix: string
@@ -113,8 +116,8 @@ export class Migration {
   }
 
   /**
-   * Retries the promotion until no records are missing. `forgotten` is a program that is still writing when the
-   * promotion starts: to the source, or to the mirror if `isWritten` is set.
+   * Promotes the mirror, retrying until it has every record. `forgotten` is a program that is still writing when the
+   * promotion starts. It writes to the mirror if `isWritten` is set, and otherwise to the source.
    */
   async promote(quietMs: number, forgotten: Promise<void> | null, { isWritten = false } = {}): Promise<void> {
     const { client, mover } = this

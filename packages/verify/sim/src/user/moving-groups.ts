@@ -2,7 +2,10 @@ import { fail, LOOKED_MS, type Migration } from './migration.ts'
 
 const PARTITION = 1
 
-/** A standalone consumer commits an offset for the mirror. Later commits for the source must not overwrite it. */
+/**
+ * Checks that once a standalone consumer has committed an offset for the mirror, later commits for the source do not
+ * overwrite it.
+ */
 export async function moveConsumer(migration: Migration): Promise<void> {
   const group = 'reports'
   await commit(migration, { group, topic: migration.source, offset: 1_000_000 })
@@ -14,8 +17,8 @@ export async function moveConsumer(migration: Migration): Promise<void> {
 }
 
 /**
- * A group that has had a member commits an offset for one partition of the mirror. From then on, the migration must not
- * overwrite the group's offsets for any partition.
+ * Checks that the migration stops overwriting all of a group's offsets once the group has had a member and has
+ * committed an offset for one partition of the mirror.
  */
 export async function moveMember(migration: Migration): Promise<void> {
   const { client, mover } = migration
@@ -26,8 +29,8 @@ export async function moveMember(migration: Migration): Promise<void> {
   await migration.caughtUp()
   await commit(migration, { group, topic: migration.source, offset: 1_000_000 })
   await copiedOffset(migration, group)
-  // Subscribe to an unrelated topic. If the member read the mirror, our client would recommit the mirrored offset,
-  // which would then count as the group's own.
+  // Subscribe to an unrelated topic. A member that read the mirror would recommit the migrated offset, and the
+  // migration would treat that as a commit by the group.
   await migration.create({ name: 'invoices' })
   await migration.until('the group has had a member', async () => {
     const reader = client.consumer({ group, topics: ['invoices'], from: 'latest' })
@@ -62,7 +65,7 @@ async function commit(
   )
 }
 
-/** Waits until the group has an offset in the copy. */
+/** Waits until the group has a committed offset for the mirror topic. */
 async function copiedOffset(migration: Migration, group: string): Promise<number> {
   let offset = -1
   await migration.until('the offset is copied', async () => {

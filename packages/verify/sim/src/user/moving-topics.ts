@@ -112,7 +112,7 @@ async function fallBehind(migration: Migration): Promise<void> {
   if (draw.chance(50)) await migration.deleteSome()
 }
 
-/** A program dies in a transaction, which its coordinator aborts later. */
+/** Kills a program during a transaction, which stays open until the coordinator aborts it. */
 async function leaveTransaction({ cluster, source }: Migration): Promise<void> {
   const dying = cluster.startProcess('dying')
   const producer = dying.client().producer({ transactionalId: 'dying', transactionTimeoutMs: 15_000 })
@@ -187,7 +187,8 @@ async function loseElection(
     else if (lost !== undefined)
       fail(`the source has lost ${lost}, but the copy continues with ${value} at ${position}`)
   }
-  // A second unclean election can bring back what the first one has lost.
+  // Also compare with the acknowledged records, because a second unclean election can restore lost records and hide the
+  // loss.
   for (const [position, value] of acknowledged)
     if ((copy.get(position) ?? value) !== value) lostAt.set(parsePartition(position), position)
   for (const position of source.keys())
@@ -198,8 +199,8 @@ async function loseElection(
 /**
  * Writes to the source during the election, and returns the position and value of each acknowledged record.
  *
- * One truncated partition grows past its mirror again immediately, the other only at the end. The throttle keeps the
- * mirror from seeing the moment when both are shorter.
+ * The election truncates both source partitions. One is refilled past the mirror's end offset immediately, and the
+ * other only at the end. The mirror is throttled, so that it does not poll while both are still shorter.
  */
 async function writeThroughElection(migration: Migration): Promise<readonly (readonly [string, string])[]> {
   const { client, cluster, draw, mover } = migration

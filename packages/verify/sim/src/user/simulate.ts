@@ -16,8 +16,8 @@ export interface SimulateOptions {
   /** Settings of every node, with Kafka's names. They override those that the seed draws. */
   readonly properties?: Readonly<Record<string, string>>
   /**
-   * Runs on virtual time, from the start of the nodes until after the faults have ended. It can use promises. Real
-   * clocks, timers, random numbers and sockets throw. If it rejects, the error is the violation of the run.
+   * The workload to run in virtual time, from node startup until after the faults have ended. It may use promises, but
+   * real clocks, timers, random numbers and sockets throw. If it rejects, the error is reported as the run's violation.
    */
   readonly workload: (cluster: SimulatedCluster) => Promise<void>
 }

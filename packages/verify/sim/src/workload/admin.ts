@@ -77,7 +77,7 @@ export class Admin implements Role {
     this.request(connection, operation, {
       api: CreateTopicsApi,
       request: { topics: [wanted], timeoutMs: TIMEOUT_MS, validateOnly: false },
-      // A retried request may fail because the first one was executed.
+      // Treat TOPIC_ALREADY_EXISTS as success, because an earlier attempt may have created the topic.
       error: ({ topics }) =>
         topics[0]?.errorCode === ErrorCode.TOPIC_ALREADY_EXISTS ? 0 : (topics[0]?.errorCode ?? -1),
       done,

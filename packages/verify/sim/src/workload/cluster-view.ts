@@ -25,7 +25,10 @@ const EPOCHS_SINCE = 7
 /** The prefix of internal topics, and of topics that only one client uses. Other clients ignore them. */
 export const INTERNAL = '__'
 
-/** The error codes with which a partition still has a leader. Metadata v0 reports offline replicas as an error. */
+/**
+ * The error codes that still come with a valid leader. Metadata v0 returns REPLICA_NOT_AVAILABLE if any replica is
+ * offline.
+ */
 const LED: ReadonlySet<number> = new Set([ErrorCode.NONE, ErrorCode.REPLICA_NOT_AVAILABLE])
 
 /**
@@ -160,7 +163,7 @@ export class ClusterView {
       if (!topic.startsWith(INTERNAL)) this.partitions.push(fresh)
     } else if (epoch === -1 || epoch >= view.epoch) {
       view.leader = leader
-      // An epoch from an earlier response must not be sent to the new leader.
+      // Overwrite the epoch even with -1, so that a stale epoch is never sent to the new leader.
       view.epoch = epoch
     }
   }

@@ -16,8 +16,8 @@ const LOG_START_SINCE = 5
 const BACKOFF_US = 100_000
 
 /**
- * The percentage of fetch session requests that use a wrong epoch. The same percentage closes the session, and the same
- * percentage switches between topic names and IDs.
+ * The percentage of fetch session requests with each of three faults: a wrong epoch, closing the session, and switching
+ * between topic names and IDs.
  */
 const SESSION_FAULT_PERCENT = 1
 
@@ -194,7 +194,7 @@ export class Consumer implements Role {
       const answer = findPartitionResponse(requested, polling.version, response)
       if (answer === undefined && counts === 'all')
         throw new Violation('wire-format', `the Fetch response does not contain ${topic}-${partition}`)
-      // The position may have been changed, or the partition removed, since the request was sent.
+      // Ignore the response if the position changed, or the partition was removed, after the request was sent.
       if (!this.cursors.includes(requested.cursor) || requested.cursor.offset !== requested.from) continue
       if (answer === undefined)
         requested.cursor.atEnd = polling.session?.highWatermarkOf(topic, partition) === requested.from

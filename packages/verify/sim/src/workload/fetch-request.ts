@@ -2,7 +2,7 @@ import { LONG_MAX, type Uuid, ZERO_UUID } from '@millrace/base'
 import type { TopicPartition } from '@millrace/history-checker'
 import type { FetchRequest } from '@millrace/protocol'
 
-/** A consumer's values for the Fetch fields that only replicas and fetch sessions use. */
+/** The values that a plain consumer sends in the Fetch fields meant for replicas and fetch sessions. */
 export const PLAIN_FETCH = {
   clusterId: null,
   replicaId: -1,

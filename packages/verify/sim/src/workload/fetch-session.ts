@@ -153,7 +153,7 @@ export class ClientFetchSession {
   }
 }
 
-/** A request with a wrong epoch must be rejected. */
+/** Checks that the broker rejected a request with a wrong session epoch. */
 function checkRejected({ errorCode }: FetchResponse): void {
   if (errorCode !== ErrorCode.INVALID_FETCH_SESSION_EPOCH && errorCode !== ErrorCode.FETCH_SESSION_ID_NOT_FOUND)
     throw new Violation('fetch-session', `a request with a wrong session epoch got the error ${errorCode}`)

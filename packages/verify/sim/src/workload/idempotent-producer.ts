@@ -22,7 +22,7 @@ import type { WireConnection } from './wire.ts'
 /** The maximum number of in-flight batches for a partition. Brokers remember the last five batches of a producer. */
 const MAX_IN_FLIGHT = 5
 /**
- * The percentage of producers that request a new id when they must start new sequence numbers. The others request a
+ * The percentage of producers that reset their sequence numbers by requesting a new producer ID. The rest request a
  * higher epoch.
  */
 const FRESH_ID_PERCENT = 25

@@ -56,7 +56,7 @@ export class Lookups {
       const answer = findPartition(response)
       if (answer?.errorCode === ErrorCode.NONE) {
         this.record(cursor, { asked: describeStart(start), invokedUs, epoch, from: timestamp, answer: answer.offset })
-        // There is no record with this timestamp yet.
+        // If no record has reached the timestamp yet, start at the end of the log.
         if (answer.offset < 0) cursor.start = 'latest'
         else cursor.offset = answer.offset
       } else this.refused(cursor)

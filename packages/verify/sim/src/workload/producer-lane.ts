@@ -42,8 +42,8 @@ export class Lane {
   }
 
   /**
-   * Whether another batch may be sent. Brokers remember only a producer's last five batches, so this counts all batches
-   * since the oldest in-flight one, including those that another leader has already completed.
+   * Whether another batch may be sent. Brokers remember only a producer's last five batches, so the limit counts every
+   * batch since the oldest in-flight batch, even if another leader has already acknowledged it.
    */
   mayTake(max: number): boolean {
     if (this.broken || this.queue.some(({ waiting }) => waiting)) return false

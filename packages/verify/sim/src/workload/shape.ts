@@ -15,11 +15,13 @@ export interface TopicSpec {
 
 /** The transactional clients of a run. */
 export interface TransactionsSpec {
-  /** For each producer of transfers, whether its epoch rises with each transaction (KIP-890). */
+  /** One entry per transfer producer: true if the producer's epoch is bumped with each transaction (KIP-890). */
   readonly producers: readonly boolean[]
   /** Whether each transactional id has a second instance, so that both fence each other repeatedly. */
   readonly rivals: boolean
-  /** Whether transfers are copied in transactions with the offsets of a group. */
+  /**
+   * Whether a copier copies the transfers to a second topic, committing its group's offsets in the same transactions.
+   */
   readonly copies: boolean
   readonly timeoutMs: number
 }
@@ -47,7 +49,10 @@ export interface WorkloadOptions {
   readonly recurring?: number
   /** The wall-clock time at virtual time 0, for record timestamps. Defaults to the simulator's epoch. */
   readonly epochMs?: number
-  /** After this time group members do not stall any more, and no topics are deleted. The default is never. */
+  /**
+   * The time after which group members no longer stall and topics are no longer deleted. By default, both continue to
+   * the end.
+   */
   readonly calmFromUs?: number
   /** Called for each operation when it ends. */
   readonly onOperationEnded?: (operation: Operation) => void

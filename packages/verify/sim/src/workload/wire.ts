@@ -44,7 +44,10 @@ interface Pending {
   readonly api: Api
   readonly version: number
   readonly dueUs: number
-  /** Called with the response, or with null if there is none. Then it is unknown whether the request was executed. */
+  /**
+   * Called with the response, or with null if none arrives. Null means that the request may or may not have been
+   * executed.
+   */
   readonly answer: (response: unknown) => void
 }
 
@@ -59,9 +62,9 @@ const NAMES_TOPICS_UNTIL: ReadonlyMap<number, number> = new Map([
 ])
 
 /**
- * A connection of a Kafka client. It requests the API versions first. Then it can have any number of in-flight
- * requests, to which the broker responds in order. The simulated network neither loses nor changes bytes, so every
- * protocol error is a violation.
+ * A Kafka client connection. After an initial ApiVersions request, it allows any number of in-flight requests, and
+ * expects their responses in order. Every protocol error is a violation, because the simulated network never drops or
+ * corrupts bytes.
  */
 export class WireConnection implements ByteHandler {
   readonly id: number

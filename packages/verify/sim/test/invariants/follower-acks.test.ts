@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { directoryOf, FakeCluster } from './fake-cluster.ts'
 
-/** A partition whose replica on broker 3 is not in the ISR. */
+/** Creates a cluster with one partition, whose replica on broker 3 is out of the ISR. */
 function withOutsider(): FakeCluster {
   const cluster = new FakeCluster()
   const registration = {

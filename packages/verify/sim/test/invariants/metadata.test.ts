@@ -84,7 +84,7 @@ describe('the invariants of metadata', () => {
     const cluster = withPartition()
     cluster.apply(2)
     cluster.decide({ isr: [1, 2] })
-    // The image gets the index of the entry, but not its changes.
+    // Advance the image's index without applying the entry's changes.
     cluster.node(2).image.index = 2
     expect(() => cluster.ran(2)).toThrow('ImageIsCommitted: ')
   })

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest'
 import type { MissingOffsetReport } from '../../src/invariants/missing-offset-checks.ts'
 import { FakeCluster } from './fake-cluster.ts'
 
-/** A partition with one committed record, which broker 1 leads. */
+/** Creates a cluster with one partition, which has one committed record and is led by broker 1. */
 function withRecord(): FakeCluster {
   const cluster = new FakeCluster()
   cluster.createPartition()

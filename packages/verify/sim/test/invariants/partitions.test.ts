@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { FakeCluster, type FakeReplica } from './fake-cluster.ts'
 
-/** A partition with one committed record. */
+/** Creates a cluster with one partition that has one committed record. */
 function withRecord(options?: ConstructorParameters<typeof FakeCluster>[0]): FakeCluster {
   const cluster = new FakeCluster(options)
   cluster.createPartition()
@@ -158,7 +158,7 @@ describe('the invariants of partitions', () => {
     cluster.replica(1).lead(0, [1, 2])
     cluster.produce(1, 0, [2])
     cluster.raise(1, 2)
-    // The replica is elected while its disk counts as damaged. Then the damage ends, but the record is still missing.
+    // Elect the replica while its disk is marked as damaged. Then clear the mark, although the record is still missing.
     cluster.damaged.add(3)
     cluster.replica(1).lead(0, [1, 2, 3])
     cluster.decide({ isr: [1, 2, 3] })
@@ -471,7 +471,10 @@ describe('an unclean election', () => {
 })
 
 describe('an unclean election without fsync, after all processes were killed', () => {
-  /** Commits three records, then restarts node 3 with a damaged disk. `damage` appends what is left after record 1. */
+  /**
+   * Commits three records, then restarts node 3 with a damaged disk. The `damage` callback writes the part of its log
+   * after record 1.
+   */
   function restarted(damage: (log: FakeReplica) => void): { cluster: FakeCluster; costs: string[] } {
     const costs: string[] = []
     const cluster = withRecord({ fsync: false, damageCost: (partition) => costs.push(partition) })

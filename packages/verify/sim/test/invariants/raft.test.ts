@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { directoryOf, entry, FakeCluster } from './fake-cluster.ts'
 
-/** Node 1 leads in term 1. Entry 1 is on the disks of nodes 1 and 2. */
+/** Creates a cluster in which node 1 leads term 1, and entry 1 is durable on nodes 1 and 2. */
 function withEntry(): FakeCluster {
   const cluster = new FakeCluster()
   cluster.leadQuorum()

@@ -60,7 +60,7 @@ it('a reader backs off after an early response with many idle partitions, becaus
     const readQuiet = (): Promise<unknown>[] => quiet.map((partition) => read(partition, 0))
     await Promise.all([read(0, 1), read(1, 1), ...readQuiet()])
     await Promise.all([write(0), write(1)])
-    // The first partition's batch makes the fetch return early for the idle partitions too.
+    // Partition 0 has a new batch, so this fetch returns early although the other partitions are idle.
     await Promise.all([read(0, 1), ...readQuiet()])
     const next = read(1, 1)
     first = await Promise.race([next.then(() => 'batches'), sleep(50).then(() => 'a pause')])

@@ -3,7 +3,7 @@ import type { FetchResponse } from '@millrace/protocol'
 
 export type Answered = FetchResponse['responses'][number]['partitions'][number]
 
-/** The part of a Fetch response for one partition. Fields that are not given are those of an empty partition. */
+/** Builds one partition of a Fetch response. By default, it describes an empty partition. */
 export function answered(partitionIndex: number, overrides: Partial<Answered> = {}): Answered {
   return {
     partitionIndex,

@@ -61,7 +61,7 @@ function said({ sessionId, sessionEpoch, topics, forgottenTopicsData }: FetchReq
   ]
 }
 
-/** A client with session 7 for some partitions. */
+/** Creates a fetch session for these partitions, to which the broker has assigned the ID 7. */
 function granted(offsets: Readonly<Record<number, number>>, version = NAMES): ClientFetchSession {
   const session = new ClientFetchSession()
   session.buildRequest(request(offsets), version)

@@ -77,8 +77,8 @@ function progress(text: string): void {
 }
 
 /**
- * Returns the measured producer's topic. While a new replica is being copied, it uses a topic on both nodes, so that it
- * competes with both the reads and the writes.
+ * Returns the measured producer's topic. If the competing workload copies a replica, this is a topic on both nodes, so
+ * that the producer competes with both the reads and the writes.
  */
 function smallTopic({ needs }: Neighbour): string {
   return needs === 'second node' ? 'small-replicated' : 'small'

@@ -116,7 +116,10 @@ async function replica(round: Round): Prepared {
   }
 }
 
-/** The TCP connections are opened first, so that the handshakes arrive together, as they would from many machines. */
+/**
+ * Prepares a burst of TLS handshakes. The TCP connections are opened first, so that the handshakes arrive together, as
+ * they would from many machines.
+ */
 async function handshakes({ site, cleanup }: Round): Prepared {
   const at = { host: '127.0.0.1', port: site.tlsPort }
   const secureContext = createSecureContext({ ca: site.ca.certificate })

@@ -9,7 +9,7 @@ const INTERVAL_MS = 10
 const WARM_UP_MS = 3000
 const VALUE = 'v'.repeat(100)
 /**
- * Warm-up data that grows two journal files to full size, which the small records alone would take three minutes to do.
+ * Warm-up data that grows two journal files to full size. The small records alone would need three minutes for that.
  */
 const FILL = { bytes: 64 * 2 ** 20, value: 'v'.repeat(90_000) }
 

@@ -1,5 +1,5 @@
-// Runs Apache Kafka's command line tools from the jars in the directory KAFKA_LIBS. Without it, tests that need them
-// are skipped.
+// Runs Apache Kafka's command line tools from the jars in the directory KAFKA_LIBS. If that variable is not set, tests
+// that need the tools are skipped.
 import { type ChildProcessWithoutNullStreams, execFileSync, spawn, spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { once } from 'node:events'
@@ -110,7 +110,8 @@ class ToolServer {
     stderr.on('data', (chunk: Buffer) => (this.err += chunk.toString()))
     stdin.on('error', () => {})
     this.child.on('close', (status) => this.ended(status))
-    // An idle server must not keep this process alive. While a tool runs, its timeout timer does.
+    // Do not let an idle server keep this process alive. While a tool is running, its timeout timer keeps the process
+    // alive.
     for (const each of [this.child, stdin, stdout, stderr] as readonly { unref?: () => void }[]) each.unref?.()
   }
 

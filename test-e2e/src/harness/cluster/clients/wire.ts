@@ -196,7 +196,7 @@ export class Wire {
     }
   }
 
-  /** Asks for the end (-1) or the start (-2) of a partition. */
+  /** Returns a partition's end offset (timestamp -1) or start offset (-2). */
   async listOffset(topic: string, timestamp: -1 | -2, partition = 0): Promise<{ error: number; offset: number }> {
     const answer = await this.ask(ListOffsetsApi, 5, {
       replicaId: -1,
@@ -217,7 +217,7 @@ export class Wire {
     })
   }
 
-  /** Asks for the active controller and the voters. */
+  /** Returns the active controller and the voters. */
   async quorum(): Promise<QuorumView> {
     const answer = await this.ask(DescribeQuorumApi, 2, {
       topics: [{ topicName: '__cluster_metadata', partitions: [{ partitionIndex: 0 }] }],

@@ -42,8 +42,8 @@ export class KafkaJsWriter implements NumberedWriter {
   private goal = Infinity
 
   /**
-   * Without a response, kafkajs retries a request to the same node until its metadata is older than `metadataMaxAgeMs`.
-   * The default is suitable for closed connections, but tests with a paused node need a lower value.
+   * Tests that pause a node must lower `metadataMaxAgeMs`, because kafkajs keeps retrying an unresponsive node until
+   * its metadata expires. The default is fine if the node closes its connections.
    */
   constructor(bootstrap: readonly string[], topic: string, metadataMaxAgeMs = 60_000) {
     this.topic = topic
@@ -153,7 +153,7 @@ export function hasKcat(): boolean {
  */
 export class KcatWriter implements NumberedWriter {
   readonly name = 'kcat'
-  /** Without idempotence, librdkafka may send failed records after later ones. */
+  /** False, because without idempotence, librdkafka's retries can reorder records. */
   readonly ordered = false
   readonly acknowledged: string[] = []
   readonly times: number[] = []
@@ -189,7 +189,7 @@ export class KcatWriter implements NumberedWriter {
       throw new Error(`kcat reported ${this.acknowledged.length} deliveries for ${this.sent} records`)
   }
 
-  /** Writes lines without waiting for deliveries, because kcat reports these only after it has read another line. */
+  /** Writes lines without waiting for delivery reports, which kcat prints only after it has read another line. */
   private async feed(): Promise<void> {
     while (!this.stopped) {
       this.child.stdin?.write(`${`${this.prefix}-${this.sent++}`.padEnd(KCAT_LINE_BYTES - 1, PADDING)}\n`)

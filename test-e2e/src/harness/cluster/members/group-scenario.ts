@@ -178,7 +178,7 @@ export class GroupScenario {
       const readings = this.processes.members.map((member) => member.readings.all)
       return checkReadings(readings, { acknowledged: [], ends }).skipped.length === 0 ? true : null
     })
-    // After a change of the coordinator, a member must join and read again before it commits.
+    // Wait for the commits, because after a coordinator change, a member must rejoin and read again before it commits.
     await waitFor('all records are committed', COMMIT_MS, async () =>
       (await this.uncommitted(ends)).length === 0 ? true : null,
     )

@@ -16,9 +16,9 @@ export interface Pace {
 }
 
 /**
- * Uses Millrace's own client, because it is idempotent and a slow partition does not delay others. kafkajs is not
- * suitable: if a partition moves to another broker during a send to several partitions, kafkajs may lose its records
- * and report them as acknowledged.
+ * A writer built on Millrace's client, which is idempotent and does not let a slow partition delay other partitions.
+ * kafkajs is unsuitable: if a partition moves during a multi-partition send, it may lose records and still report them
+ * as acknowledged.
  */
 export class PacedWriter {
   /** The numbers of the acknowledged records. */

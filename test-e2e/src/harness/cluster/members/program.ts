@@ -26,7 +26,7 @@ process.on('disconnect', () => process.exit(0))
 process.on('uncaughtException', failed)
 process.on('unhandledRejection', failed)
 
-/** A member loads only its own client, so that it starts quickly. */
+/** The join function for each client. They are imported lazily, so that a member starts quickly. */
 const JOINS: Readonly<Record<MemberClient, () => Promise<Join>>> = {
   kafkajs: async () => (await import('./kafkajs.ts')).joinByKafkaJs.bind(null, 'kafkajs'),
   'millrace-kafkajs': async () => (await import('./kafkajs.ts')).joinByKafkaJs.bind(null, '@millrace/kafkajs'),

@@ -1,5 +1,5 @@
-// The records that a member has read, written to a file before the client can commit them, so that a kill does not lose
-// them.
+// Logs each record that a member reads to a file before the client can commit it, so that the log is complete even
+// after a kill.
 import { closeSync, existsSync, openSync, readSync, writeSync } from 'node:fs'
 
 /** A record that a member has read. Times are wall clock times in milliseconds. */

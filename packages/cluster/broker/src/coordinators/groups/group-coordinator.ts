@@ -36,7 +36,7 @@ import { ImageTopics } from './topics.ts'
 
 export interface GroupCoordinatorHost extends CoordinatorBroker {
   readonly shareStates: ShareStates
-  /** A group has completed a rebalance. */
+  /** Called when a group completes a rebalance. */
   rebalanced(rebalance: Rebalance): void
 }
 
@@ -57,20 +57,20 @@ const RETRY_US = 20_000
 
 type LoadedShard = Shard<GroupRequest, GroupShard>
 
-/** The group coordinator of this broker: the groups in the partitions of `__consumer_offsets` that it leads. */
+/** Coordinates the groups stored in the `__consumer_offsets` partitions that this broker leads. */
 export class GroupCoordinator implements Groups {
   private readonly host: GroupCoordinatorHost
   private readonly topics: ImageTopics
   private readonly runtime: CoordinatorRuntime<GroupRequest, GroupShard>
   private readonly memory: MemberMemory
   /**
-   * Deleted partitions whose committed offsets have not been removed yet, for example because the shard is loading.
-   * Offsets written by older releases have no topic ID, so they would otherwise apply to a new topic of the same name.
+   * Deleted partitions whose committed offsets still have to be removed, for example because the shard is loading.
+   * Offsets from older releases have no topic ID, so if left in place they would apply to a recreated topic.
    */
   private readonly deleted = new WeakMap<LoadedShard, Map<string, MissingPartitions>>()
   /**
-   * The topics deleted by the last metadata change. They are remembered for shards that the same change moved here,
-   * which start a few turns later.
+   * The topics deleted by the last metadata change. If that change also moved a shard to this broker, the shard needs
+   * this list when it starts a few turns later.
    */
   private lastDeleted: readonly MissingPartitions[] = []
 
@@ -190,14 +190,14 @@ export class GroupCoordinator implements Groups {
   // Delivery state of share groups
 
   /**
-   * Recreates the missing delivery state of a share partition that its group considers initialized. A long-delayed
-   * deletion can cause this.
+   * Recreates a share partition's delivery state if it is missing although the group considers it initialized. This can
+   * happen when a deletion request arrives very late.
    */
   shareStateMissing({ groupId, topicId, partition }: SharePartitionKey): void {
     const fields = { group: groupId, topicId, partition }
     this.schedule(groupId, (machine, nowMs) => {
       const decision = machine.shareStateMissing(groupId, topicId, nowMs)
-      // If there is nothing to write, the group may have deleted the state itself in the meantime, so do not warn.
+      // Warn only if the state is being recreated. Otherwise the group may have just deleted it deliberately.
       if (decision.records.length > 0)
         this.host.world.log.warn(fields, 'the delivery state of a share partition is missing: creating it again')
       return decision
@@ -221,7 +221,7 @@ export class GroupCoordinator implements Groups {
     for (const shard of this.runtime.shards()) if (shard.replica.partition === partition) shard.schedule(call)
   }
 
-  // Events of the broker
+  // Broker events
 
   replicaChanged(replica: CoordinatedReplica): void {
     this.runtime.replicaChanged(replica)
@@ -258,8 +258,8 @@ export class GroupCoordinator implements Groups {
       const { records, responses, rebalances } = machine.partitionsDeleted([...deleted.values()])
       const gone = new Map<string, MissingPartitions>()
       for (const [key, one] of deleted) {
-        // If the write fails, the removal is retried after the next load. Defaulting to ZERO_UUID keeps that retry from
-        // removing the offsets of a recreated topic, which carry its ID.
+        // Keep the entry, so that a failed write is retried after the next load. The topic ID defaults to ZERO_UUID, so
+        // that the retry cannot match the offsets of a recreated topic.
         const again = { topicId: ZERO_UUID, ...one }
         gone.set(key, again)
         deleted.set(key, again)
@@ -275,7 +275,7 @@ export class GroupCoordinator implements Groups {
    * Removes committed offsets of nonexistent partitions. The topic may have been deleted while the group had no
    * coordinator, and older releases accepted commits for any partition.
    *
-   * This is safe because our metadata already includes this leadership, so it is at least as new as the offsets.
+   * Our metadata cannot be older than these offsets, because it already shows us as the shard's leader.
    */
   private removeOffsetsOfMissing(shard: LoadedShard): void {
     const { image, world } = this.host
@@ -308,8 +308,8 @@ export class GroupCoordinator implements Groups {
 }
 
 /**
- * Applies a round of changes to the delivery state of a share group. `done` gets an error for each topic with a change
- * that failed.
+ * Applies a batch of changes to a share group's delivery state. `done` receives an error for each topic whose change
+ * failed.
  */
 function applyRound(
   states: ShareStates,

@@ -149,8 +149,9 @@ export class BrokerRequests {
   }
 
   /**
-   * Returns false for a request that arrives after a newer one, for example because its relay was paused. The sender
-   * has abandoned it, and a late marker could wrongly end the producer's next transaction in the same epoch.
+   * Returns false if a request has been overtaken by a newer one from the same broker, for example because a relay was
+   * paused. The sender has given up on such a request. If it carried a transaction marker, it could wrongly end the
+   * producer's next transaction in the same epoch.
    */
   private admit({ nodeId, incarnationId }: Hello, requestId: number): boolean {
     const newest = this.newest.get(nodeId)

@@ -22,7 +22,7 @@ export interface CoordinatorKind<Request, Machine extends CoordinatorMachine<Req
   createMachine(): Machine
   /** Called with each result of a state machine, before its records are appended. */
   decided?(decision: ReturnType<Machine['handle']>): void
-  /** A shard has loaded its state and accepts requests. */
+  /** Called when a shard has loaded its state and accepts requests. */
   loaded?(shard: Shard<Request, Machine>): void
 }
 
@@ -114,7 +114,7 @@ export class CoordinatorRuntime<Request, Machine extends CoordinatorMachine<Requ
     if (isLeader) this.byPartition.set(partition, new Shard(this, replica))
   }
 
-  /** The broker stops. All open requests fail with NOT_COORDINATOR. */
+  /** Fails all open requests with NOT_COORDINATOR. Called when the broker stops. */
   end(): void {
     for (const shard of this.byPartition.values()) shard.end()
     this.byPartition.clear()

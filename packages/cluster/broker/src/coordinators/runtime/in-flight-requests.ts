@@ -71,8 +71,8 @@ export class InFlightRequests {
   }
 
   /**
-   * Fails all requests. An UNKNOWN_SERVER_ERROR goes only to the ID in `causedBy`, if set, and the other requests get a
-   * retriable error.
+   * Fails all requests. If the error is UNKNOWN_SERVER_ERROR and `causedBy` is set, only that ID's requests receive it;
+   * the others receive a retriable error.
    */
   failAll(error: ErrorCode, causedBy: string | null): void {
     this.appends.clear()
@@ -93,9 +93,9 @@ export class InFlightRequests {
 
 /** The uncommitted records of one state machine decision, and the responses that wait for them. */
 export class PendingAppend {
-  /** Increases with every append of a shard. */
+  /** The append's sequence number within its shard. */
   readonly sequence: number
-  /** The group or transactional id that all records belong to; null when they may belong to any. */
+  /** The group or transactional ID that all the records belong to, or null if they may belong to several IDs. */
   readonly id: string | null
   /** The waiting responses, in the order in which they were decided. */
   readonly responses = new Set<CoordinatorResponse>()

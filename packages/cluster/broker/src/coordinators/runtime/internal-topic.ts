@@ -7,8 +7,8 @@ import type { BrokerConfig, ControllerLink } from '../../types.ts'
 const VERSION = CreateTopicsApi.versions[1]
 const TIMEOUT_MS = 10_000
 /**
- * How long topic creation waits for the broker count to reach the controller count. A new cluster's brokers may still
- * be starting, and the topic keeps its initial replication factor.
+ * How long to delay creating the topic while there are fewer brokers than controllers. In a new cluster, some brokers
+ * may still be starting, and creating the topic too early would leave it with too few replicas.
  */
 const MAX_WAIT_US = 10_000_000
 
@@ -72,8 +72,8 @@ export class InternalTopic {
   /**
    * Returns the topic's replication factor, or 0 while more brokers are expected.
    *
-   * Brokers that are down count, because they will catch up later. Cordoned brokers do not: the controller would reject
-   * the topic, leaving groups unavailable until they are uncordoned.
+   * Stopped brokers are counted, because they will catch up later. Cordoned brokers are not counted, because the
+   * controller would reject the topic and groups would be unavailable.
    */
   private replicas(): number {
     const { image, config, world } = this.broker

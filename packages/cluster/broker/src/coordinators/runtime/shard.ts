@@ -22,8 +22,8 @@ import type { WorkQueue } from './work-queue.ts'
 /** After this time without a failure, the reload backoff is reset. */
 const STABLE_US = 10_000_000
 /**
- * Requests stop waiting for a shard once it has been loading this long. The load may take much longer, and they would
- * block their connections.
+ * Requests stop waiting for a shard once it has been loading this long, so that a slow load does not block client
+ * connections.
  */
 const BRIEF_LOAD_US = 2_000_000
 
@@ -49,7 +49,7 @@ export interface ShardHost<Request, Machine extends CoordinatorMachine<Request>>
   isServing(): boolean
   /** Called with each result of the state machine, before its records are appended. */
   decided(decision: ReturnType<Machine['handle']>): void
-  /** The state is loaded, and the shard accepts requests. */
+  /** Called when the shard has loaded its state and accepts requests. */
   loaded(shard: Shard<Request, Machine>): void
 }
 
@@ -212,9 +212,9 @@ export class Shard<Request, Machine extends CoordinatorMachine<Request>> impleme
   // Decisions
 
   /**
-   * The reason why the log rejects appends (too few in-sync replicas, a full disk), or NONE. While it does, only
-   * read-only requests reach the state machine. A failed write would discard the state and force all group members to
-   * rejoin.
+   * The reason why the log rejects appends (too few in-sync replicas, a full disk), or NONE. While appends are
+   * rejected, only read-only requests reach the state machine, because a failed write would discard its state and force
+   * all group members to rejoin.
    */
   private get appendRejection(): ErrorCode {
     return this.replica.produced.appendRejection(-1)

@@ -1,7 +1,7 @@
 import { type Clock, LIMITS, type Timer, type Timers } from '@millrace/base'
 
 export interface Waiter {
-  /** The entry is no longer waiting. */
+  /** Whether the entry has stopped waiting. */
   readonly isDone: boolean
   timedOut(): void
 }

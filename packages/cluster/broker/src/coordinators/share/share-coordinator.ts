@@ -11,13 +11,13 @@ import { ShareStateApi, type ShareStateRequest, type ShareStateResponse } from '
 /** The smallest segment size that a topic can have. */
 const MIN_SEGMENT_BYTES = 1024 * 1024
 /**
- * All requests to a shard use this one ID, because a request can span several share partitions. They therefore wait for
- * each other's records to commit.
+ * The ID under which all requests are submitted to a shard, because one request can span several share partitions. As a
+ * result, each response waits for all earlier records to commit.
  */
 const ANY_STATE = ''
 const WARNING_INTERVAL_US = 60_000_000
 
-/** The share coordinator of this broker: the states in the partitions of `__share_group_state` that it leads. */
+/** Coordinates the share partition states stored in the `__share_group_state` partitions that this broker leads. */
 export class ShareCoordinator {
   private readonly broker: CoordinatorBroker
   private readonly runtime: CoordinatorRuntime<StateRequest, StateShard>
@@ -58,9 +58,9 @@ export class ShareCoordinator {
   }
 
   /**
-   * Serves a share state request. A delayed request must not overwrite its sender's later writes. If the later request
-   * came to this broker, `BrokerRequests` drops the delayed one. If it went to another broker, the coordinator epoch
-   * has changed.
+   * Serves a share state request. Two checks stop a delayed request from overwriting its sender's later writes.
+   * `BrokerRequests` drops it if a newer request has reached this broker, and the coordinator epoch check rejects it if
+   * the coordinator has moved since.
    */
   private serve(request: ShareStateRequest, respond: (response: ShareStateResponse) => void): void {
     const { partition, coordinatorEpoch, operations } = request
@@ -88,8 +88,7 @@ export class ShareCoordinator {
   }
 
   /**
-   * Whether all brokers support share groups. We cannot rely on the controller's check, because it may itself run an
-   * older release.
+   * Whether all brokers support share groups. We check this ourselves, because the controller may run an older release.
    */
   private isUpgraded(): boolean {
     const { image, world } = this.broker

@@ -26,15 +26,12 @@ export interface TransactionCoordinatorDeps {
 }
 
 /**
- * How long a response waits for its records to commit: just below the clients' default request timeout. It must be
- * long, because each InitProducerId retry writes a new record, so no producer could start if commits took longer.
+ * How long a response waits for its records to commit, just below the clients' default request timeout. With a short
+ * timeout, slow commits would keep producers from ever starting, because each InitProducerId retry writes a new record.
  */
 const COMMIT_TIMEOUT_MS = 25_000
 
-/**
- * The transaction coordinator of this broker: the transactional ids in the partitions of `__transaction_state` that it
- * leads.
- */
+/** Coordinates the transactional IDs stored in the `__transaction_state` partitions that this broker leads. */
 export class TransactionCoordinator implements Transactions {
   readonly writeMarkers: Transactions['writeMarkers']
   private readonly markers: MarkerWriter

@@ -127,7 +127,7 @@ export class DeadLetterWriter implements ShareDeadLetters {
     })
   }
 
-  /** Returns false if the batch is full. */
+  /** Adds the job's next dead letter to the batch. Returns false if the batch is full. */
   private add({ key, source, records, copiesRecords, next: offset }: Job, batch: DeadLetterBatch): boolean {
     const origin = { group: key.groupId, topic: source.topic, partition: key.partition, offset }
     const original = copiesRecords ? this.originals?.byOffset.get(offset) : undefined

@@ -140,7 +140,7 @@ export class FakeShard implements GroupShard {
   }
 }
 
-/** Returns a group with one committed offset, for the topic that has the group's name. */
+/** Returns a group with one committed offset, in a topic named after the group. */
 function viewOf(groupId: string, memberBytes = 0): GroupView {
   return {
     groupId,
@@ -239,7 +239,7 @@ export class GroupFixture implements GroupCoordinatorHost {
     return shard
   }
 
-  /** The broker becomes leader and loads the partition. */
+  /** Makes the broker the leader, and loads the partition. */
   lead(): this {
     this.coordinator.replicaChanged(this.replica)
     this.world.time.pass(10)

@@ -29,7 +29,7 @@ interface Setup extends Harness {
   readonly replica: TestReplica
 }
 
-/** A listener and a coordinator with the real state machine. */
+/** Creates a listener and a coordinator that uses the real state machine. */
 function setup(properties: Readonly<Record<string, string>> = {}): Setup {
   const parts = harness({ properties: { 'group.initial.rebalance.delay.ms': '0', ...properties } })
   const { broker, world } = parts

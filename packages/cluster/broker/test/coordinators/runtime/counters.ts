@@ -147,14 +147,13 @@ export class CounterFixture {
     return new TestReplica(this.world, this.broker.image.addTopic(TOPIC, [{}]), 0)
   }
 
-  /** The broker becomes leader and loads the partition. */
+  /** Makes the broker the leader, and loads the partition. */
   load(): this {
     this.coordinator.replicaChanged(this.replica)
     this.world.time.pass(10)
     return this
   }
 
-  /** Another broker becomes leader. */
   loseLeadership(): void {
     this.replica.role = 'follower'
     const topic = this.broker.image.topicByName(TOPIC)

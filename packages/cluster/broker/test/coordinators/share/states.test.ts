@@ -5,7 +5,10 @@ import { VirtualCluster } from '../../virtual-cluster.ts'
 
 const { NONE, COORDINATOR_NOT_AVAILABLE, UNKNOWN_TOPIC_OR_PARTITION } = ErrorCode
 
-/** Broker 1 leads topic `t` and sends the requests. Broker 2 is the share coordinator, and broker 3 is its follower. */
+/**
+ * Starts three brokers. Broker 1 leads topic `t` and sends the requests, broker 2 is the share coordinator, and broker
+ * 3 follows broker 2.
+ */
 async function setUp(seed: string) {
   const cluster = new VirtualCluster(seed, 3)
   await cluster.topic(SHARE_STATE_TOPIC, [[2, 3]])

@@ -153,7 +153,7 @@ export class QuorumSimulation {
     if (this.#clusterIds.size > 1) throw new Error(`several clusters: ${[...this.#clusterIds].join(' ')}`)
   }
 
-  /** None of the simulated faults may stop a node. */
+  /** Fails the test, because no simulated fault should make a node stop itself. */
   #ended(id: number, node: SimNode): void {
     throw new Error(`node ${id} stopped itself: ${String(node.fatal?.cause)}`)
   }
@@ -293,12 +293,12 @@ export class QuorumSimulation {
     leader.change(change, (outcome) => this.#count(`addition ${outcome}`))
   }
 
-  /** Only one disk may lose data at a time, because a majority must have every committed entry. */
+  /** Makes one disk lose data. Only one may do so at a time, because a majority must keep every committed entry. */
   #lose(loss: (id: number) => void, name: string): void {
     if (this.size < 3 || !this.#whole()) return
-    // Lose no disk while a voter removal may be pending, or no majority might remain.
+    // Skip the disk loss while a voter removal may be pending, because no majority might remain.
     if (this.schedule.nowUs - this.#removalUs < REMOVAL_US) return
-    // Lose no disk while another has undetected damage, because that would be two losses at once.
+    // Skip the disk loss while another disk has undetected damage, because that would be two losses at once.
     if ([...this.#machines.values()].some(({ storage }) => !storage.intact)) return
     const victim = this.#anyId()
     const node = this.nodes.get(victim)

@@ -6,9 +6,7 @@ import type { ClientWorld } from '../../world.ts'
 const LOOP_TARGET_MS = 5_000
 /** The target duration of a batch when records of another topic may be waiting for it. */
 const SHARED_TARGET_MS = 500
-/**
- * A batch may always take this multiple of the fixed cost per call, since a smaller batch would not reduce that cost.
- */
+/** A batch's time budget is at least this multiple of the fixed cost per call, which smaller batches cannot reduce. */
 const CALL_COST_FACTOR = 4
 /** The maximum growth factor between batches, because a few fast records say little about the next ones. */
 const MAX_GROWTH = 16

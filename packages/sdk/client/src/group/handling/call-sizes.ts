@@ -3,12 +3,12 @@ import type { OwnedPartition } from '../../consumer/cursor.ts'
 /** The number of records per handler call grows until a call takes this long. */
 const TARGET_MS = 1_000
 /**
- * Calls faster than `ms` stop growing at `records`. They already keep up, and larger calls would only repeat more work
- * after an abort.
+ * Handler calls that take less than `ms` are limited to `records` records. Such a handler already keeps up, and larger
+ * calls would only repeat more work after an abort.
  */
 const QUICK = { ms: 40, records: 1_000 }
 /**
- * A call that exceeds the target still grows while it takes less than this multiple of a single-batch call. Its
+ * The call size keeps growing past `TARGET_MS` while a call takes less than this multiple of a single-batch call. The
  * duration is then mostly fixed latency, which fewer records would not reduce.
  */
 const LATENCY_FACTOR = 1.5

@@ -59,7 +59,8 @@ export async function runBatches<K, V>(
     counts.recordsHandled += handled
     if (failure === null) {
       if (handled > 0 || !cursor.isLive) return
-      // The handler may be waiting for a larger batch, so allow one. Refetching also prevents a busy loop.
+      // The handler marked no record, perhaps because it needs a larger batch, so raise the limit. Refetching also
+      // prevents a busy loop.
       pace?.grow(task)
       fetchLoop.refetch(cursor)
       return

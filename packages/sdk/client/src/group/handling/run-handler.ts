@@ -73,7 +73,7 @@ export async function runHandler<K, V>(
     if (deadLetters === null && isUndecodable && record !== entry.records[0])
       throw new DecodingError(entry.records[0] as ConsumedRecord, error.part, error.cause)
     if (deadLetters === null) throw error
-    // The shutdown may have caused the failure, so do not dead-letter the record. It is redelivered at the next start.
+    // The shutdown may have caused the failure, so leave the record for redelivery instead of dead-lettering it.
     if (signal.aborted) return 0
     await deadLetters.write(record, { error, attempts: failures + 1 })
     return null

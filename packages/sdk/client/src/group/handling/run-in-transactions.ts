@@ -36,8 +36,7 @@ const RETRY = { backoffMs: 50, backoffMaxMs: 1_000 }
 /** A transaction accepts further buffered batches for this long after its start. */
 const JOIN_MS = 100
 /**
- * After an abort, each batch gets its own transaction for this long, so that one that keeps failing does not abort the
- * others.
+ * For this long after an abort, each batch runs in its own transaction, so that a failing batch cannot abort others.
  */
 const ISOLATION_MS = 10_000
 
@@ -93,8 +92,8 @@ export async function handleInTransactions<K, V, OutK, OutV>(
       failedAt = world.now()
       sizes.reset()
       for (const call of calls) attempts.aborted(call)
-      // An unknown outcome thrown by the handler concerns a different producer. Calling the handler again could then
-      // write that producer's records twice.
+      // Wait for an unknown outcome only if it is this producer's. If the handler threw the error, it concerns another
+      // producer, and calling the handler again could duplicate that producer's records.
       if (isUndecided(error) && !hasHandlerFailed) {
         await awaitOutcome(producer, error, { world, signal: closed })
         continue
@@ -146,8 +145,8 @@ async function awaitOutcome<K, V>(
 }
 
 /**
- * Whether the error of an aborted transaction stops the run. Most errors may be a mere consequence of losing a
- * partition.
+ * Whether the error of an aborted transaction stops the run. If a partition was lost meanwhile, most errors are
+ * tolerated, because the loss may have caused them.
  */
 function stopsRun(error: unknown, calls: readonly Call[]): boolean {
   return isAccessError(error) || isUndecided(error) || (!isTransient(error) && calls.every(({ owner }) => owner.isHeld))

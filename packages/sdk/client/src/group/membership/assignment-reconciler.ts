@@ -38,7 +38,7 @@ export class AssignmentReconciler {
   /** Incremented when all partitions are lost, which invalidates the steps in progress. */
   private losses = 0
   private running = false
-  /** An assignment has arrived since the last step began. */
+  /** Whether a new assignment has arrived since the last step began. */
   private hasNewTarget = false
 
   constructor(deps: ReconcilerDeps) {

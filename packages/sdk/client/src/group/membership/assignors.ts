@@ -11,7 +11,9 @@ export interface AssignorMember extends Subscription {
 /** Partitions by member id. */
 export type Assignments = Map<string, TopicPartition[]>
 export type AssignorName = 'cooperative-sticky' | 'range'
-/** The cost of moving a partition to a member. At a cost of 1 or more, only an unowned partition is assigned to it. */
+/**
+ * Returns the cost of moving a partition to a member. A partition that has an owner moves only if the cost is below 1.
+ */
 export type CostFunction = (partition: TopicPartition, member: AssignorMember, all: readonly AssignorMember[]) => number
 /** The partitions of a topic, in order. */
 type PartitionLookup = (topic: string) => readonly number[]

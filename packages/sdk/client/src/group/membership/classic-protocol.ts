@@ -245,7 +245,7 @@ export class ClassicProtocolMember implements Membership {
     // `onReconcileStep` then requests the join again.
     const revokesAll = assignor !== 'cooperative-sticky' || this.onIdReleased !== null
     if (revokesAll && reconciler.owned.length > 0) return reconciler.setTarget([])
-    // The leader may immediately reassign what this member does not list as owned.
+    // Cancel pending starts, because the leader may immediately reassign any partition not reported as owned.
     reconciler.cancelPendingStarts()
     const mayInherit = this.settings.instanceId !== null && (!this.hasJoined || this.memberId === '')
     const joining = new AbortController()

@@ -247,7 +247,7 @@ export class ConsumerProtocolMember implements Membership {
     const { cluster, reconciler } = this.deps
     let names = this.namesById()
     if (assigned.some(({ topicId }) => !names.has(topicId))) {
-      // An authorization failure for one topic does not affect the others.
+      // Use `update` rather than `refresh`, so that one denied topic does not keep the other topics from starting.
       await cluster.update(this.topics)
       if (this.epoch === JOIN) return
       names = this.namesById()

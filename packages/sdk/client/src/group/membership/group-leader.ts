@@ -48,7 +48,9 @@ export class GroupLeader {
     return false
   }
 
-  /** Assigns the partitions of all topics. A leader that has restarted as a static member keeps the assignment. */
+  /**
+   * Assigns the partitions of all topics. If the leader is a restarted static member, the existing assignment is kept.
+   */
   async assign(
     { members, skipAssignment, protocolName }: JoinGroupResponse,
     ownTopics: readonly string[],
@@ -79,8 +81,8 @@ export class GroupLeader {
   }
 
   /**
-   * Returns a fingerprint of these topics' partitions. Each topic's partition count and highest number suffice, because
-   * partitions are numbered without gaps, except for those known only from members' claims.
+   * Returns a fingerprint for detecting partition changes: each topic's partition count and highest partition number.
+   * Both are needed, because partitions known only from members' claims can leave gaps in the numbering.
    */
   private partitionsFingerprint(topics: readonly string[]): string {
     return topics

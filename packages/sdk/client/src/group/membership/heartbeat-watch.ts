@@ -15,7 +15,7 @@ export interface WatchedMember {
   readonly sessionTimeoutMs: number
   /** Sends a heartbeat, and calls `confirmed` when the coordinator knows the member. */
   readonly heartbeat: () => Promise<unknown>
-  /** The coordinator has been unresponsive for too long: the member must drop its assignment. */
+  /** Called when the coordinator has been unresponsive for so long that the member must drop its assignment. */
   readonly expired: () => void
   /** The watch uses the wall clock, because monotonic clocks stop while the machine is suspended. */
   readonly world: Pick<ClientWorld, 'wallMs' | 'every' | 'afterReading'>
@@ -89,8 +89,8 @@ export class HeartbeatWatch {
   }
 
   /**
-   * After a busy period, timers fire before I/O, so pending responses are read before the member gives up. Once the
-   * whole session timeout has passed, it gives up immediately, because others may own its work.
+   * Checks for expiry. The regular check waits for pending I/O, because after a busy period a heartbeat response may be
+   * unread. If the whole session timeout has passed, the member expires at once, because others may own its work.
    */
   private watch(): void {
     this.checkSession()

@@ -42,7 +42,7 @@ interface DescribedMember {
   readonly partitions: readonly TopicPartition[]
 }
 
-/** Resolves with no members if the group is already rebalancing. */
+/** Describes the group's members. Resolves with an empty list if the group is already rebalancing. */
 async function stableMembers(connection: Connection, groupId: string): Promise<readonly DescribedMember[]> {
   const { groups } = await connection.send(DescribeGroupsApi, { groups: [groupId], includeAuthorizedOperations: false })
   const [group] = groups

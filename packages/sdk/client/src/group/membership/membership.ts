@@ -61,8 +61,8 @@ export interface Membership {
 }
 
 /**
- * Sends a closing member's leave request, but does not wait long for a loading or unresponsive coordinator. Others then
- * get the partitions when the session expires. Never rejects.
+ * Sends a closing member's leave request with a short timeout. If the coordinator is loading or unresponsive, the
+ * partitions are reassigned only when the session expires. Never rejects.
  */
 export async function leaveWithTimeout(cluster: Cluster, leave: (signal: AbortSignal) => Promise<void>): Promise<void> {
   const { world, signal } = cluster

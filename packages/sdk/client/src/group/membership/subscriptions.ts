@@ -7,8 +7,8 @@ import { decodeSubscription, type Subscription } from './subscription-messages.t
 const NOTHING: Subscription = { topics: [], owned: [], generation: -1 }
 
 /**
- * Decodes the subscriptions of a classic group's members. A member with an invalid one gets nothing, and does not block
- * the others.
+ * Decodes the subscriptions of a classic group's members. A member with an invalid subscription is assigned no
+ * partitions, so it cannot block the rebalance.
  */
 export class Subscriptions {
   private readonly world: Pick<ClientWorld, 'warn'>

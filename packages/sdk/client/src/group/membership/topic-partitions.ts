@@ -8,7 +8,9 @@ import { CONSUMER_PROTOCOL } from './subscription-messages.ts'
 interface Topic {
   /** The partition count that the brokers report. */
   known: number
-  /** The sorted partitions that the brokers do not report now, but reported earlier or that members own. */
+  /**
+   * The partitions that are absent from the metadata, although they were listed earlier or a member owns them. Sorted.
+   */
   missing: readonly number[]
   /** The time since which `missing` has been non-empty. */
   missingSince: number | null
@@ -17,9 +19,9 @@ interface Topic {
 }
 
 /**
- * The topic partitions that the leader of a classic group assigns. A broker with stale metadata may omit partitions
- * that members already read, so members keep them until they have been missing for a while. A member's claim counts
- * only for that partition, and does not imply that any other exists.
+ * The topic partitions that the leader of a classic group assigns. Stale metadata may omit a partition that a member
+ * already reads, so the member keeps it until it has been missing for a while. A member's claim to own a partition does
+ * not imply that any other partition exists.
  */
 export class TopicPartitions implements SharedWork {
   readonly protocolType = CONSUMER_PROTOCOL

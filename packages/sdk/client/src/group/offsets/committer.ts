@@ -85,11 +85,11 @@ export class Committer {
   }
 
   /**
-   * Commits the start offsets of new partitions. A partition that another commit covers first is skipped, because
-   * records handled after that commit may belong to a transaction.
+   * Commits the start offsets of new partitions. If another commit reaches a partition first, the partition is skipped:
+   * its position may by then include records that only a transaction may commit.
    */
   commitStartOffsets(owners: readonly OwnedPartition[], mode: 'handled' | 'manual'): Promise<void> {
-    // Only a consumer with manual commits can use transactions.
+    // Track unanswered commits for `fenceLateStart`. That matters only for transactions, which need manual commits.
     if (mode === 'manual')
       for (const owner of owners)
         if (!this.unansweredAtStart.has(owner)) this.unansweredAtStart.set(owner, this.deps.offsets.unansweredCommits)
@@ -273,7 +273,6 @@ function mergeOffsets(open: OpenCommits): ReadonlyMap<string, UncommittedOffset>
   return merged
 }
 
-/** An offset in its public form. */
 export function withoutOwner(pending: UncommittedOffset): OffsetInTopic {
   const { owner: _, ...offset } = pending
   return offset

@@ -93,7 +93,7 @@ export class GroupOffsets {
       return answered
     }
     await this.coordinators.queryOne(this.groupId, send).catch(() => undefined)
-    // An attempt that is still connecting must not send anything now.
+    // Set `answered`, so that an attempt that is still connecting does not send the commit after this call returns.
     answered ??= Promise.resolve(true)
     return answered
   }

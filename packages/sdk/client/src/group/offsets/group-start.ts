@@ -85,7 +85,8 @@ export class GroupStart {
     // Use the group's start time, because the topic may have been created while no member was running.
     const { group: timestamp, member } = this.since
     if (timestamp < member) return { timestamp }
-    // Without a leader, start at the current time, because producers may reach the next leader before this member does.
+    // If the partition has no leader, start at the current time instead of `latest`. Producers may write to the next
+    // leader before this member looks up the end, and those records would be skipped.
     const hasLeader = this.cluster.leader(topicPartition.topic, topicPartition.partition) >= 0
     return hasLeader ? 'latest' : { timestamp: Math.floor(this.cluster.world.wallMs()) }
   }
@@ -95,7 +96,9 @@ export class GroupStart {
     return this.settings.commitStart && this.from(topic) === 'latest'
   }
 
-  /** False while a partition is at a start offset that the application does not want committed. */
+  /**
+   * Whether a partition's position may be committed. With `commitStart: false`, the initial position is not committed.
+   */
   mayCommit({ startOffset, committed, reached, cursor }: OwnedPartition): boolean {
     return (
       this.settings.commitStart ||

@@ -39,7 +39,10 @@ export async function followLag(
   }
 }
 
-/** Rejects with `KafkaError` or `TimeoutError` when a broker has to be queried and does not respond. */
+/**
+ * Returns the current lag. Rejects with `KafkaError` or `TimeoutError` if a broker must be queried and does not
+ * respond.
+ */
 export async function currentLag(
   cluster: Cluster,
   owners: readonly OwnedPartition[],

@@ -63,7 +63,7 @@ export class OffsetRenewal {
   private async renew(owners: readonly OwnedPartition[]): Promise<void> {
     const { cluster, group, offsets, committer, member } = this.deps
     const oldestMs = cluster.world.now() - INTERVAL_MS
-    // A commit that completes after this point makes the fetched offset obsolete.
+    // A partition stops being due if it is committed during the renewal, because the fetched offset is then obsolete.
     const isDue = (owner: OwnedPartition): boolean => owner.isHeld && committer.committedAt(owner) <= oldestMs
     const due = owners
       .filter((owner) => isDue(owner) && owner.cursor.range.unresolvedStart !== 'committed')

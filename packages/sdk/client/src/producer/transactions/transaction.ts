@@ -128,8 +128,8 @@ export class OpenTransaction<K, V> implements Transaction<K, V> {
   }
 
   /**
-   * Whether the transaction has ended for the application. A failed transaction has not, because its function may still
-   * be running.
+   * Whether the transaction has ended from the application's point of view. A failure alone does not end it, because
+   * the application's function may still be running.
    */
   private get isSealed(): boolean {
     return !this.isLatest() || (this.state.phase !== 'open' && this.state.phase !== 'failed')

@@ -56,7 +56,7 @@ const FIRST_BACKOFF_MS = 10
 
 /** The errors for a stale epoch: another producer has the ID, or the cluster has aborted the transaction. */
 const OUTDATED: ReadonlySet<number> = new Set([ErrorCode.PRODUCER_FENCED, ErrorCode.INVALID_PRODUCER_EPOCH])
-/** Errors that mean that the cluster has no such transaction, or not any more. */
+/** The errors for a transaction that does not exist or is no longer open. */
 const NOT_OPEN: ReadonlySet<number> = new Set([
   ...OUTDATED,
   ErrorCode.INVALID_TXN_STATE,
@@ -205,7 +205,7 @@ export class TransactionalId implements ProducerIds {
       this.ended(response)
       return true
     }
-    // A denied retry does not reveal whether an earlier attempt has committed.
+    // If a retry was denied authorization, leave the outcome undecided, because an earlier attempt may have committed.
     if (!state.wasCommitRetried || errorCode !== DENIAL_CODES['transactional-id']) state.moveTo('aborting')
     if (!NOT_OPEN.has(errorCode)) throw responseError(response, this.name)
     await this.abort().catch(() => undefined)

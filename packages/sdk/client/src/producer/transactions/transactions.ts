@@ -169,7 +169,7 @@ export class Transactions<K, V> {
     if (isCommitted) for (const consumer of consumers) consumer.committed()
     else if (consumers.length > 0) {
       for (const consumer of consumers) consumer.aborted()
-      // Fail the new transaction too, because the rewind also redelivers its input records.
+      // Fail the new transaction too, because the consumers have rewound and will redeliver its input records.
       throw Object.assign(this.deps.id.timedOut(), { retriable: false })
     }
   }
@@ -214,7 +214,7 @@ export class Transactions<K, V> {
    */
   private async abort(transaction: OpenTransaction<K, V>, thrown: unknown): Promise<unknown> {
     const { id, discard, flush } = this.deps
-    // If this transaction has not failed, a stale epoch error must come from another producer.
+    // Note whether this transaction was healthy. If so, a thrown stale-epoch error concerns a different producer.
     const wasIntact = transaction.isOpen
     transaction.fail(thrown as Error)
     discard(() => new MillraceError('REQUEST_REFUSED', 'the record was not sent, because its transaction was aborted'))
@@ -251,7 +251,10 @@ function isTransient(error: unknown): boolean {
   return isRetriable(error) || TRANSIENT_ERRORS.has(errorCode(error)) || NOT_OPEN_ERRORS.has(errorCode(error))
 }
 
-/** Whether the error is only a consequence of an earlier error in the transaction, which then decides about a retry. */
+/**
+ * Whether the error merely follows from an earlier error in the transaction. If so, the earlier error determines
+ * whether to retry.
+ */
 function isConsequence(error: unknown): boolean {
   return recordErrors(error).every((cause) => errorCode(cause) === ErrorCode.TRANSACTION_ABORTABLE)
 }

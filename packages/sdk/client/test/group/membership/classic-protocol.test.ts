@@ -64,7 +64,7 @@ describe('a member of a classic group', () => {
     const running = consumer.run(() => undefined)
     await expect.poll(() => cluster.count(JoinGroupApi)).toBe(1)
     const closing = consumer.close()
-    // Yield first, so that a client that did not wait for the response would close its connections.
+    // Yield before releasing the JoinGroup response, so that a client that fails to wait for it has time to disconnect.
     await new Promise(setImmediate)
     close()
     await closing

@@ -22,7 +22,7 @@ export const MODES = [
 export type Mode = (typeof MODES)[number]
 
 export const UNDECODABLE = 'no JSON'
-/** Longer than the session timeout, which a group must wait out if a member could not leave. */
+/** The wait limit. It exceeds the session timeout, for which a group stalls if a member could not leave. */
 const TIMEOUT_MS = 100_000
 
 export type NumberRecord = ConsumedRecord<Uint8Array, number>

@@ -6,7 +6,10 @@ import type { PartitionCounts } from '../topics.ts'
 import type { WrittenTopics } from './written-topics.ts'
 import type { World } from '../world.ts'
 
-/** Adds the markers of a task to its commits. */
+/**
+ * Adds a task's watermark markers to its commits. They tell the readers of repartition topics how far event time has
+ * advanced.
+ */
 export class MarkerWriter {
   private readonly world: Pick<World, 'wallMs'>
   private readonly counts: PartitionCounts

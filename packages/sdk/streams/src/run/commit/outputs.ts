@@ -81,8 +81,8 @@ export interface Batching {
 }
 
 /**
- * Each task has its own transactional ID. So a zombie worker is fenced as soon as another one starts the task, and a
- * task that fails does not abort the transactions of others.
+ * Commits in transactions. Each task has its own transactional ID, so a zombie worker is fenced as soon as another
+ * worker starts the task, and a failing task does not abort other tasks' transactions.
  */
 export class ExactlyOnce implements Outputs {
   private readonly group: string
@@ -160,7 +160,7 @@ export class AtLeastOnce implements Outputs {
   }
 
   /**
-   * Results are acknowledged before the changes are sent, and those before the offsets. If they were sent together:
+   * Writes the results, then the changelog records, then the offsets, awaiting each step. If they were sent together:
    *
    * 1. A window closes. The change that marks it as closed reaches the changelog, and the worker crashes before the
    *    result is written.

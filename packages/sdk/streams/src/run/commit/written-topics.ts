@@ -19,8 +19,8 @@ import type { World } from '../world.ts'
 /** The producer's default batch size. */
 const BATCH_BYTES = 900_000
 /**
- * Limits inferred from rejections expire with the first commit after this time, because the topic may accept more by
- * then.
+ * How long a limit inferred from a rejection is kept, since the topic's real limit may be raised. It is dropped at the
+ * first commit after this time.
  */
 const LEARNED_MS = 60_000
 /** How long a record may be in flight to the broker. */
@@ -90,7 +90,7 @@ export class WrittenTopics {
     const outcomes = await this.client.admin.configs
       .describe(resources, { documentation: false })
       .catch((error: unknown) => (error instanceof BatchError ? error.outcomes : Promise.reject(error as Error)))
-    // Permission to write to a topic does not imply permission to read its settings.
+    // Tolerate broker errors, because permission to write to a topic does not imply permission to read its settings.
     const failure = outcomes.find((outcome) => outcome instanceof Error && !(outcome instanceof KafkaError))
     if (failure instanceof Error) throw failure
     let hasChanged = false
@@ -132,7 +132,7 @@ export class WrittenTopics {
     }
     if (!isUnstorable && !isRefused) return false
     if (isUnstorable && !this.checksState) return (this.checksState = true)
-    // If the cluster does not respond now, the next attempt waits for it.
+    // Also retry if the settings cannot be read now, because the next attempt waits for the cluster.
     if (await this.read().catch(() => true)) return true
     return error instanceof RefusedCommit && error.refused().filter((rejected) => this.learn(rejected)).length > 0
   }

@@ -55,7 +55,7 @@ export class Input {
     this.consumer.close()
   }
 
-  /** Called only when no record is buffered, so at most one read is pending. */
+  /** Starts reading the next batch. It is called only when no record is buffered, so at most one read is pending. */
   private read(): void {
     void this.batches
       .next()

@@ -94,7 +94,10 @@ export class Inputs {
     if (this.heldSince.size > 0) this.heldSince.delete(input)
   }
 
-  /** Topics with buffered records, or that may have records from before the start or from an outage. */
+  /**
+   * The topics that may have unprocessed records: those with buffered records, and those not yet seen to be caught up.
+   * After a recent outage, all topics are included.
+   */
   get unread(): string[] {
     const unseen = this.all.filter((input) => input.head === undefined && !this.atEnd.has(input))
     if (unseen.length > 0 && !this.isFetchingEnds) void this.fetchEndOffsets(unseen)

@@ -70,8 +70,8 @@ export function committedStartOffsets(
           last,
           commits,
         )
-        // If the step already existed under an earlier release, it has emitted rows without recording them, and must
-        // adopt them.
+        // Earlier releases did not record which rows a step had emitted. If the step ran under such a release, mark its
+        // store for backfilling (see `StepContext.adopting`).
         if ((last?.version ?? 0) >= first && (last?.adopting?.includes(name) ?? true)) adopting.push(name)
       }
       const start = (last?.version ?? Infinity) < first ? undefined : last?.startOffsets?.[id]
@@ -84,7 +84,8 @@ export function committedStartOffsets(
 type TopicCommit = CommitMetadata & { readonly topic: string }
 
 /**
- * Returns the commit that lists a store, or that would list it had the step existed. `commits` is sorted newest first.
+ * Returns the commit that determines a store's start offset: one that lists the store, or else one that would list it
+ * if its step had existed then. `commits` is sorted newest first.
  */
 function decidingCommit(
   subTopology: SubTopology,
@@ -95,7 +96,8 @@ function decidingCommit(
     upstreamNodes(subTopology, step).flatMap((node) => (node.kind === 'source' ? node.topic : [])),
   )
   const has = ({ startOffsets = {} }: TopicCommit): boolean => id in startOffsets
-  // Without a version, the commit of a topic that is no longer read may belong to an earlier step with this name.
+  // Trust an unversioned commit only if its topic still feeds the step. Otherwise it may belong to an earlier step with
+  // the same name.
   const found = commits.find((commit) => has(commit) && (commit.version !== undefined || feeding.has(commit.topic)))
   const own = subTopology.sources.map(({ topic }) => topic)
   if (found !== undefined || !commits.some(({ topic }) => own.includes(topic))) return found
@@ -108,10 +110,10 @@ function decidingCommit(
 }
 
 /**
- * Returns the newest commit that shares one of these stores with `commit`.
+ * Returns the newest commit that has one of the stores `ids` in common with `commit`.
  *
- * The offset of a former input keeps its old metadata, which can list a store of emitted rows. That store is stale if a
- * newer commit has its tables but not the store itself.
+ * This detects a stale store of emitted rows, which the old commit of a former input topic may still list. The store is
+ * stale if a newer commit lists its source tables but not the store itself.
  */
 function latestCommit(
   ids: readonly string[],
@@ -144,15 +146,15 @@ function defaultStartOffset({ topology, logs, position, added = [], committed }:
   const { begins: storeStarts = {}, changelogs, topicIds } = position
   const hasLocalState = changelogs[store.name] !== undefined
   const topic = changelogTopic(topology.name, store)
-  // A store of emitted rows counts as new if the last commit came from a release that does not maintain it, because its
-  // content is stale.
+  // Earlier releases do not update the store of emitted rows. After a commit by such a release, the store is stale, so
+  // treat it as new.
   const isAdded = added.includes(store.name) || (store.owner !== undefined && committed === 'own')
   // Load a new table from its topic, because the group may already have read past some of its records.
   if (isAdded && store.topic !== undefined) return FROM_SOURCE_TOPIC
   // The commit was made by an earlier version of this library.
   if (committed === 'own' && !isAdded) return store.seed === undefined ? 0 : FROM_SOURCE_TOPIC
   const { latest = 0, topicId } = logs.get(topic) ?? {}
-  // The step has committed nothing, so the content of its changelog belongs to another step.
+  // Skip the changelog's existing records. This step has committed nothing, so they belong to another step.
   if (isAdded || (committed === 'others' && !hasLocalState)) return latest
   const known = topicIds[topic] === topicId ? storeStarts[store.name] : undefined
   if (store.seed === undefined || (known !== undefined && latest > 0)) return known ?? 0

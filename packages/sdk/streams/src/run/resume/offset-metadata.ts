@@ -20,14 +20,14 @@ export interface CommitMetadata {
   /** The time of the commit, in milliseconds since 1970. */
   readonly at?: number
   readonly startOffsets?: ChangelogStartOffsets | undefined
-  /** Whether the table must still be compared with the topic. */
+  /** Whether the topic may have lost tombstones, so that its table must still be checked against it. */
   readonly isUnchecked?: true
   /**
-   * See `StepContext.adopting`. It is missing in commits of earlier releases, which do not record the rows that they
-   * emit.
+   * The stores that still lack the rows emitted by an earlier release (see `StepContext.adopting`). Earlier releases do
+   * not write this field.
    */
   readonly adopting?: readonly string[] | undefined
-  /** The entry of the topic in `TableSchemas`. */
+  /** Identifies the schema with which the topic's stored table rows were read. See `TableSchemas`. */
   readonly schema?: string | undefined
   /** The application version. */
   readonly version?: number | undefined
@@ -111,8 +111,8 @@ export function findLastActiveVersion(all: readonly NewOffset[], topics: readonl
 }
 
 /**
- * Delta-encodes timestamps that are close together: the first one, and then the name, the watermark and the idle start
- * of each channel.
+ * The compact form of `ChannelTimes`: a base timestamp, then each channel's name, watermark and idle start. The times
+ * are stored as deltas.
  */
 type DeltaTimes = readonly [first: number, channels: readonly (string | number | null)[]]
 

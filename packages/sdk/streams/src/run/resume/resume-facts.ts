@@ -44,8 +44,8 @@ export async function readResumeFacts(client: Client, task: Known): Promise<Resu
 }
 
 /**
- * Throws a retriable error if the group has regained an input's offset, which a concurrent undelete can cause. Such an
- * undelete has finished by the time the partition responds.
+ * Checks that the group still has no offsets for these inputs, and throws a retriable error otherwise. A concurrent
+ * undelete can restore the offsets. One check suffices, because the undelete is complete once the partition responds.
  */
 async function checkStillMissing({ admin }: Client, task: Known, inputs: readonly string[]): Promise<void> {
   const committed = await admin.groups.offsets(task.topology.name)

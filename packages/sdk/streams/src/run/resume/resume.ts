@@ -35,7 +35,7 @@ export interface ResumeFacts extends TaskScope {
   readonly since: History['since']
   readonly onOutOfRange: 'fail' | 'earliest' | 'latest'
   readonly logs: Logs
-  /** The IDs of the task's inputs and internal topics, and of the changelogs that its records reach. */
+  /** The topic IDs of the task's inputs, its internal topics and all changelogs downstream of it, by name. */
   readonly ids: ReadonlyMap<string, string>
   /** The topics that a migration has copied. They have new IDs, but the copied commits name the former ones. */
   readonly origins: ReadonlyMap<string, TopicOrigin | null>
@@ -43,7 +43,7 @@ export interface ResumeFacts extends TaskScope {
   readonly committed: readonly NewOffset[]
   readonly processed: ReadonlyMap<string, ProcessedOffset>
   readonly position: StatePosition
-  /** A changelog with records that the offsets of the local state do not account for. */
+  /** The name of a changelog that is ahead of the local state's input offsets, or null if there is none. */
   readonly unapplied: string | null
 }
 
@@ -58,7 +58,7 @@ interface Input extends Log {
   readonly commit: NewOffset | undefined
   /** Whether the group's offset is missing or was set by an operator. */
   readonly isLost: boolean
-  /** The last commit whose records are in the present state. It can belong to an earlier topic with this name. */
+  /** The last commit of this input that the state reflects. It may refer to a deleted topic with the same name. */
   readonly last: ProcessedOffset | undefined
   /** The stateful steps that this input feeds. */
   readonly steps: readonly NodeDescription[]
@@ -113,7 +113,7 @@ export function ownTopics({ topology, subTopology }: TaskScope): string[] {
   return [...new Set([...changelogs, ...repartitions.map(({ topic }) => topic)])]
 }
 
-/** Returns all changelogs that the records of these topics reach, also through repartition topics. */
+/** Returns all changelogs downstream of these topics, including those behind repartition topics. */
 export function reachedChangelogs(
   { topology, lineage }: Pick<ResumeFacts, 'topology' | 'lineage'>,
   inputs: readonly string[],
@@ -148,8 +148,8 @@ function describeInput(facts: ResumeFacts, topic: string): Input | undefined {
  */
 function localOffsets(facts: ResumeFacts, inputs: readonly Input[]): StatePosition['offsets'] {
   const { topology, subTopology, partition, position, since, ids, unapplied } = facts
-  // This task may have run before even if only other tasks have commits. The exception is a task whose stateful steps
-  // were all added later, since their changelogs may hold another step's state.
+  // The task may have run before even if the group has offsets only for other tasks. Treat it as new only if all its
+  // stateful steps were added by later versions, because their changelogs may hold another step's state.
   const mayHaveRun =
     facts.committed.every((commit) => commit.partition !== partition) ||
     Object.keys(position.changelogs).length > 0 ||
@@ -162,7 +162,7 @@ function localOffsets(facts: ResumeFacts, inputs: readonly Input[]): StatePositi
   const deleted = own.filter((topic) => position.topicIds[topic] !== undefined && !kept.includes(topic))
   if (deleted.length > 0 && kept.length > 0)
     refuse(`${expired}, and ${deleted.join(' and ')} was deleted, but not ${kept.join(' and ')}.`, fix)
-  // The state contains no record of a recreated input.
+  // A recreated input can safely be read from the start, because the state contains none of its records.
   const isNew = ({ topic, topicId, last }: Input): boolean =>
     !own.includes(topic) && isOfDeletedTopic(facts, last) && position.topicIds[topic] !== topicId
   const problem = `the state in ${unapplied} contains records that it has processed. They would be counted twice.`
@@ -177,8 +177,8 @@ function findStart(
 ): { readonly offset: number; readonly isUnchecked: boolean } {
   const { topology, subTopology, position, ids } = facts
   const { topic, topicId, commit, isLost, last } = input
-  // Deleting a topic also deletes its offsets. The old topic ID in the local state reveals this, unless that state
-  // comes from another cluster.
+  // Detect a recreated input. Its group offsets were deleted with it, so compare with the topic ID in the local state.
+  // That ID is usable only if the local state comes from this cluster.
   const changelog = subTopology.stores[0] && changelogTopic(topology.name, subTopology.stores[0])
   const isOfCluster = changelog !== undefined && position.topicIds[changelog] === ids.get(changelog)
   const localId = commit === undefined && isOfCluster ? position.topicIds[topic] : undefined
@@ -332,7 +332,7 @@ function isOfDeletedTopic(facts: ResumeFacts, commit: NewOffset | undefined): bo
   )
 }
 
-/** Whether the present changelog of a step is among those that a commit has reached. */
+/** Whether a step's current changelog is among the changelog IDs that a commit recorded (`states`). */
 function hasReached(facts: ResumeFacts, states: readonly string[] | undefined, step: NodeDescription): boolean {
   const topic = firstChangelog(facts, step)
   return states?.some((id) => id === facts.ids.get(topic) || id === formerId(facts, topic)) === true

@@ -15,9 +15,12 @@ import { backoffMs } from '../tasks/task-runner.ts'
 import { resolveStateDir } from './task-state.ts'
 import { sleep } from '../world.ts'
 
-/** How often the tables are compared with their topics. Only a comparison shows that they are complete. */
+/**
+ * How often the global tables are checked against their topics, which is the only way to confirm that they are
+ * complete.
+ */
 const COMPARE_MS = 600_000
-/** The suffix of the stored offsets that hold each partition's end offset at the last comparison. */
+/** The key suffix under which the state stores each partition's end offset as of the last check of its table. */
 const COMPARED = ' compared'
 
 interface GlobalTablesDeps extends Omit<TaskDeps, 'global'> {
@@ -26,8 +29,8 @@ interface GlobalTablesDeps extends Omit<TaskDeps, 'global'> {
 }
 
 /**
- * The global tables of a worker: it reads all partitions of their topics. Tasks and queries wait while a table is
- * loaded or rebuilt.
+ * A worker's global tables, each built from all partitions of its topic. Tasks and queries wait while a table is loaded
+ * or rebuilt.
  */
 export class GlobalTables {
   private readonly counts = new Map<string, number>()
@@ -55,7 +58,7 @@ export class GlobalTables {
       idleMs,
       cacheBytes: CACHE_BYTES,
       writers: {},
-      // A value that cannot be stored fails its record.
+      // Validate values as they are set, so that an unstorable value fails only its own record.
       checksState: settings.onError !== 'fail',
       host: {
         read: (store, key) => state.get(store, key),
@@ -157,7 +160,7 @@ export class GlobalTables {
     return backlogs
   }
 
-  /** Applies new records until the next comparison. */
+  /** Applies new records until the tables are next due to be checked against their topics. */
   private async tail(backlogs: readonly Backlog[]): Promise<void> {
     const { world, client } = this.deps
     const { offsets, completeAt } = this.state.position
@@ -289,7 +292,7 @@ function isReplaced(error: unknown): boolean {
   )
 }
 
-/** Each worker needs its own copy. Workers on one machine take the first unused directory. */
+/** Opens the first global state directory that is not in use, because each worker on a machine needs its own copy. */
 async function openFree({ world, settings, topology }: GlobalTablesDeps): Promise<State> {
   const directory = resolveStateDir(settings, topology.name)
   for (let number = 0; ; number++)

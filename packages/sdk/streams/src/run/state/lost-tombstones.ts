@@ -47,7 +47,8 @@ export async function* lostTombstones(deps: LostTombstonesDeps): AsyncGenerator<
 }
 
 /**
- * Only a compacted topic can be compared with its table, because retention also removes keys that were never deleted.
+ * Whether a topic is compacted. Only then does a missing key prove a deletion, because retention also removes live
+ * keys.
  */
 async function isCompacted({ client }: Pick<LostTombstonesDeps, 'client'>, topic: string): Promise<boolean> {
   const configs = await client.admin.topicConfigs(topic)

@@ -25,7 +25,7 @@ export interface QueriesDeps {
   readonly timeoutMs: number
 }
 
-/** The error for a task that the worker at `address` owns. */
+/** Builds the error for a query whose task is owned by the worker at `address`. */
 type NotOwnerError = (store: string, address: string) => MillraceError
 
 interface ReadContext {
@@ -206,8 +206,8 @@ function movedAway(store: string, address: string): MillraceError {
 function findSource({ nodes }: SubTopology, store: string): SourceNode {
   let node = nodes.find((candidate) => storesOf(candidate).some(({ name }) => name === store))
   while (node !== undefined && node.kind !== 'source') {
-    // For a foreign-key join, follow the second input. The first has the responses, which are routed to the second
-    // input's partitions.
+    // For a foreign-key join, follow the second input. The first input carries the join's responses, which are
+    // partitioned like the second.
     const input = inputsOf(node)[node.kind === 'step' && node.settings['by'] === 'foreign key' ? 1 : 0]
     node = nodes.find(({ name }) => name === input?.node)
   }

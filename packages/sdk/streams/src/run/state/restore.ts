@@ -23,8 +23,8 @@ export function isTooOld(completeAt: number, now: number): boolean {
 }
 
 /**
- * Throws unless the consumer of one partition has reached `end`. Its iteration also ends without an error when its
- * client is closed.
+ * Throws unless a single-partition consumer has reached `end`. The check is needed because closing the client also ends
+ * the consumer's iteration, without an error.
  */
 export function checkReached({ position }: Consumer, topic: string, end: number): void {
   if ((position[0]?.offset ?? 0) >= end) return
@@ -49,9 +49,9 @@ export interface RestoreContext extends TaskScope {
   readonly progress: (left: number) => void
 }
 
-/** The changelog of a store, as it is now. */
+/** A store's changelog topic, with its current offset range. */
 interface Changelog {
-  /** Where the changes start, as in `StoreStartOffsets`. */
+  /** The offset at which this store's changes start. See `StoreStartOffsets`. */
   readonly start: number
   readonly store: StoreSpec
   readonly topic: string
@@ -111,7 +111,8 @@ async function prepare(context: RestoreContext, now: number): Promise<Missing[]>
     topicIds: Object.fromEntries(missing.map(({ topic, topicId }) => [topic, topicId])),
     begins: context.storeStarts,
     ...(hasCleared ? { offsets: null } : {}),
-    // What remains of the old state is complete, and the rest is replayed from the beginning.
+    // No tombstones can be missing now: the stores that were kept are complete, and the cleared ones are replayed from
+    // the beginning.
     ...(mayMissTombstones ? { completeAt: now } : {}),
   })
   return missing

@@ -16,7 +16,7 @@ interface SnapshotFile {
   readonly hash: string
 }
 
-/** What a snapshot consists of. It is written last, so it names only objects that exist. */
+/** The list of a snapshot's files. It is uploaded last, so it refers only to objects that exist. */
 interface Manifest {
   readonly format: 1
   readonly createdAt: number
@@ -51,10 +51,7 @@ export class Snapshots {
   uploaded: Promise<void> = Promise.resolve()
   private readonly closing = new AbortController()
   private readonly signal: AbortSignal
-  /**
-   * The SSTables already uploaded for earlier snapshots. Names are safe as keys, because LevelDB never reuses one
-   * within a database.
-   */
+  /** The SSTables uploaded for earlier snapshots, by file name. LevelDB never reuses a name within a database. */
   private readonly tables = new Map<string, SnapshotFile>()
 
   constructor(options: SnapshotsOptions) {

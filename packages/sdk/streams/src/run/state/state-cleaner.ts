@@ -12,7 +12,7 @@ interface UnusedState {
   readonly unusedSince: number
 }
 
-/** The local state that no task or standby of this worker uses. It is deleted after a delay. */
+/** Tracks the local state that no task or standby of this worker uses, and deletes it after a delay. */
 export class StateCleaner {
   private readonly directory: string
   private readonly deps: StateDeps
@@ -78,8 +78,9 @@ export class StateCleaner {
 }
 
 /**
- * Deletes unused global table state, or what an interrupted snapshot, download or deletion left behind. Database writes
- * do not update a directory's mtime, so a database is deleted only if no process has it open.
+ * Deletes unused global table state, or the leftovers of an interrupted snapshot, download or deletion. A database is
+ * deleted only if no process has it open: its directory can look old while in use, because writes do not update the
+ * mtime.
  */
 async function deleteLeftover(deps: StateDeps, path: string): Promise<void> {
   const { world } = deps

@@ -17,11 +17,11 @@ export interface StatePosition {
   /** The IDs of the input and changelog topics, because offsets are meaningless in a recreated topic. */
   readonly topicIds: Readonly<Record<string, string>>
   /**
-   * The stored `StoreStartOffsets`. They are omitted for stores that start at the beginning of their changelog, and by
-   * earlier releases.
+   * The changelog offset at which each store starts (`StoreStartOffsets`). Stores that start at the beginning have no
+   * entry, and earlier releases do not write this field.
    */
   readonly begins?: Readonly<Record<string, number>>
-  /** The restore counts when the state was last opened. Missing in states of earlier versions. */
+  /** The counts of restores from backup, as of when the state was last opened. Earlier releases omit this field. */
   readonly restores?: RestoreCounts
   /** When the state was last caught up with its changelogs, in milliseconds since 1970. */
   readonly completeAt: number
@@ -38,8 +38,8 @@ const REOPEN_TRIES = 50
 const REOPEN_MS = 20
 
 /**
- * The character that marks directories other than task state. Task directories are named after topics, which cannot
- * contain it.
+ * Marks the names of directories that do not hold task state. Task directories are named after topics, and topic names
+ * cannot contain this character.
  */
 export const SUFFIX_SEPARATOR = '@'
 

@@ -16,20 +16,18 @@ export interface TaskStateDeps extends TaskScope {
   readonly signal: AbortSignal
 }
 
-/** The state of a task on this machine, and its snapshots, if it has them. */
+/** A task's local state, and its snapshots if they are enabled. */
 export interface TaskState extends AsyncDisposable {
   readonly state: State
   readonly snapshots: Snapshots | null
 }
 
-/** The state directory of an application. */
 export function resolveStateDir({ stateDir }: RunSettings, application: string): string {
   return join(stateDir, application)
 }
 
 /**
- * Opens the state of a task. Without local state, or with one from before a restore of the cluster, it starts from the
- * latest snapshot.
+ * Opens the state of a task. If the local state is missing or predates a cluster restore, the latest snapshot is used.
  */
 export async function openTaskState(deps: TaskStateDeps): Promise<TaskState> {
   const { world, topology, settings, id, signal, subTopology } = deps
@@ -41,7 +39,7 @@ export async function openTaskState(deps: TaskStateDeps): Promise<TaskState> {
   const topics = await describeLogs(deps.client, deps)
   const restores = restoreCounts(topics)
   const changelogs = topics.filter(({ name }) => !inputTopics(subTopology).includes(name))
-  // The changelogs must still have all changes that came after a snapshot.
+  // A snapshot is usable only if the changelogs still have all changes made after it.
   const isUsable = (position: StatePosition): boolean =>
     changelogs.every(({ name, topicId }) => (position.topicIds[name] ?? topicId) === topicId) &&
     !isTooOld(position.completeAt, world.wallMs()) &&

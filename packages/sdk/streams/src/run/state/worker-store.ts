@@ -36,7 +36,7 @@ const START_BYTES = 8
 const LAST_START = Buffer.alloc(START_BYTES, 0xff)
 
 /**
- * The committed state of a step on this worker, for interactive queries. They wait for starting tasks, and reject with
+ * Interactive queries on the committed state of a step on this worker. Queries wait for starting tasks, and reject with
  * a retriable error after `queryTimeout`.
  */
 export class WorkerStore<K, V> {

@@ -37,11 +37,11 @@ export class Failures {
     const { settings, subTopology, written, send } = this.deps
     const { onError, log } = settings
     const { cause, step, input } = error
-    // It is not the record's fault if the state cannot be read, or if the registry with the schema of a result does not
-    // respond.
+    // Bypass `onError` for errors that are not the record's fault: unreadable state, or a schema registry that is
+    // unavailable when a result is encoded.
     if (cause instanceof MillraceError && cause.code === 'IO_FAILED') throw cause
     if (isRetriable(cause) && subTopology.sinks.some(({ name }) => name === step)) throw cause
-    // A missing permission or a rejected login is not the record's fault either, in any step.
+    // Bypass `onError` for authentication and authorization errors too, in any step.
     if (isAccessError(cause)) throw cause
     if (onError === 'fail') throw error
     log.warn({ error }, onError === 'skip' ? 'record skipped' : 'record sent to the dead letter topic')

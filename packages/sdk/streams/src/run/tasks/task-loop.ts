@@ -59,7 +59,7 @@ export interface LoopCounts {
   failedRecords: number
 }
 
-/** A store caches up to twice this size. */
+/** The size of one cache generation. Each store has two, so it caches up to twice this size. */
 export const CACHE_BYTES = 2 << 20
 /** The approximate maximum size of a transaction. */
 const RECORDS_IN_COMMIT = 20_000
@@ -156,8 +156,8 @@ export class TaskLoop implements Disposable {
   }
 
   /**
-   * Processes the tombstones that the unchecked inputs have lost. Returns true if all were processed, and the next
-   * commit then marks the inputs as checked. If the task stops first, its next owner repeats the check.
+   * Processes the tombstones reconstructed for inputs that may have lost some. Returns true if all were processed, and
+   * the next commit then marks those inputs as checked. If the task stops first, its next owner repeats the check.
    */
   async add(records: AsyncIterable<ConsumedRecord>): Promise<boolean> {
     for await (const record of records) {

@@ -38,8 +38,8 @@ export interface RunnerDeps extends TaskDeps, Versions, TaskScope {
   /** Resolves when nothing else in this process uses the state of the task. */
   readonly ready: Promise<void>
   /**
-   * Resolves when the global tables are loaded and no task of another version can read the same partitions, or when the
-   * signal is aborted.
+   * Resolves when the task may run: the global tables are loaded, and no task of another version can read the same
+   * partitions. Also resolves when the signal is aborted.
    */
   readonly turn: (signal: AbortSignal) => Promise<void>
   /** Called on a fatal error. */
@@ -47,7 +47,7 @@ export interface RunnerDeps extends TaskDeps, Versions, TaskScope {
 }
 
 const PAUSE_MS = { first: 100, max: 5_000 }
-/** The maximum age of the check for a cluster restore when a task commits. A restore takes longer than this. */
+/** A task commits only if it has checked for a cluster restore within this time. No restore completes this quickly. */
 const CHECKED_MS = 1_000
 
 /** Returns the delay before the next attempt. `failures` does not count the latest failure. */
@@ -151,7 +151,7 @@ export class TaskRunner {
     await this.deps.turn(this.ending.signal)
     if (this.restarting.signal.aborted) return
     await this.written.read()
-    // Another worker may own the task by now, and must not be fenced.
+    // Stop here if the task is ending. Another worker may own it by now, and a new producer would fence that worker.
     this.ending.signal.throwIfAborted()
     const batching = { maxBatchBytes: this.written.maxBatchBytes }
     const outputs =
@@ -263,7 +263,7 @@ export class TaskRunner {
     this.status = { id: this.status.id, state: 'running', recordsToRestore: 0, error: null }
     this.running = { state, loop }
     const isChecked = await loop.add(lostTombstones({ ...task, progress }))
-    // Store the new topic IDs only now, so that after an earlier crash a recreated topic is detected again.
+    // Store the new topic IDs last, so that a recreated topic is detected again if the task crashes before this point.
     if (isChecked) await state.write([], { topicIds: found.topicIds, offsets: Object.fromEntries(offsets) })
     await loop.run()
   }

@@ -26,7 +26,7 @@ export interface RolloutDeps extends Versions {
 export class Rollout {
   private readonly deps: RolloutDeps
   private readonly changes = new EventEmitter().setMaxListeners(0)
-  /** The worker of the newest version to which this one yields. */
+  /** The worker with the newest version, to which this worker yields its tasks. */
   private successor: Member | undefined
   /** The workers of older versions that divide the tasks differently and have not yielded yet. */
   private predecessors: readonly Member[] = []

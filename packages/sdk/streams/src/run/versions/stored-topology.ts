@@ -51,7 +51,7 @@ export interface StartOptions {
   readonly prepare?: (stored: Description | undefined) => Promise<void>
 }
 
-/** A topology, paired with the stored one. */
+/** The topology to start, together with the version stored in the cluster. */
 export interface Comparison {
   readonly stored: StoredVersion | null
   /** The topology, including what it inherits from the stored version, such as sub-topology names. */

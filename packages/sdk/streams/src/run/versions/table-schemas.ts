@@ -9,7 +9,7 @@ import type { Store } from '../../task/store.ts'
 import type { InputPosition } from '../input/input.ts'
 import { checkReached } from '../state/restore.ts'
 
-/** The IDs of the reader schemas with which tables read a topic, by topic. */
+/** The ID of the reader schema for each table's source topic. */
 export type TableSchemas = Readonly<Record<string, string | undefined>>
 
 export function tableSchemas({ sources }: SubTopology): TableSchemas {

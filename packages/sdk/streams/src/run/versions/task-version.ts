@@ -20,7 +20,7 @@ export interface TaskVersionDeps extends Versions, TaskScope {
   readonly settings: { readonly dropState: readonly string[] }
 }
 
-/** What the application versions that ran a task earlier have left behind. */
+/** What a task inherits from the application versions that ran it earlier. */
 export interface TaskVersion {
   readonly gracePeriods: GracePeriodHistory
   readonly committed: readonly NewOffset[]
@@ -71,7 +71,7 @@ function otherReaders({ subTopology, history }: TaskVersionDeps, last: number, n
   )
 }
 
-/** The same check as at the start of a worker, for the steps that the task's inputs feed in either version. */
+/** Repeats the startup compatibility check, limited to the steps that the task's inputs feed in either version. */
 async function taskIncompatibilities(
   { client, subTopology, version, settings: { dropState } }: TaskVersionDeps,
   own: Description,

@@ -12,7 +12,7 @@ import { appOf, INPUTS, type Program, type Result } from './programs.ts'
 /** One key for each of the two partitions. */
 export const KEYS = ['a', 'd'] as const
 const POLL_INTERVAL_MS = 30
-/** The timeout counts polls instead of time, so that a busy machine does not fail the test. */
+/** The timeout, counted in polls instead of time so that a busy machine does not fail the test. */
 const MAX_POLLS = 2000
 
 export interface Running {

@@ -38,7 +38,8 @@ export class Ledger {
   }
 
   /**
-   * These records may be read again, because the offsets were reset or have expired. A step that is new can count them.
+   * Notes that these records may be read again, because the offsets were reset or have expired. A newly added step may
+   * then count them.
    */
   repeat(records: readonly Sent[], program: Program): void {
     for (const step of program) {

@@ -86,7 +86,7 @@ class Upgrades {
   private readonly formats: readonly Format<Item>[]
   private readonly items = new Map<string, { readonly bytes: Uint8Array; readonly hasHeader: boolean }>()
   private readonly rates = new Map<string, number>()
-  /** How many orders of each account the aggregate with each name has received. */
+  /** The number of orders per account that each aggregate has received, by aggregate name. */
   private readonly orders = new Map<string, number>()
   private readonly dropState: string[] = []
   /**
@@ -127,7 +127,7 @@ class Upgrades {
     for (let left = UPGRADES; left > 0 && report.faults.length === 0; left--) {
       await this.changeInputs()
       await this.upgrade()
-      // A row whose function reads headers is computed again only when it is written.
+      // Rewrite all keys if a function reads headers, because such rows are recomputed only when they are written.
       await this.work(PRESENT, this.version.readsHeaders ? KEYS : this.someKeys())
     }
     return report

@@ -3,7 +3,7 @@ import type { Format, json, text } from '@millrace/client'
 import type * as streams from '@millrace/streams'
 import type { Random } from '../random.ts'
 
-/** The packages of some release. */
+/** The API of one release of the library. */
 export type Library = typeof streams & { readonly json: typeof json; readonly text: typeof text }
 
 export interface Item {
@@ -18,7 +18,7 @@ const FIELDS = [
   { name: 'tax', type: 'int', default: 2 },
 ]
 
-/** Each schema adds a field. */
+/** Three schema versions, each with one more field than the last. */
 export const SCHEMAS: readonly object[] = [1, 2, 3].map((length) => ({
   type: 'record',
   name: 'Item',
@@ -153,7 +153,7 @@ export function hasJoin({ stages }: Version): boolean {
   return stages.some(({ kind }) => kind.endsWith('join'))
 }
 
-/** The content of the topics, with the items as a consumer with the version's schema reads them. */
+/** The contents of the input topics, with items decoded using this version's schema. */
 export interface Tables {
   readonly items: ReadonlyMap<string, { readonly item: Item; readonly hasHeader: boolean }>
   readonly rates: ReadonlyMap<string, number>

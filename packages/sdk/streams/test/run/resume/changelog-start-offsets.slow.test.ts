@@ -56,7 +56,7 @@ it.each(['the same disk', 'another disk'])(
   },
 )
 
-/** A broker compacts these topics as soon as they have another record. */
+/** Settings that make the broker compact a topic as soon as another record is written to it. */
 const COMPACTED = {
   properties: { 'log.cleaner.backoff.ms': '100' },
   topics: {

@@ -5,7 +5,7 @@ import { expect, it } from 'vitest'
 import { readCommitMetadata, encodeMetadata, readWatermarks } from '../../../src/run/resume/offset-metadata.ts'
 import { startCluster, startWorker, stateFolder } from '../workers.ts'
 
-// An operator sets the offsets of the group while no worker runs.
+// Tests what happens when an operator sets the group's offsets while no worker is running.
 
 const order = { key: 'ada', value: '1' }
 

@@ -39,7 +39,7 @@ it.each(['rides', 'totals', 'tally-rides-changelog'])('a worker continues when %
   const { admin, ride, total } = await startTally()
   await admin.backUpAndDeleteTopic(topic)
   if (topic !== 'rides') await ride(3)
-  // Clients give up on a missing topic after three seconds.
+  // Wait longer than the three seconds after which clients give up on a missing topic.
   await new Promise((resolve) => setTimeout(resolve, 5000))
   await admin.undeleteTopic(topic)
   if (topic === 'rides') await ride(3)

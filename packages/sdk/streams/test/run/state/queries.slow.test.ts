@@ -140,7 +140,7 @@ it('a query right after the start waits for the state, also of a task that comes
 })
 
 it('iterating entries survives a task restart, and rejects if the task moves away', async () => {
-  // Each partition has more than a page.
+  // Use enough keys that each partition needs more than one page.
   const keys = Array.from({ length: 1_200 }, (_, at) => `key ${at}`)
   await using cluster = await counted(keys, 2)
   await using first = await startWorker(cluster, counts(), { stateDir: await stateFolder(), ...LONG_WAIT })

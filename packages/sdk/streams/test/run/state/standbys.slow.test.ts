@@ -6,7 +6,7 @@ import { expect, it } from 'vitest'
 import { startCluster, startWorker, stateFolder } from '../workers.ts'
 
 const PARTITIONS = 2
-/** More changes than a standby may lag by and still take over a task. */
+/** The number of keys, chosen to exceed the maximum lag at which a standby may take over a task. */
 const KEYS = 12_000
 
 function counts(): App {

@@ -9,7 +9,7 @@ import { openState, stateFolder } from '../workers.ts'
 
 const { log } = runSettings(PROCESS, { bootstrap: ['localhost:9092'], stateDir: 'state' }, 'app')
 
-/** Backdates a directory by two days. Writing to the files in it does not update that time. */
+/** Sets a directory's mtime back by two days. Writes to its files do not update it. */
 async function age(path: string): Promise<void> {
   const before = new Date(Date.now() - 2 * 86_400_000)
   await utimes(path, before, before)

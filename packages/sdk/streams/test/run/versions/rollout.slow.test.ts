@@ -141,8 +141,8 @@ it.each(['separates', 'joins'])(
   },
 )
 
-// The merged sub-topology is named after its first topic. In one of these two orders, the old worker keeps its only
-// task.
+// Test both topic orders. The merged sub-topology is named after its first topic, so in one order the old worker keeps
+// its only task.
 it.each([
   ['orders', 'refunds'],
   ['refunds', 'orders'],

@@ -37,7 +37,7 @@ const RESOURCES: Readonly<Record<Acl['resourceType'], readonly [one: string, all
   unknown: ['unknown resource', 'everything of an unknown type'],
 }
 
-/** The operations that an ACL for a resource can have, the usual ones first. */
+/** The valid ACL operations for each resource type, most common first. */
 export const OPERATIONS_OF = {
   topic: ['read', 'write', 'create', 'delete', 'alter', 'describe', 'describe-configs', 'alter-configs', 'all'],
   group: ['read', 'describe', 'delete', 'all'],
@@ -103,7 +103,7 @@ export function groupAcls(acls: readonly Acl[]): readonly AclGroup[] {
     })
 }
 
-/** The command that adds or removes these ACLs; null for resources that the command does not know. */
+/** Returns the CLI command that adds or removes these ACLs, or null if the CLI does not support the resource type. */
 export function aclCommand(verb: 'add' | 'remove', acl: AclGroup): string | null {
   const { resourceType, resourceName, patternType, principal, host, permission, operations } = acl
   if (resourceType !== 'cluster' && !['topic', 'group', 'transactional-id'].includes(resourceType)) return null

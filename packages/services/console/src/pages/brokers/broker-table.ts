@@ -66,7 +66,8 @@ export function growthText({ growthBytesPerHour: growth }: BrokerState): string 
 }
 
 /**
- * When the disk will be full; a year or more means never. A forecast needs the disk size and ten minutes of samples.
+ * Formats when the disk will be full, treating a year or more as never. A forecast needs the disk size and ten minutes
+ * of samples.
  */
 export function fullText({ fullAtMs, totalBytes, growthBytesPerHour }: BrokerState, nowMs: number): Markup | string {
   if (fullAtMs === null || fullAtMs - nowMs > 365 * DAY_MS) {

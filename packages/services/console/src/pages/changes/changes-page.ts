@@ -129,7 +129,7 @@ function earlierPart(
   query: PageRequest['query'],
 ): Markup {
   const last = changes.at(-1)
-  // `before` only fills in the form. It is 1 ms later, because other changes may have the same timestamp.
+  // `before` only prefills the form. Add 1 ms, because other changes may share the last one's timestamp.
   const before = last === undefined ? '' : new Date(last.atMs + 1).toISOString().replace('T', ' ').replace('Z', '')
   return html`<p class="foot">
     ${countText(found.length)} of ${pluralize(changes.length, 'change')}

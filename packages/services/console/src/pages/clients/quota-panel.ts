@@ -19,7 +19,7 @@ type Quotas = ClientQuotas['quotas']
 /** The limits to change. A null value removes its limit. */
 type Difference = Readonly<Record<string, number | null>>
 
-/** How the form and its URL name an entity. */
+/** Converts a quota entity to the fields of the form and its URL. */
 export function typedEntity({ user, clientId }: QuotaEntity): { readonly user?: string; readonly client?: string } {
   return {
     ...(user === undefined || user === '' ? {} : { user: user ?? OTHERS }),
@@ -31,7 +31,8 @@ export function typedEntity({ user, clientId }: QuotaEntity): { readonly user?: 
 export function quotaPanel(all: readonly ClientQuotas[], { query, visitor }: PageRequest): Markup {
   const entity = parseEntity(query)
   const now = all.find((quota) => isSame(quota.entity, entity))?.quotas ?? {}
-  // Empty fields are not submitted, so `set` marks a submitted form. Until then, it shows the current limits.
+  // `set` marks a submitted form, which is needed because empty fields are omitted. An unsubmitted form shows the
+  // current limits.
   const wanted = query['set'] === '1' ? typedQuotas(query) : null
   const difference = wanted === null ? {} : diffQuotas(now, wanted)
   const isWhole = Object.keys(entity).length > 0 && Object.keys(difference).length > 0

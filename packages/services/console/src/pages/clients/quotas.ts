@@ -1,7 +1,7 @@
 import { commandText, speedText } from '@millrace/base'
 import type { ClientQuotas, QuotaEntity } from '@millrace/client'
 
-/** The quotas that users set, with what they limit. */
+/** The display names of the quotas that users can set. */
 export const LIMITS = {
   producer_byte_rate: 'produce rate',
   consumer_byte_rate: 'consume rate',

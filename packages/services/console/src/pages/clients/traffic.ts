@@ -65,7 +65,7 @@ export async function readTraffic(cluster: ConsoleCluster, nodes: readonly numbe
   return meter.read(nodes)
 }
 
-/** What `readTraffic` has found so far, for a page that cannot wait. */
+/** Returns the last result of `readTraffic` without waiting for a new reading. */
 export function cachedTraffic(cluster: ConsoleCluster): Traffic | null {
   return meters.get(cluster)?.traffic() ?? null
 }

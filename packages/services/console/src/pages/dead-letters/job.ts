@@ -5,7 +5,7 @@ import type { Job } from '../jobs/visitor-jobs.ts'
 /** A request waits this long for a job, so that a short one needs no second request. */
 const WAIT_MS = 1_000
 
-/** A call of `client.deadLetters`, with the options that connect it to its job. */
+/** A call to `client.deadLetters` that accepts the job's abort signal and progress callback. */
 export type Call<T> = (options: Pick<DeadLetterOptions, 'signal' | 'onProgress'>) => Promise<T>
 
 /** Runs a call in the background, and keeps its progress and its outcome. */

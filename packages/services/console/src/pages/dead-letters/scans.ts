@@ -13,7 +13,7 @@ const MAX_ROWS = 100
 const MAX_ROW_BYTES = 8_192
 const MAX_TOPIC_LENGTH = 249
 const FRESH_MS = 10_000
-/** After a slow scan, the next one waits this many times as long, so that an open tab costs the cluster little. */
+/** The pause after a scan, as a multiple of its duration. It limits the load that an open tab puts on the cluster. */
 const PAUSE = 10
 
 /** The dead letter topic that a page shows. */
@@ -144,8 +144,8 @@ function newestRows(rows: readonly KeptRow[]): KeptRow[] {
 }
 
 /**
- * Converts a dead letter to a row. It uses the origin topic until it is decoded, because its schemas are registered
- * under that topic's subjects.
+ * Converts a dead letter to a row. The row carries the origin topic until it is decoded, because the record's schemas
+ * are registered under that topic's subjects.
  */
 function toRow({ topic, origin, partition, offset, timestamp, key, value, headers, state }: DeadLetter): KeptRow {
   const owner = origin !== null && origin.length <= MAX_TOPIC_LENGTH ? origin : topic

@@ -27,7 +27,7 @@ const MAX_PROBLEM = 1_000
 interface Choice {
   readonly cause: DeadLetterCause
   readonly opened: DeadLetter | null
-  /** Whether the cause was counted in the whole topic. */
+  /** Whether the scan that counted this cause covered the whole topic. */
   readonly isComplete: boolean
 }
 

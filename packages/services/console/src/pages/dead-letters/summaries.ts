@@ -1,4 +1,4 @@
-// The counts of dead letters that other pages mention.
+// Counts dead letters for the summaries on other pages.
 import { countText, html, type Markup, pluralize } from '@millrace/base'
 import type { DeadLetterList } from '@millrace/client'
 import type { TopicState } from '@millrace/diagnostics'

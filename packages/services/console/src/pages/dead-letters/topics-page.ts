@@ -13,7 +13,7 @@ const USUAL_NAME = /(?:^|[._-])(?:dead|dlt)(?:$|[._-])|dlq|dead-?letter|^__undel
 interface Row {
   readonly name: string
   readonly connectors: readonly string[]
-  /** The number of offsets; null if it is unknown. */
+  /** The record count, estimated from offsets, or null if unknown. */
   readonly records: number | null
 }
 

@@ -36,8 +36,8 @@ export const groupPage: Page = {
       return buildView({ ...details, retries }, await readReset(request, group), request)
     }
     const known = snapshot.groups.get(name)
-    // The client cannot describe streams groups, so show those from the snapshot. Any other group has been deleted
-    // since.
+    // The client cannot describe streams groups, so show them from the snapshot. A missing group of any other type has
+    // been deleted.
     if (known?.type === 'streams') return shortView(known, request)
     throw new PageError(
       404,

@@ -6,7 +6,9 @@ import { parseChoice, renderFooter, nameFilter, parseRowLimit } from '../lists.t
 import { buildUrl, type Page, type PageRequest, type PageView } from '../page.ts'
 import { knowsAllGroups, UNKNOWN_GROUPS } from './unknown-groups.ts'
 
-/** The lag from which a group counts as behind. Consumers commit only every few seconds, so a small lag is normal. */
+/**
+ * The time lag at which a group counts as behind. Consumers commit only every few seconds, so a small lag is normal.
+ */
 const BEHIND_MS = 10_000
 
 const SHOWN = {
@@ -36,7 +38,7 @@ const SORTED = {
   name: { name: 'name', compare: (a: GroupState, b: GroupState) => (a.name < b.name ? -1 : 1) },
 } as const
 
-/** The list of all groups of all types: those that are furthest behind first. */
+/** Lists the groups of all types, highest lag first. */
 export const groupsPage: Page = { path: '/groups', menuItem: 'groups', show: async (request) => view(request) }
 
 function view(request: PageRequest): PageView {

@@ -67,7 +67,7 @@ export function partitionsTable(group: GroupDetails, stuck: GroupPartition | nul
   </table>`
 }
 
-/** The cells that name the member that owns a partition, or count those that share it. */
+/** Returns a renderer for the cell that names a partition's owner or, in a share group, counts its readers. */
 function readerCells({ members, isShare }: GroupDetails): (partition: GroupPartition) => Markup {
   if (!isShare)
     return ({ member }) =>

@@ -46,7 +46,7 @@ export interface Move extends TopicPartition {
  */
 export function planReset(topicPartitions: readonly ResetPartition[], keepsUnread: boolean): readonly Move[] {
   return topicPartitions.map(({ topic, partition, from, firstUnread = from, start, end, offset: target }) => {
-    // Records before the start are deleted, so nobody can read or skip them.
+    // Do not count records below the log start offset as reread or skipped, because they have been deleted.
     const next = Math.min(end, Math.max(start, from))
     const skipped = Math.max(0, target - Math.max(next, firstUnread))
     const stays = target === from || (keepsUnread && skipped > 0)

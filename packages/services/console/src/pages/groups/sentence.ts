@@ -81,7 +81,7 @@ function othersText(partitions: readonly GroupPartition[]): string {
     : `The other ${countText(ages.length - 1)} partitions are at most ${durationText(next)} behind.`
 }
 
-/** A cause such as `is catching up` as a sentence. */
+/** Turns a cause such as `is catching up` into a sentence. */
 function causeText(because: string): string {
   if (because === '') return ''
   return /^(is|has|consumes) /.test(because)

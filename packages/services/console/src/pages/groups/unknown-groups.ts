@@ -2,12 +2,12 @@ import type { ClusterSnapshot, Gap } from '@millrace/diagnostics'
 
 export const UNKNOWN_GROUPS = 'The state of some groups is unknown.'
 
-/** Why the groups of a snapshot are old or missing; null if they are not. */
+/** Returns the reason why a snapshot's groups are stale or missing, or null if they are current. */
 export function groupsGap({ gaps }: Pick<ClusterSnapshot, 'gaps'>): Gap | null {
   return gaps.find(({ what }) => what === 'Groups' || what === 'Offsets of groups') ?? null
 }
 
-/** Whether the topics and offsets of every group are known. Otherwise no page claims "none" or "all". */
+/** Whether the topics and offsets of every group are known. If not, pages must not say "no group" or "all groups". */
 export function knowsAllGroups(snapshot: ClusterSnapshot): boolean {
   return groupsGap(snapshot) === null && [...snapshot.groups.values()].every(({ unread }) => unread !== null)
 }

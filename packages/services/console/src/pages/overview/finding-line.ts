@@ -4,7 +4,7 @@ import { buildUrl } from '../page.ts'
 
 const DAY_MS = 86_400_000
 
-/** Text in which the name of the subject is a link to its page. */
+/** Renders text with the subject's name linked to its page. */
 export function linkSubject(text: string, subject: Subject | null): Markup {
   const name = subject === null ? '' : subject.type === 'broker' ? `broker ${subject.name}` : subject.name
   const at = name === '' ? -1 : wholeWord(text, name)

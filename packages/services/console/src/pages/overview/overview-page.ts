@@ -133,7 +133,7 @@ function partitionsText({ topics }: ClusterSnapshot): string {
   return without === 0 ? `${total}, each with a leader` : `${total}, ${countText(without)} without a leader`
 }
 
-/** Brokers that are down, filling up or out of sync come first. */
+/** Sorts brokers so that those that are down, filling up or out of sync come first. */
 function byNeed(a: BrokerState, b: BrokerState): number {
   return (
     Number(a.isRunning) - Number(b.isRunning) ||

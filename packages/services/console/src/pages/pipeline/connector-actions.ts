@@ -141,8 +141,8 @@ export const changeConnector: Change = {
 }
 
 /**
- * Workers do not know the cluster's users, so the console authorizes connector changes: they require AlterConfigs on
- * the cluster. The cluster checks that with a no-op change.
+ * Requires AlterConfigs on the cluster, which is tested with a no-op config change. The console must authorize
+ * connector changes itself, because workers do not know the cluster's users.
  */
 async function requirePermission(request: ChangeRequest): Promise<void> {
   const { visitor } = request

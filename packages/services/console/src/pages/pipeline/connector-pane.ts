@@ -72,7 +72,10 @@ export function extractMessages(trace: string): readonly string[] {
   return messages.filter((message, at) => !messages.slice(0, at).includes(message))
 }
 
-/** Millrace workers restart a failed task automatically, and report when. */
+/**
+ * Formats when a failed task will restart. Millrace workers restart tasks automatically, and report the time in
+ * `detail`.
+ */
 function againText(detail: string | null): string {
   const [, time = ''] = /^starts again at (\S+)$/.exec(detail ?? '') ?? []
   const ms = Date.parse(time)

@@ -2,7 +2,7 @@ import type { ConnectCluster } from '../../connect/connect-watch.ts'
 import type { ConnectorState, TaskState } from '../../connect/connector-state.ts'
 import { buildUrl, type PageRequest, PageError } from '../page.ts'
 
-/** A connector with the workers that have it. */
+/** A connector and the Connect cluster that runs it. */
 export interface FoundConnector {
   readonly cluster: ConnectCluster
   readonly connector: ConnectorState

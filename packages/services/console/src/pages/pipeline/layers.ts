@@ -4,7 +4,7 @@ export interface GraphNode {
   readonly isTopic: boolean
 }
 
-/** Records go from a program to a topic, or from a topic to a program. */
+/** A flow of records from a program to a topic, or from a topic to a program. */
 export interface GraphEdge {
   readonly from: string
   readonly to: string
@@ -105,7 +105,7 @@ function breakCycles(ids: readonly string[], edges: readonly GraphEdge[]): reado
   return found
 }
 
-/** Each node is placed right of its predecessors. Programs that write nothing go in the last program column. */
+/** Places each node to the right of its predecessors. Programs that write nothing go in the last program column. */
 function assignColumns(
   ids: readonly string[],
   edges: readonly GraphEdge[],

@@ -75,7 +75,7 @@ function assignPositions(
   for (let round = 0; round < ROUNDS; round++)
     for (const column of round % 2 === 0 ? columns : columns.toReversed())
       spread(column, (id) => meanOf(links.get(id) ?? []), ys)
-  // In the last pass, each column follows the previous one, which is already fixed.
+  // In the final pass, align each column with the previous one, whose positions are already fixed.
   for (const [at, column] of columns.entries()) {
     spread(column, (id) => meanOf((links.get(id) ?? []).filter((other) => columnOf.get(other) === at - 1)), ys)
     snap(column, ys)
@@ -86,7 +86,7 @@ function assignPositions(
 }
 
 interface Block {
-  /** The sum, over the block's points, of the block position that each would prefer. */
+  /** The sum of the positions that the block's points would each prefer for the block. */
   sum: number
   readonly points: { readonly id: string; readonly offset: number }[]
 }

@@ -4,7 +4,7 @@ import { buildUrl } from '../page.ts'
 import { type Box, BOX_HEIGHT, computeLayout, type EdgeRoute } from './layout.ts'
 import type { Program } from './program.ts'
 
-/** A graph with more boxes is unreadable. */
+/** The maximum number of boxes in a readable graph. */
 export const MAX_BOXES = 300
 const BOX_WIDTH = 127
 const COLUMN_WIDTH = 148

@@ -21,7 +21,7 @@ interface QueryJobOptions {
   readonly bytesOf: (topic: string) => number | null
 }
 
-/** A statement that runs or has run. */
+/** A running or finished SQL query. */
 export class QueryJob implements Job {
   readonly sql: string
   readonly startedMs = Date.now()

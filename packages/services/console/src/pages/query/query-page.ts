@@ -109,7 +109,7 @@ ${sql}</textarea>
   </form>`
 }
 
-/** The topic whose fields are shown: the chosen one, or the first of the statement. */
+/** Returns the topic whose fields are shown: the selected topic, or else the first one that the statement names. */
 function findTopic({ query, snapshot }: PageRequest, sql: string): string | null {
   const named = /\b(?:from|join)\s+(?:"([^"]+)"|(\w+))/i.exec(sql)
   const topic = query['fields'] ?? named?.[1] ?? named?.[2]
@@ -210,7 +210,7 @@ async function start(request: ChangeRequest): Promise<ChangeResult> {
   return { message: null, to }
 }
 
-/** All rows of a result as a file. */
+/** Downloads all rows of a query result as a file. */
 export const queryRowsPage: Page = { path: '/query/rows', menuItem: 'query', show: download }
 
 async function download({ query, visitor }: PageRequest): Promise<PageView> {

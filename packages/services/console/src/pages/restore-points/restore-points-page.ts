@@ -73,7 +73,7 @@ async function readPoints({ visitor, signal }: PageRequest): Promise<ReadResult<
   }
 }
 
-/** The latest deletion of each missing topic in the audit log. The page works without that log. */
+/** Finds the latest deletion of each missing topic in the audit log. The page also works if that log is unavailable. */
 async function readDeleted({ visitor, signal }: PageRequest): Promise<readonly ChangeRow[]> {
   const read = await readChanges(visitor.client, { max: MAX_CHANGES, beforeMs: null, signal })
   if ('why' in read) return []

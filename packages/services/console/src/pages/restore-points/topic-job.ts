@@ -63,7 +63,7 @@ export function startJob(visitor: Visitor, title: string, work: Work): void {
   JOBS.add(visitor, title, new TopicJob(title, work))
 }
 
-/** The running jobs of a user and the latest one, the newest first. */
+/** Returns a user's running jobs and their most recent job, newest first. */
 export function jobsOf(visitor: Visitor): readonly TopicJob[] {
   return JOBS.allOf(visitor)
     .map(([, job]) => job)

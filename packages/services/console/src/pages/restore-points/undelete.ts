@@ -5,7 +5,6 @@ import { isFailure } from '../failures.ts'
 import { buildUrl, type Change, PageError, type PageRequest } from '../page.ts'
 import { startJob } from './topic-job.ts'
 
-/** The address of the preview of an undelete. */
 export function undeleteUrl(topic: string): string {
   return buildUrl(['restore-points'], { undelete: topic })
 }

@@ -27,7 +27,7 @@ interface Read {
   readonly atMs: number
 }
 
-/** A registry can have thousands of subjects, so the list is cached for each of its clients. */
+/** The cached subject list of each registry client. A registry can have thousands of subjects. */
 const lists = new WeakMap<SchemaRegistry, Read>()
 
 export function requireRegistry(request: PageRequest): SchemaRegistry {
@@ -65,7 +65,7 @@ async function readLatest(registry: SchemaRegistry, nowMs: number, keptMs: numbe
   lists.set(registry, { subjects: known?.subjects ?? subjects, atMs: nowMs })
   const done = subjects.then(
     () => lists.set(registry, { subjects, atMs: nowMs }),
-    // The next request retries, and shows the error.
+    // Drop the cached list on failure, so that the next request retries and shows the error.
     () => lists.delete(registry),
   )
   await (known === undefined ? done : Promise.race([done, sleep(WAIT_MS, undefined, { ref: false })]))

@@ -27,7 +27,7 @@ const SORTED = {
   written: { name: 'throughput', compare: byNumber(({ writtenPerSecond }) => writtenPerSecond) },
 } as const
 
-/** The list of all topics: those that need attention first. */
+/** Lists all topics, starting with those that need attention. */
 export const topicsPage: Page = { path: '/topics', menuItem: 'topics', show: async (request) => view(request) }
 
 function view(request: PageRequest): PageView {

@@ -91,7 +91,10 @@ function inlineSecret(node: Node, key: string): FileProblem {
   return new FileProblem(node.at, `${key} is a secret. Refer to it with { env: VARIABLE } or { file: PATH }.`)
 }
 
-/** A missing secret is an error only when a change needs it, so that a plan can be made without secrets. */
+/**
+ * A shape for a secret. A missing secret is an error only when a change needs it, so that planning works without
+ * secrets.
+ */
 export const secret: Shape<Secret> = {
   schema: { ...REFERENCE.schema, type: 'object', title: 'a secret', minProperties: 1, maxProperties: 1 },
   read(node, key, context) {

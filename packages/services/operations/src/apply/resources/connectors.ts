@@ -29,7 +29,8 @@ export const connectors: Resource<State> = {
     const exported = new Map<string, object>()
     for (const [name, config] of await readConnectors(target)) {
       if (!hasPrefix(prefixes, name)) continue
-      // Kafka Connect returns passwords as they are stored, so the plugin must say which settings are passwords.
+      // Fetch the plugin's definitions to learn which settings are passwords, because Kafka Connect returns them
+      // unmasked.
       const definitions = (await target.connect({
         path: `${pluginPath(config.get('connector.class'))}/config`,
       })) as readonly { name: string; type: string }[]
@@ -172,7 +173,7 @@ const CONFIGURE: Operation<Connector> = {
   },
   async run(target, items) {
     for (const item of items) {
-      // The request replaces the whole configuration, so it would overwrite any change made since the plan.
+      // Check that the connector is unchanged since planning, because the request replaces its whole configuration.
       if (!isDeepStrictEqual((await readConnectors(target)).get(item.name), item.stored))
         throw new MillraceError('REQUEST_REFUSED', 'the connector was changed after the plan was made')
       await target.connect({

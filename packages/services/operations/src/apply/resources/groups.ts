@@ -61,7 +61,7 @@ async function readGroups(admin: Admin, prefixes: readonly string[], named: Iter
   })
 }
 
-/** Brokers before Kafka 4.1 cannot list the groups that have settings, only those with members or offsets. */
+/** Lists the groups that have settings. Brokers before Kafka 4.1 can list only the groups with members or offsets. */
 async function listGroups(admin: Admin): Promise<readonly string[]> {
   try {
     return (await admin.configs.resources(['group'])).map(({ name }) => name)

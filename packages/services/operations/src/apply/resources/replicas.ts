@@ -86,7 +86,8 @@ export async function readReplicas(
     return factor === undefined ? [] : topic.partitions.map(({ replicas, isr }) => ({ replicas, isr, factor }))
   })
   if (partitions.some(({ replicas, factor }) => replicas.length !== factor)) {
-    // Brokers still list the extra replicas of a reassignment for a moment after the controller has completed it.
+    // If a partition has surplus replicas, wait and look again. Brokers briefly keep listing them after a reassignment
+    // completes.
     const hasSurplus = ({ topic, replicas }: ClusterView['partitions'][number]): boolean =>
       replicas.length > (specOf(declared, topic)?.replicationFactor ?? Infinity)
     const view = await viewCluster(admin)

@@ -177,7 +177,8 @@ async function requireVisible(admin: Admin, prefixes: readonly string[]): Promis
 
 /** The topics that a file need not list: internal ones, and those that one of its applications creates. */
 function impliedTopics({ applications }: ClusterFile): (name: string) => boolean {
-  // The ACLs of a streams application cover all of NAME-*, so its internal topics are recognized by suffix instead.
+  // Recognize a streams application's internal topics by suffix. Its ACLs cannot identify them, because they cover all
+  // of NAME-*.
   const streams = applications.filter(({ kind }) => kind === 'streams').map(({ name }) => `${name}-`.replace('*-', ''))
   const creatable = applications
     .filter(({ kind }) => kind !== 'streams')
@@ -221,7 +222,8 @@ function planSettings(
   { add, problems, warn }: Planning,
 ): void {
   const entries = all.get(topic.name) ?? []
-  // Set aside the settings that Kafka 4 removed. Kafka 3 stores and reports them, but Millrace only accepts them.
+  // Set aside the settings that Kafka 4 removed, unless the cluster reports them as Kafka 3 does. Millrace accepts but
+  // ignores them.
   const { fields = [], dropped = [] } = Object.groupBy(
     diffSettings(TOPIC_KEYS, overrides(entries), configs, problems),
     ({ name }) =>
@@ -264,7 +266,7 @@ function planPartitions(topic: TopicMetadata, { at, partitions: total }: TopicSp
 }
 
 const CREATE: Operation<NewTopic> = {
-  // Kafka's controller accepts 10,000 metadata records in a request.
+  // Stay below the limit of Kafka's controller, which is 10,000 metadata records per request.
   batchSize: 1_000,
   check: ({ admin }, items) => admin.createTopics(items, VALIDATE),
   run: ({ admin }, items) => admin.createTopics(items, LONG_TIMEOUT),

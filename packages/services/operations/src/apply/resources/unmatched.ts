@@ -1,5 +1,5 @@
-// Finds the ACLs and quotas that a cluster accepts, but that never apply. They get warnings and not errors, because
-// the export of any cluster must be valid, and Kafka's plugins can have other kinds of principals.
+// Finds ACLs and quotas that a cluster accepts but that never match. These cause warnings rather than errors, because
+// any cluster's export must be valid, and Kafka plugins can define other principal types.
 import type { Acl, QuotaEntity } from '@millrace/client'
 
 /** The operations that brokers check on a type of resource, besides `all`. */

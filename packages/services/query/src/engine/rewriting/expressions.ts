@@ -41,7 +41,10 @@ export interface StatementContext {
   readonly names: ShownNames
   /** Collects the functions, casts and keywords of the statement, by their names in `VERIFIED`. */
   readonly constructs: Set<string>
-  /** Whether a column may be a decimal, because the statement has such a cast or makes columns of fields. */
+  /**
+   * Whether a column may hold a decimal, because the statement casts to a decimal type or exposes JSON fields as
+   * columns.
+   */
   readonly hasDecimals: boolean
   /** Reads a query, the definition of a window, or other clauses, up to the closing parenthesis. */
   clauses(): string
@@ -133,7 +136,7 @@ export class ExpressionRewriter {
   private field(json: Term, arrow: string, step: Term): Term {
     const next = this.cursor.word()
     const isPath = step.isConcatenation === true || (step.literal ?? step.sql).startsWith("'")
-    // In `list->i + n`, PostgreSQL adds n to the index, but SQLite adds it to the element.
+    // Reject `list->i + n` as ambiguous: PostgreSQL adds n to the index, but SQLite adds it to the element.
     if (/^[-+*/%]$/.test(next) && !isPath)
       throw new RefusedExpression(
         `An index before ${next} is ambiguous. Write (list${arrow}i) ${next} n, or list${arrow}(i ${next} n).`,
@@ -174,7 +177,7 @@ export class ExpressionRewriter {
     if (/^null$/i.test(b.sql)) return `((${a.sql}) is ${sign === '!=' ? 'not ' : ''}null)`
     if (sign !== '!=' && this.context.isIndexed(a, b)) return `((${a.sql}) ${sign} (${b.sql}))`
     const sql = sign === 'is' ? nullSafeEqualSql(a, b) : comparisonSql(a, sign, b)
-    // `is true` is not a comparison.
+    // Do not use join keys for `is true` and `is false`, which test truth rather than equality.
     const isKeyed = sign !== '!=' && this.context.isKeyed(a, b) && !/^(?:true|false)$/i.test(b.sql)
     return isKeyed ? `(${joinKeySql(a)} ${sign} ${joinKeySql(b)} and ${sql})` : sql
   }
@@ -204,7 +207,7 @@ export class ExpressionRewriter {
     if (!/^[-+~]$/.test(word)) throw new Error(`expected a value, found "${word}"`)
     cursor.take()
     if (word === '-' && cursor.next.kind === 'number') return numberTerm(`-${cursor.take()}`)
-    // In PostgreSQL, `~a + b` is `~(a + b)`.
+    // Follow PostgreSQL's precedence, where `~a + b` means `~(a + b)`.
     const term = this.read(Math.max(minPrecedence, word === '~' ? SUM : FIELD))
     if (word === '+') return { sql: `+ ${term.sql}`, isCollated: term.isCollated === true }
     return {

@@ -180,7 +180,7 @@ class StatementRewriter implements StatementContext {
     return `${start} ${items.map(({ sql }) => sql).join(', ')}`
   }
 
-  /** An unnamed column is named after its original text, not the rewritten one. */
+  /** Reads a select item. An item without an alias is named after its original text, not the rewritten SQL. */
   private item(): { readonly sql: string; readonly item: Item } {
     const { cursor } = this
     if (cursor.accept('*')) return { sql: '*', item: null }
@@ -216,8 +216,8 @@ class StatementRewriter implements StatementContext {
     // A window frame such as `range 5 preceding` needs a numeric sort key.
     if (hasDistance(cursor)) return `${before} ${by(terms.map(({ term }) => `${FUNCTIONS.frameKey}(${term.sql})`))}`
     if (!query.isCompound) return `${before} ${by(terms.map(({ term }) => this.orderKey(term, query)))}`
-    // A compound query can be sorted only by plain result columns. In a recursive query, `order by` also steers the
-    // recursion.
+    // A compound query can be sorted only by plain result columns, so wrap it in a subquery to apply sort keys. Leave a
+    // recursive query alone, because its `order by` also controls the recursion.
     const names = terms.map(({ term }) => columnOfCompound(term, query))
     if (this.constructs.has('recursive') || names.includes(null)) {
       for (const { term } of terms) if (term.isCollated !== true) this.inexactKeys.add(term.sql)

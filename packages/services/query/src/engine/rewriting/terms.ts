@@ -134,7 +134,7 @@ export function asCondition(term: Term): string {
   return term.isCondition === true ? term.sql : `${FUNCTIONS.condition}(${withSqlNull(term)})`
 }
 
-/** `is`: the same as `=`, and true for two nulls. */
+/** Rewrites the `is` operator, which is like `=` but also true for two nulls. */
 export function nullSafeEqualSql(a: Term, b: Term): string {
   if (/^(?:true|false)$/i.test(b.sql)) return `((${asCondition(a)}) is ${b.sql})`
   const native = `((${a.sql}) is (${b.sql}))`
@@ -290,8 +290,8 @@ export function callSql({ name, isDistinct, values, rest, clauses }: Call): stri
   if (name === 'cast' && /\bstring\b/i.test(rest)) return `cast(${asText(first)} as text)`
   if (name === 'cast') return call([castOperand(first, rest)])
   if (READS_TEXT.test(name)) return call(values.map(asText))
-  // Report a call that returns null because of invalid arguments. If an argument is itself null, the concatenated
-  // argument text is null too.
+  // Report calls that return null because of invalid arguments. Null arguments can be told apart, because they make the
+  // concatenated argument text null too.
   const checked = (sql: string, report: string): string =>
     `coalesce(${sql}, ${report}('${name}', (${plain.join(") || ', ' || (")})))`
   if (HAS_DOMAIN.test(name)) return checked(call(values.map(asNumber)), FUNCTIONS.outOfDomain)

@@ -34,8 +34,8 @@ type Extras = Readonly<Record<string, unknown>>
 function compareLogicalTypes(reader: Extras, writer: Extras, path: string): Problems {
   const [now, before] = [reader['logicalType'], writer['logicalType']]
   if (now === 'decimal' && before === 'decimal') return compareDecimals(reader, writer, path)
-  // Adding or removing a logical type leaves a number intact. Decimals are the exception, because their bytes are
-  // meaningless without it.
+  // Adding or removing a logical type is harmless, because the underlying number is unchanged. The exception is
+  // `decimal`, whose raw bytes are meaningless.
   const isHarmless = (now === undefined || before === undefined) && now !== 'decimal' && before !== 'decimal'
   if (now === before || isHarmless) return NONE
   const named = (type: unknown): string => (typeof type === 'string' ? type : 'no logical type')

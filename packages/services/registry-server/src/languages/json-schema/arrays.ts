@@ -21,7 +21,9 @@ export function compareArrays(
   return mergeProblems(...found)
 }
 
-/** An element that only one schema describes is compared with the other schema's rule for additional elements. */
+/**
+ * Compares one tuple element. If only one schema describes it, the other schema's rule for additional elements is used.
+ */
 function compareElement(
   comparison: PartComparison,
   reader: ArrayPart,

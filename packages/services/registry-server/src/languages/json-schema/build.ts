@@ -292,7 +292,7 @@ function text(schema: Json): StringPart {
   return { kind: 'text', limits: readLimits(schema, OF_TEXT), pattern: typeof pattern === 'string' ? pattern : null }
 }
 
-/** In draft 4 `exclusiveMinimum: true` made `minimum` exclusive. */
+/** Reads the numeric limits, including the draft 4 form in which `exclusiveMinimum: true` makes `minimum` exclusive. */
 function numbers(schema: Json, whole: boolean): Omit<NumberPart, 'hasIntegers'> {
   const { minimum, maximum, exclusiveMinimum, exclusiveMaximum, multipleOf } = schema
   const limits = {

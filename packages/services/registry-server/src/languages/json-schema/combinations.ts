@@ -31,7 +31,7 @@ function compareWriterParts(comparison: PartComparison, reader: Part, writer: Co
   return found[writer.parts.findIndex((part) => dereference(part).kind === reader.kind)] ?? mergeProblems(...found)
 }
 
-/** Each schema of the reader's `allOf` must allow all that the writer does. */
+/** Checks that every member of the reader's `allOf` accepts all of the writer's values. */
 function compareAll(comparison: PartComparison, reader: Combination, writer: Part, path: string): Problems {
   const written = writer.kind === 'allOf' ? writer.parts : []
   const found = reader.parts.map((part, at) => {
@@ -120,7 +120,8 @@ function compareBranches(
   if (reader.kind !== 'oneOf') return NONE
   const overlapping = read.findIndex((candidate, at) => {
     const own = branches[readers.indexOf(at)]
-    // A branch that was exclusive for the writer and has not been widened cannot overlap the others.
+    // If the writer's branches were mutually exclusive, a branch that the reader has not widened cannot overlap the
+    // others.
     if (isExclusive && own !== undefined && allows(own, candidate)) return false
     if (within !== undefined && areDisjoint(comparison, within, candidate)) return false
     return branches.some((branch, index) => readers[index] !== at && !areDisjoint(comparison, branch, candidate))

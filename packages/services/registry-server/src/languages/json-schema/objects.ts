@@ -123,7 +123,10 @@ function matches(comparison: PartComparison, pattern: string, name: string): boo
   }
 }
 
-/** A pattern that only one schema has is compared with the other schema's rule for additional properties. */
+/**
+ * Compares `patternProperties`. A pattern in only one schema is compared with the other's rule for additional
+ * properties.
+ */
 function comparePatterns(comparison: PartComparison, reader: ObjectPart, writer: ObjectPart, path: string): Problems {
   const patterns = new Set([...reader.patterns.keys(), ...writer.patterns.keys()])
   const found = Array.from(patterns, (pattern) => {

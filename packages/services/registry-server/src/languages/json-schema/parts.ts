@@ -113,7 +113,7 @@ export interface Condition {
 
 export interface Reference {
   readonly kind: 'reference'
-  /** Resolved lazily, because schemas may be recursive. */
+  /** Returns the referenced schema. It is resolved lazily, because schemas may be recursive. */
   readonly target: () => Part
 }
 

@@ -226,7 +226,7 @@ interface Range {
   readonly end: number
 }
 
-/** Descriptors store ranges of field numbers with an exclusive end. */
+/** Converts a range of field numbers to the exclusive end that descriptors use. */
 function exclusive({ start, end }: Range): Range {
   return { start, end: end + 1 }
 }

@@ -47,7 +47,7 @@ export class AsyncWork {
     this.busy.set(member, { ...IDLE, incarnation: this.of(member).incarnation + 1 })
   }
 
-  /** Starts the work that the last output asks for. */
+  /** Starts the asynchronous work that the state machine's last output requested. */
   startDue(member: Member): void {
     const busy = this.of(member)
     if (member.writes.length > 0 && !busy.syncing && member !== this.hanging) {

@@ -10,7 +10,7 @@ export interface LinkFaults {
   readonly reordered: number
 }
 
-/** A connection between two members. A new one replaces it when it breaks. */
+/** A connection between two members. A broken connection is replaced, never reused. */
 interface Connection {
   broken: boolean
   /** The arrival time of the last message in each direction. "Up" is toward the member with the larger ID. */
@@ -20,8 +20,8 @@ interface Connection {
 
 const NO_FAULTS: LinkFaults = { lost: 0, doubled: 0, reordered: 0 }
 /**
- * The two choices of maximum delay for messages from a broken connection, so that they arrive during an election or
- * long after it.
+ * The possible maximum delays of a message from a broken connection. The short delay delivers it during an election,
+ * and the long delay well afterwards.
  */
 const LATE_US = [20_000, 1_000_000]
 /** An exclusive upper bound on member IDs. */

@@ -132,8 +132,8 @@ export class Nemesis {
   }
 
   /**
-   * Whether a member may have an uncommitted voter change. No disk may be wiped then, because as leader that member
-   * would use a different voter set.
+   * Whether any member may have an uncommitted change of the voter set. Wiping a disk is unsafe then, because that
+   * member could become leader with a different set of voters.
    */
   private isUndecided(): boolean {
     return this.sim.group.all.some(

@@ -196,7 +196,7 @@ export class RaftSimulation {
     this.log(`crash of ${voterName(member.voter)}`)
     this.asyncWork.end(member)
     this.group.crash(member)
-    // Half of the members restart during the election that their crash has caused.
+    // Restart half of the crashed members quickly, so that they return during the resulting election.
     const soonUs = pick(this.random, [10_000, SECOND_US / 2])
     this.loop.after(this.random.below(soonUs), () => this.restart(member))
   }

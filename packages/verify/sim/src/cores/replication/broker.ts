@@ -32,7 +32,7 @@ export class SimBroker implements Observed {
   directory = 1
   unaccounted = false
   seen: PartitionState | null = null
-  /** -1 until the metadata contains the registration of this process. */
+  /** The broker epoch, or -1 until this process's registration appears in the metadata. */
   brokerEpoch = -1
   imageIndex = 0
   /** The ID of the stream to the controller, which changes on each reconnect. */
@@ -148,7 +148,7 @@ export class SimBroker implements Observed {
           this.waiters = this.waiters.filter((waiter) => waiter.epoch !== epoch)
         },
         stepped: (input) => {
-          // Only an unclean election reduces a high watermark, and then its checkpoint is written at once.
+          // If an unclean election has lowered the high watermark, lower its checkpoint immediately too.
           this.checkpoint = Math.min(this.checkpoint, this.node?.machine.highWatermark ?? 0)
           deps.stepped(this, input)
         },

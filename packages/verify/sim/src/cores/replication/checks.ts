@@ -61,7 +61,7 @@ export class Checks {
     this.state = state
   }
 
-  /** Call it after each step of a state machine. */
+  /** Checks a broker's invariants. Call it after each step of the broker's state machine. */
   stepped(broker: Observed, input: PartitionInput): void {
     const { machine } = broker.node as ModelNode
     const { leaderEpoch, highWatermark } = machine
@@ -143,7 +143,10 @@ export class Checks {
         )
   }
 
-  /** StrongIsr: every replica that may be elected cleanly has all committed records, in fsync mode on disk. */
+  /**
+   * Checks the StrongIsr invariant: every replica eligible for a clean election has all committed records. In fsync
+   * mode, they must be on disk.
+   */
   private checkHasCommitted(broker: Observed, from: number, why: () => string): void {
     if (broker.unaccounted) return
     const { log } = broker
@@ -175,12 +178,13 @@ export class Checks {
       fail(`follower ${who} has a record at offset ${last}, below its high watermark, that is not the committed one`)
   }
 
-  /** Call it before a log is truncated to `to`. No committed record may be lost. */
+  /** Checks that truncating the log to `to` loses no committed record. Call it before the truncation. */
   truncating(broker: Observed, to: number): void {
     this.counts.truncations += 1
     const { isr, elr, leaderEpoch } = this.state()
     const promised = isr.includes(broker.id) || elr.includes(broker.id)
-    // An out-of-sync replica that has not learned of an election may legitimately follow the former leader.
+    // Skip a replica outside the ISR and ELR that has not seen the latest election, because it may still follow the
+    // former leader.
     if ((broker.node as ModelNode).machine.leaderEpoch < leaderEpoch && !promised) return
     const end = Math.min(broker.log.endOffset, this.committed.length)
     for (let offset = Math.max(to, this.deletedBelow, broker.log.logStart); offset < end; offset++)

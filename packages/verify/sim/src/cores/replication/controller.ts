@@ -53,8 +53,8 @@ export class ModelController {
   }
 
   /**
-   * Registers a restarted broker in one atomic entry. This fences its previous process and ends that leadership, even
-   * if the broker is re-elected.
+   * Registers a restarted broker in one atomic entry. The entry fences the broker's previous process and ends its
+   * leader epoch, even if the same broker is re-elected.
    */
   register(id: number, directory: number): number {
     const before = this.registrations.get(id)
@@ -63,8 +63,8 @@ export class ModelController {
     const first = before === undefined
     const wiped = before !== undefined && before.directory !== directory
     const state = first ? this.state : this.without(id)
-    // A broker in page-cache mode may have lost acknowledged records. A broker with a new directory has lost all, even
-    // if it was the last in-sync replica.
+    // In page-cache mode, a restart may lose acknowledged records. A wiped disk loses every record, even on the last
+    // in-sync replica.
     const lossy = wiped || (this.pagecache && !first)
     this.commit(
       { ...state, elr: lossy ? state.elr.filter((member) => member !== id) : state.elr },
@@ -113,7 +113,7 @@ export class ModelController {
     this.commit({ ...this.state, replicas, isr, elr, leader }, removed)
   }
 
-  /** An unclean election: any running replica becomes leader, and the only one in sync. */
+  /** Performs an unclean election, which makes a running replica the leader and the only ISR member. */
   electUncleanly(id: number): void {
     if (this.isFenced(id)) return
     this.uncleanElections += 1

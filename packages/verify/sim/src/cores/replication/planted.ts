@@ -323,7 +323,7 @@ class TruncatesToWatermark extends Mutant {
     const output = this.inner.step(input)
     const follow = output.send.find((message) => message.kind === 'follow')
     if (follow === undefined || this.endOffset === output.highWatermark) return output
-    // The real state machine truncates only if a leader asks for it, so this creates such a request.
+    // Fake a truncation request from the leader, because the real state machine never truncates on its own.
     this.cutting = true
     return this.inner.step({
       kind: 'fromLeader',

@@ -28,7 +28,7 @@ function heal(group: Group): void {
   }
 }
 
-/** Clients write for some time and then stop. The replicas must be equal within `limitUs` after that. */
+/** Lets clients write until `quietUs`, then checks that the replicas become equal within `limitUs`. */
 function converge(group: Group, quietUs: number, limitUs: number): void {
   while (group.loop.nowUs < quietUs) group.step()
   rescue(group)
@@ -68,8 +68,8 @@ function difference(group: Group): string | null {
       return `the high watermark of broker ${broker.id} is ${machine.highWatermark}, but the leader's log ends at ${leader.log.endOffset}`
     if (log.endOffset !== leader.log.endOffset)
       return `the log of broker ${broker.id} ends at ${log.endOffset}, the leader's log at ${leader.log.endOffset}`
-    // A follower's log may start later than the leader's, if a previous leader died after telling only this follower of
-    // a deletion.
+    // Allow a follower's log to start later than the leader's. A previous leader may have replicated a deletion to only
+    // this follower before it died.
     if (log.logStart < leader.log.logStart)
       return `the log of broker ${broker.id} starts at ${log.logStart}, the leader's log at ${leader.log.logStart}`
     for (let offset = Math.max(log.logStart, leader.log.logStart); offset < log.endOffset; offset++) {

@@ -144,8 +144,8 @@ export class ReadCheck {
   }
 
   /**
-   * Checks a reported log start. It is final only if the remote tier's head records it, because otherwise each replica
-   * applies retention on its own.
+   * Checks a log start offset that a broker reported. The deletion counts as permanent only if the remote tier starts
+   * at that offset too. Until then, each replica applies retention independently.
    */
   private startsAt(start: number): void {
     const { model } = this

@@ -2,8 +2,8 @@ import { assertInvariant } from '../assert-invariant.ts'
 import type { TierModel } from './tier-model.ts'
 
 /**
- * Describes the uploads or deletions that an idle partition still owes, or returns null. `nowMs` is a time that every
- * clock will reach.
+ * Describes an idle partition's outstanding uploads or deletions, or returns null if there are none. Retention is
+ * evaluated at `nowMs`, which every node's clock must eventually reach.
  */
 export function unfinishedWork(model: TierModel, nowMs: number): string | null {
   const work = model.isTiered ? (remoteWork(model, nowMs) ?? localWork(model, nowMs)) : null

@@ -52,9 +52,12 @@ export class TierModel {
   /** The end offsets of all heads so far. */
   readonly ends = new Set<number>([0])
   settings: ReadonlyMap<string, string> = new Map()
-  /** The records below this offset were deleted somewhere, for a valid reason. All others must be readable. */
+  /**
+   * The offset below which records have been legitimately deleted in at least one place. All later records must be
+   * readable.
+   */
   deletedBelow = 0
-  /** A client has learned that the records below this offset are deleted for good. */
+  /** The offset below which a client has seen that records are permanently deleted. */
   goneBelow = 0
   isDeleted = false
   private readonly facts: TierContext
@@ -99,7 +102,7 @@ export class TierModel {
     this.segments = []
   }
 
-  /** Call it after each committed entry of the metadata log. */
+  /** Updates the model from the tier head and the topic's settings. Call it after each committed metadata entry. */
   decided(head: TierHead | null, settings: ReadonlyMap<string, string>): void {
     const { state, uncleanEpoch, mirrors } = this.log
     this.settings = new Map(settings)
@@ -107,7 +110,7 @@ export class TierModel {
     this.retentionBytes = Math.min(this.retentionBytes, this.limit('retention.bytes'))
     if ((head ?? NO_TIER_HEAD) !== this.head) this.moveHead(head ?? NO_TIER_HEAD)
     if (uncleanEpoch > this.before.leaderEpoch) {
-      // An unclean election can lose a log start that only the replicas knew.
+      // Deleted records can reappear after an unclean election, unless they were also deleted from the remote tier.
       this.goneBelow = Math.min(this.goneBelow, this.head.startOffset)
       if ((mirrors.get(state.leader)?.list.end ?? 0) < this.head.endOffset)
         this.facts.count('leader elected without uploaded records')
@@ -115,7 +118,10 @@ export class TierModel {
     this.before = state
   }
 
-  /** Call it after each step of a replica, while the watch still has the former log start. */
+  /**
+   * Checks a change of a replica's log start offset. Call it after each step of the replica, while the watch still
+   * holds the previous offset.
+   */
   replicaRan({ replica: { log }, name, logStart, mirror }: ReplicaWatch): void {
     if (log.logStart === logStart || log.logStart <= this.deletedBelow) return
     if (log.logStart > this.head.endOffset)

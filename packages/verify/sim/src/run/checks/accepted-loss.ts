@@ -19,8 +19,8 @@ export class AcceptedLosses {
   }
 
   /**
-   * In page-cache mode, accepts that a partition's new leader may lack records. Either an operator elected it, or it
-   * was the last leader before a total outage and its disk was damaged.
+   * Records that a partition's new leader may legitimately lack records. This applies only in page-cache mode, when an
+   * operator forced the election, or when the last leader returned from a total outage with a damaged disk.
    */
   accept(partition: string): void {
     if (this.inPageCache) this.byPartition.set(partition, this.nowUs())
@@ -31,7 +31,7 @@ export class AcceptedLosses {
     this.byPartition.set(partition, this.nowUs())
   }
 
-  /** Whether the cluster may legitimately wait for an operator, because it cannot know that a replica is complete. */
+  /** Whether no replica is known to be complete, so that the partition may stay leaderless until an operator acts. */
   trustsNone(replicas: readonly number[], budget: FaultBudget): boolean {
     return this.inPageCache && replicas.some((id) => budget.wipeCount(id) > 0 || budget.isCorrupt(id))
   }
@@ -79,9 +79,9 @@ function scopeClaimToLoss(claim: Operation, offsetsLostUs: readonly number[]): O
 }
 
 /**
- * Weakens a send from before a loss: if it was acknowledged, it may now be missing or at another offset. A rejected
- * send must still be absent. Sequence numbers are not checked, because a log that lost a producer's batches accepts any
- * number.
+ * Marks the outcome of a send that preceded a data loss as unknown, because its records may now be missing or at other
+ * offsets. A rejected send must still be absent. Sequence numbers are no longer checked, because a log that lost a
+ * producer's batches accepts any sequence number.
  */
 function toIndeterminate(send: Operation): Operation {
   const values = send.values.map(({ value }) => ({ value, offset: -1 }))

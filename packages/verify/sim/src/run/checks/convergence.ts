@@ -4,7 +4,7 @@ import type { ClusterImage, PartitionImage } from '@millrace/metadata'
 import { INTERNAL } from '../../workload/cluster-view.ts'
 import type { SimNode } from '../cluster/sim-node.ts'
 
-/** Longer than any operation takes, which bounds how far back the history is searched. */
+/** An upper bound on the duration of an operation, which limits how far back the history is searched. */
 const LONG_US = 120_000_000
 
 /**
@@ -64,8 +64,8 @@ function waitsForLost({ leader, isr, elr }: PartitionImage, lost: readonly numbe
 }
 
 /**
- * Checks that every controller is a voter with its current directory ID, and (unless it is alone) that the log has its
- * address.
+ * Checks that every controller is a voter with its current directory ID. If there are several controllers, the metadata
+ * log must also have their addresses.
  */
 function findVoterProblem(living: readonly SimNode[], { status, controllers }: Controller): string | null {
   for (const { id, machine, running } of living) {

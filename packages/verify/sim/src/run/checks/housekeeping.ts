@@ -6,8 +6,8 @@ import { COMPACTED_TOPIC } from '../../workload/compacted/compacted-topic.ts'
 import { EXPIRING_TOPIC } from '../scenarios/lasting-programs.ts'
 
 /**
- * Records the nodes' current log ends. The returned function describes a node whose retention, compaction or snapshots
- * have not yet reached them, or returns null.
+ * Records the nodes' current log end offsets. The returned function describes a node whose retention, compaction or
+ * snapshots have not reached those offsets yet, or returns null if all have.
  */
 export function watchHousekeeping(nodes: readonly SimNode[]): () => string | null {
   const tasks = nodes.flatMap((node) => [...logTasks(node), ...snapshotTasks(node)])

@@ -44,7 +44,7 @@ export const LOG_MESSAGES: Readonly<Record<string, RegExp>> = {
 export class RarePaths {
   private readonly lines = new Map<string, number>()
 
-  /** Call it with each line of a node's log. */
+  /** Counts the rare paths that a line of a node's log reveals. */
   line(text: string): void {
     for (const [path, pattern] of Object.entries(LOG_MESSAGES)) if (pattern.test(text)) this.count(path)
   }

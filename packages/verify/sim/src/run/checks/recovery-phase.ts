@@ -6,7 +6,8 @@ import type { Plan } from '../plan/plan.ts'
 import type { Recovery } from '../faults/damage-recovery.ts'
 
 /**
- * The deadline after the last fault for every producer to commit a transaction, and later for all transactions to end.
+ * How long producers have to commit a transaction after the last fault. The same timeout later applies to ending all
+ * transactions.
  */
 export const TRANSACTIONS_END_US = 30_000_000
 

@@ -10,8 +10,8 @@ export function describeExit(end: NodeExit): string {
 }
 
 /**
- * Returns a violation if the process exited on a broken invariant, or on a disk error without an injected fault.
- * `touched` says whether its disk had an injected fault.
+ * Returns a violation if the process exited because of a broken invariant, or because of a disk error that was not
+ * injected. `touched` is true if a fault was injected into its disk.
  */
 export function forbiddenExit(end: NodeExit, touched: boolean): Violation | null {
   if (end.how !== 'fatal' && end.how !== 'refused') return null
@@ -53,7 +53,6 @@ function isCorruptionError(cause: unknown): boolean {
   return cause instanceof MillraceError && (cause.code === 'DIRECTORY_FOREIGN' || cause.code === 'STORE_DAMAGED')
 }
 
-/** The stack of an error, or any other value as text. */
 export function errorStack(cause: unknown): string {
   return cause instanceof Error ? (cause.stack ?? cause.message) : String(cause)
 }

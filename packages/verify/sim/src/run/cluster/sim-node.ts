@@ -74,7 +74,7 @@ export class SimNode {
     return this.incarnation?.paused === true
   }
 
-  /** Starts a process. Call it in an event of another incarnation. */
+  /** Starts a process. It must be called from within another incarnation's event. */
   spawn(): void {
     const { schedule, network } = this.deps
     const { host, storage, clock, random, config } = this.machine

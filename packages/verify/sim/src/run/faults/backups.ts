@@ -11,7 +11,10 @@ export interface BackupsDeps {
   readonly faultBudget: FaultBudget
   /** The committed metadata. */
   readonly image: () => ClusterImage
-  /** Called after a node's disk is restored. The node has then forgotten all promises made since the backup. */
+  /**
+   * Called after a node's disk is restored. The node has then forgotten its votes and acknowledgements since the
+   * backup.
+   */
   readonly restored: (node: number) => void
 }
 

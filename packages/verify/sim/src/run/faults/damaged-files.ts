@@ -8,8 +8,8 @@ import type { Plan } from '../plan/plan.ts'
 const S = 1_000_000
 
 /**
- * The files that each kind of targeted damage hits, because random damage rarely hits a file that is read soon. Each
- * kind of segment damage targets one topic.
+ * The files that each kind of damage targets. Targeting is needed because random damage rarely hits a file that is
+ * about to be read. Each kind of segment damage affects one topic.
  */
 const TARGETS: Record<TargetedDamage, { readonly files: RegExp; readonly how: Parameters<SimStorage['corrupt']>[1] }> =
   {

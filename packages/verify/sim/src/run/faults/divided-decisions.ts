@@ -6,12 +6,13 @@ import { LOG_MESSAGES } from '../checks/rare-paths.ts'
 
 const KILL_PERCENT = 30
 /**
- * Divided decisions caused by a heartbeat always trigger a kill. They unfence a broker, and the next controller must
- * complete the resulting elections.
+ * If a heartbeat causes a multi-entry decision, the controller is always killed. Such a decision unfences a broker, so
+ * the kill tests that the next controller completes the resulting elections.
  */
 const UNFENCING = 'heartbeat'
 /**
- * The limit on kills, counted separately for unfencings and other decisions. Each kill causes more divided decisions.
+ * The maximum number of kills, counted separately for unfencing and for other decisions. A limit is needed because each
+ * kill causes more multi-entry decisions.
  */
 const MAX_KILLS = 5
 
@@ -24,7 +25,7 @@ export function withDividedDecisions(plan: Plan): Plan {
   return { ...plan, limits: { ...plan.limits, ...limits }, killsBetweenParts: true }
 }
 
-/** Chooses when to kill a controller that has begun a divided decision. */
+/** Chooses when to kill a controller in the middle of a decision that spans several metadata entries. */
 export class MidDecisionKiller {
   private readonly draw: Draw
   private readonly isOn: boolean

@@ -26,8 +26,8 @@ export interface DuplicateNodesDeps extends SimNodeDeps {
 }
 
 /**
- * Runs a duplicate node with the ID of a running node, which must keep its vote and registration. The duplicate can
- * detect the conflict only while the original responds, so it is stopped before any fault.
+ * Starts a second node with the ID of a running node, to check that the original keeps its vote and registration. The
+ * duplicate is stopped before any fault, because it can detect the conflict only while the original responds.
  */
 export class DuplicateNodes implements NodeWatcher {
   private readonly deps: DuplicateNodesDeps
@@ -141,7 +141,7 @@ export class DuplicateNodes implements NodeWatcher {
     this.deps.trace(machine.host, 'serves')
   }
 
-  /** The duplicate may legitimately refuse to start, or stop itself, because its ID is in use. */
+  /** Checks the duplicate's exit. It is allowed to refuse to start, or to stop itself, because its ID is in use. */
   ended({ machine }: SimNode, _incarnation: Incarnation, end: NodeExit): void {
     this.deps.trace(machine.host, describeExit(end))
     const violation = forbiddenExit(end, true)

@@ -207,8 +207,8 @@ export class Nemesis {
 }
 
 /**
- * At this mean latency, a slow call (up to 2,000 times the mean) can outlast a node's disk timeout during startup or
- * shutdown.
+ * The mean disk latency at which a slow call, which takes up to 2,000 times the mean, can exceed a node's disk timeout
+ * during startup or shutdown.
  */
 const HANGING_MEAN_US = 4_000
 

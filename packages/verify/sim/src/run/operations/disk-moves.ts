@@ -12,8 +12,8 @@ const BROKER_RESOURCE = 4
 const SET = 0
 
 /**
- * Each broker has three disks, and an operator moves replicas between them. One topic has a single replica, so no other
- * broker hides a loss.
+ * Builds a plan in which an operator moves replicas between each broker's three disks. One topic has a single replica,
+ * so that replication cannot hide data loss.
  */
 export function withDiskMoves(plan: Plan): Plan {
   const draw = new Draw(new SeededRandom(`disks/${plan.seed}`))

@@ -46,7 +46,7 @@ export class Membership {
     return this.deps.cluster.nodes.every(({ id, machine }) => !machine.config.controller || this.sure.has(id))
   }
 
-  /** Removes the vote of a controller. Returns false if the others could not continue without it. */
+  /** Removes a controller from the voters. Returns false if the remaining voters could not continue without it. */
   removeVote(id: number): boolean {
     const others = this.voters.filter((voter) => voter !== id)
     const damaged = this.deps.damagedNodes().filter((voter) => others.includes(voter)).length
@@ -60,7 +60,9 @@ export class Membership {
     this.removed.delete(id)
   }
 
-  /** Removes a broker, with its vote if it has one. Returns false if the others are too few. */
+  /**
+   * Removes a broker, and also removes it from the voters if necessary. Returns false if too few nodes would remain.
+   */
   removeBroker(id: number): boolean {
     const active = activeController(this.deps.cluster.nodes)
     if (active === null || !this.drains.mayLeave(id, active.image)) return false

@@ -20,8 +20,8 @@ export interface OperationsDeps {
 }
 
 /**
- * Performs routine operations as the manual prescribes, so a majority of controllers and enough replicas keep their
- * disks.
+ * Performs routine operations as the manual prescribes. A majority of the controllers and enough replicas therefore
+ * always keep their disks.
  */
 export class Operations {
   readonly membership: Membership
@@ -79,8 +79,9 @@ export class Operations {
   }
 
   /**
-   * Whether a node may restart with an empty disk. If its config lists only itself, it depends on the other controllers
-   * to find its cluster. They must then be running, and the operator waits for the node before continuing.
+   * Whether a node may restart with an empty disk. A node whose config lists no other controller can rejoin its cluster
+   * only with their help. In that case, all other nodes must be running, and further operations wait until it has
+   * rejoined.
    */
   mayEmpty(id: number): boolean {
     const { nodes } = this.deps.cluster

@@ -80,7 +80,10 @@ export type Fault =
       readonly ageUs: number
       /** How long it took to copy the files one by one. Absent for a snapshot of the whole disk. */
       readonly copyUs?: number
-      /** A broker that keeps its disk. While it has all records, any number of other brokers may be restored. */
+      /**
+       * A broker whose disk is not restored. As long as it has all records, any number of other brokers may be
+       * restored.
+       */
       readonly intact?: number
     })
   | (Lasting & {

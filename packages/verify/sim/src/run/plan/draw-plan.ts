@@ -19,8 +19,8 @@ import { electsUncleanly } from '../scenarios/tiered-plan.ts'
 const SHAPES = { one: 6, three: 70, five: 14, split: 10 }
 const ONLY_THREE = { one: 0, three: 100, five: 0, split: 0 }
 /**
- * The cluster sizes by scenario. Removing a broker needs more brokers than replicas. Client scenarios prefer small
- * clusters, which run faster and test the same.
+ * The weights of the cluster sizes, by scenario. Scenarios that remove a broker need more brokers than replicas. Client
+ * scenarios prefer small clusters, which run faster with the same coverage.
  */
 const SHAPES_BY_SCENARIO: Partial<Record<ScenarioName | 'random', typeof SHAPES>> = {
   operations: { one: 0, three: 40, five: 45, split: 15 },
@@ -55,7 +55,10 @@ const SHAPES_BY_SCENARIO: Partial<Record<ScenarioName | 'random', typeof SHAPES>
  * responds.
  */
 const LOSSLESS = { breakPer10k: 0, retransmitPer10k: 0 }
-/** The `operations` scenario has no disk errors, which would excuse a node that stops itself or fails to start. */
+/**
+ * Disables disk errors in the `operations` scenario. With disk errors, the checks would have to tolerate nodes that
+ * stop or fail to start.
+ */
 const FAULTLESS = { slowPer100k: 0, readErrorPer100k: 0, writeErrorPer100k: 0, syncErrorPer100k: 0, fullPer100k: 0 }
 
 const S = 1_000_000
@@ -104,7 +107,7 @@ const CLIENTS_OF: Partial<Record<ScenarioName, Partial<ClientsPlan>>> = {
   macos: { recurring: 1, rates: { thinkMeanUs: 100_000 } },
   windows: { recurring: 2, rates: { thinkMeanUs: 100_000 } },
   'restored-backups': { rates: { thinkMeanUs: 100_000 } },
-  // This adds a group without members, whose offsets can expire.
+  // The `recurring` workload adds a group without members, whose offsets can expire.
   'wrong-clock': { recurring: 1 },
 }
 
@@ -154,8 +157,8 @@ function drawBasicPlan(seed: number, scenario?: ScenarioName): Plan {
           ...drawOperations(random, shape),
         ]),
   ])
-  // Disable time-based retention if clocks are wrong, because no node can detect a majority that is wrong from the
-  // start. The `clocks` scenario covers retention.
+  // Disable time-based retention if any clock is wrong, because nodes cannot detect that most clocks have been wrong
+  // since startup. The `clocks` scenario tests retention with wrong clocks.
   const retention = hasGoodClocks({ acts }) ? {} : { 'log.retention.ms': '-1' }
   const initialVoters = scenario === 'operations' ? drawInitialVoters(new Draw(random.fork('founders')), nodes) : {}
   const seesMounts = acts.some(({ kind }) => kind === 'unmount') && new Draw(random.fork('mounts')).chance(50)
@@ -235,7 +238,9 @@ function drawNodes(draw: Draw, shapes: ReturnType<typeof shapeWeights>): readonl
   return Array.from({ length: count }, (_, at) => node(at + 1, true, at < voters))
 }
 
-/** Half of the clusters with operators start with only some controllers as voters. */
+/**
+ * Draws the initial voters for the `operations` scenario. In half of the plans, only some controllers start as voters.
+ */
 function drawInitialVoters(draw: Draw, nodes: readonly NodePlan[]): Pick<Plan, 'initialVoters'> {
   const controllers = nodes.filter(({ controller }) => controller).map(({ id }) => id)
   return draw.chance(50) ? {} : { initialVoters: controllers.slice(0, draw.pick([1, 1, controllers.length - 1])) }
@@ -256,8 +261,8 @@ function drawClients(draw: Draw, nodes: readonly NodePlan[]): ClientsPlan {
 }
 
 /**
- * Timeouts are shorter than in production, so that more of them expire in a run. Sizes are small, so that segments roll
- * and snapshots are taken.
+ * Draws the nodes' settings. Timeouts are shorter than in production, so that more of them expire in a run. Sizes are
+ * small, so that segments roll and snapshots are taken.
  */
 function drawProperties(draw: Draw): Readonly<Record<string, string>> {
   const sessionMs = draw.pick([2_000, 4_000, 9_000])
@@ -276,7 +281,7 @@ function drawProperties(draw: Draw): Readonly<Record<string, string>> {
     'leader.imbalance.check.interval.seconds': String(draw.pick([3, 300])),
     'auto.create.topics.enable': 'false',
     'controlled.shutdown.timeout.ms': '5000',
-    // Sometimes small enough that journal files are used again within a run.
+    // The smaller sizes cause journal files to be reused within a run.
     'journal.file.bytes': String(draw.pick([8_192, 65_536, 33_554_432])),
     // Use the minimum, because nodes often rewrite a reserve file of a quarter of this size.
     'log.dir.min.free.bytes': '1048576',
@@ -291,7 +296,7 @@ function drawProperties(draw: Draw): Readonly<Record<string, string>> {
   }
 }
 
-/** Some nodes have a second disk for logs. */
+/** Draws `log.dirs`. In some plans, the nodes have a second disk for logs. */
 function drawDirectories(draw: Draw): Readonly<Record<string, string>> {
   return draw.chance(40) ? { 'log.dirs': '/data,/more' } : {}
 }
@@ -310,7 +315,7 @@ function drawRecurring(draw: Draw): Pick<ClientsPlan, 'recurring'> {
   return draw.chance(RECURRING_PERCENT) ? { recurring: draw.between(1, 2) } : {}
 }
 
-/** Abandoned transactions must time out within a run. */
+/** Returns transaction settings under which abandoned transactions time out within a run. */
 function transactionProperties(nodes: readonly NodePlan[]): Readonly<Record<string, string>> {
   const { replicas, minInSync } = defaultReplication(nodes)
   return {
@@ -330,7 +335,7 @@ function drawCompaction(draw: Draw): Readonly<Record<string, string>> {
   return { 'log.cleaner.enable': 'true', 'log.cleaner.min.cleanable.ratio': '1', 'log.cleaner.backoff.ms': '700' }
 }
 
-/** In a quarter of the runs one node stays down after the faults have ended. */
+/** Picks a node that stays down after the faults have ended. Only a quarter of the runs have such a node. */
 function drawLost(draw: Draw, nodes: readonly NodePlan[]): readonly number[] {
   if (nodes.length < 3 || !draw.chance(25)) return []
   return [draw.pick(nodes).id]

@@ -15,7 +15,7 @@ export interface FaultSequenceOptions {
 }
 
 const S = 1_000_000
-/** After this time another mix of faults is chosen. */
+/** How long one mix of faults lasts before the next mix is drawn. */
 const WINDOW_US = 12 * S
 /** The percentage of windows without faults, in which the cluster must recover by itself. */
 const QUIET_WINDOWS = 25
@@ -120,8 +120,8 @@ function drawLink(draw: Draw, shape: FaultSequenceOptions): { from: string; to: 
 }
 
 /**
- * A network partition: into two halves, of one node, between two nodes, or between a node and the clients; in both
- * directions or one.
+ * Draws a one-way or two-way network partition. It splits the cluster in half, isolates one node, separates two nodes,
+ * or separates a node from the clients.
  */
 function drawCut(draw: Draw, shape: FaultSequenceOptions, atUs: number): Action {
   const hosts = shape.nodes.map(hostOf)

@@ -49,7 +49,10 @@ export interface RestoresPlan {
   readonly lossUs: number
   /** Whether topics are deleted by mistake and an earlier point is restored, instead of the cluster being lost. */
   readonly isMistake: boolean
-  /** The number of faults during each restore. With two entries, the restored cluster is lost too. */
+  /**
+   * The number of faults to inject, with one entry per restore. A second entry means that the restored cluster is also
+   * lost and restored.
+   */
   readonly interruptions: readonly number[]
 }
 
@@ -159,7 +162,7 @@ export interface Plan {
   readonly system?: 'macos' | 'windows'
   /** Files that other programs put into log directories. */
   readonly foreign?: readonly ForeignFile[]
-  /** When the faults end. */
+  /** The virtual time at which fault injection ends. */
   readonly horizonUs: number
   readonly acts: readonly Action[]
   /** Whether the cluster mirrors one of its own topics, and cuts over to the mirror. */
@@ -202,7 +205,7 @@ export interface Plan {
   readonly lost: readonly number[]
 }
 
-/** What the clients of a run do. */
+/** Derives the options of the client workload from a plan. */
 export function workloadOptions({
   clients: { count, ...clients },
   horizonUs,

@@ -4,7 +4,8 @@ import type { Plan, SmallLimits } from './plan.ts'
 
 const SMALL_PERCENT = 50
 /**
- * The percentages of the limit table that a plan may shrink. Shrinking only a few keeps limits from masking each other.
+ * Each plan shrinks one of these percentages of the limits. Low percentages are included because one small limit can
+ * keep another from being reached.
  */
 const SHARES_PERCENT = [15, 40, 80]
 const SMALL_STACK_PERCENT = 50
@@ -12,8 +13,8 @@ const SMALL_STACK_PERCENT = 50
 const STACK_FRAMES = 128
 const MIN_REQUEST_BUDGET = 1024
 /**
- * The limits that are not shrunk under a lasting fault's steady load: write batching and the tail cache. A slowed disk
- * could not keep up if it wrote records one by one, or read them back.
+ * The write batching and tail cache limits, which keep their normal values in plans with a lasting fault. A slow disk
+ * could not keep up with the load if records were written one by one, or had to be read back.
  */
 const FOR_STEADY_LOAD: ReadonlySet<string> = new Set<keyof SmallLimits>([
   'journalGroupEntries',
@@ -27,8 +28,8 @@ const FOR_STEADY_LOAD: ReadonlySet<string> = new Set<keyof SmallLimits>([
   'requestBudgetBytes',
 ])
 /**
- * The limits that are not shrunk on a disk that takes up to a second per call. Without shared journal writes, or with a
- * sync before each append, transactions would time out.
+ * The limits that keep their normal values if the disk takes up to a second per call. Small values would prevent shared
+ * journal writes, or force a sync before each append, and transactions would time out.
  */
 const FOR_CRAWLING_DISK: ReadonlySet<string> = new Set<keyof SmallLimits>([
   'journalGroupEntries',

@@ -70,8 +70,8 @@ const SCENARIO_VARIATIONS: Partial<Record<ScenarioName, Variation>> = {
   'unclean-elections': (plan) =>
     withTopics(until(plan, 20 * S), { isUnclean: true, partitions: 3, replicas: 2, minInSync: 1 }),
   'divided-decisions': (plan) => withDividedDecisions(withTopics(until(plan, 25 * S), { partitions: 4 })),
-  // Use one replica. Otherwise a decision about another broker could complete the elections that an interrupted
-  // unfencing left unfinished.
+  // Use one replica, so that a bug cannot be masked. With more replicas, a decision about another broker could complete
+  // the elections that were interrupted while a broker was being unfenced.
   'interrupted-elections': (plan) =>
     withDividedDecisions(withTopics(until(plan, 15 * S), { partitions: 24, replicas: 1, minInSync: 1 })),
   finalization: (plan) => withFinalization(plan.seed % 3 === 0 ? withTiers(plan) : withBalancer(until(plan, 25 * S))),

@@ -12,17 +12,19 @@ const SEND_INTERVAL_MS = 10
 const REPLAY_OFFSET_MS = 100
 /** The links have 10 Gbit/s, so that the disks are the bottleneck. */
 const FAST_LINKS = { delayMinUs: 50, delayMeanUs: 100, bytesPerUs: 1_250 }
-/** The small producer's p99 latency limit, expressed as disk work: the time for these bytes and round trips. */
+/**
+ * The small producer's p99 latency must not exceed the time that the disk needs for this many bytes and round trips.
+ */
 const ALLOWED_LATENCY = { bytes: 4 * MIB, roundTrips: 6 }
 /**
- * The time limit per competing job, expressed as disk work. Compaction transfers 85 MiB, and gets a fifth of the disk
- * during a replay.
+ * Each competing job must finish in the time that the disk needs for this many bytes and round trips. The limit allows
+ * for compaction, which transfers 85 MiB with only a fifth of the bandwidth during a replay.
  */
 const ALLOWED_DURATION = { bytes: 384 * MIB, roundTrips: 200 }
 
 /**
- * A small producer writes steadily while other jobs (its neighbors) saturate the same disks. Its latency must stay low,
- * and every job must finish, even though a replay keeps running until then.
+ * Runs a small, steady producer while other jobs (its neighbors) saturate the same disks. The producer's latency must
+ * stay low, and every job must finish, even if a replay competes with it the whole time.
  */
 export class BusyDisksRun implements ScenarioRun {
   private readonly plan: BusyDisksPlan
@@ -107,7 +109,7 @@ export class BusyDisksRun implements ScenarioRun {
     this.jobs.delete(neighbor)
     trace.add('programs', `${neighbor} took ${Math.round((schedule.nowUs - beganUs) / 1_000)} ms`)
     if (neighbor !== 'replay') return
-    // Overlap two replays, so that the other jobs cannot get by on the pauses between them.
+    // Run two staggered replay loops, so that there is no idle gap in which the other jobs could catch up.
     const repeat = async (): Promise<void> => {
       while (this.jobs.size > 0) await job()
     }

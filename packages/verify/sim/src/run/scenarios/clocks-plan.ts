@@ -7,7 +7,7 @@ import { withTiers } from './tiered-plan.ts'
 import { drawLargeError } from '../faults/wrong-clocks.ts'
 
 const S = 1_000_000
-/** Longer than a run, and shorter than the error of any wrong clock. */
+/** A retention period that is longer than a run, but shorter than the error of any wrong clock. */
 const RETENTION_MS = 12 * 3_600_000
 
 /**

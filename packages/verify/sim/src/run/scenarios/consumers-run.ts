@@ -59,7 +59,7 @@ export interface ConsumersDeps {
  * 3. The blocker ends, and every record must be handled and committed.
  */
 export class ConsumersRun {
-  /** How often rare situations arose. */
+  /** The number of occurrences of each rare situation. */
   readonly paths: Record<string, number> = {}
   private readonly deps: ConsumersDeps
   private readonly draw: Draw
@@ -186,8 +186,8 @@ export class ConsumersRun {
   }
 
   /**
-   * Loses records that the group has already handled. Only the leader has them. After the blocker starts, the leader
-   * dies and its stale follower returns.
+   * Makes a partition lose records that the group has already handled. The records are written only to the leader. Once
+   * the blocker has started, the leader dies and its stale follower takes over.
    */
   private async loseRecords(log: Log, fault: NodeFault): Promise<void> {
     const { cluster } = this.deps

@@ -16,11 +16,14 @@ import type { ScenarioDeps, ScenarioRun } from './scenario-run.ts'
 const REQUEST_TIMEOUT_MS = 30_000
 const MAX_FIRST_RECORDS = 500
 /**
- * The warm-up after the service's first records, in which it opens its remaining connections and ends its first
- * transaction.
+ * The warm-up time after the service has handled its first records. It lets the service open its remaining connections
+ * and finish its first transaction.
  */
 const WARM_UP_US = 1_500_000
-/** Makes each backlog batch as large as a fetch, like a bulk producer's batches under the default limits. */
+/**
+ * The records per backlog batch. One such batch fills a fetch, as a bulk producer's batches do under the default
+ * limits.
+ */
 const BACKLOG_BATCH_RECORDS = 15
 
 /** Sends live records to a consumer with network latency, and checks that it handles each by the model's deadline. */
@@ -89,7 +92,10 @@ export class KeepUpRun implements ScenarioRun {
     return (this.deps.schedule.nowUs - this.startUs) / 1_000
   }
 
-  /** The topics have one replica, because replication would multiply the events without changing what is fetched. */
+  /**
+   * Creates the topics with one replica. Replication would multiply the simulated events without changing what is
+   * fetched.
+   */
   private async createTopics({ admin }: Client): Promise<void> {
     const { partitions, situation, backlogPartitions, mode } = this.plan
     const counts = {
@@ -152,7 +158,7 @@ export class KeepUpRun implements ScenarioRun {
     else this.handled.add(Number(value))
   }
 
-  /** Advances to the deadline of the oldest unhandled record, until none is left. */
+  /** Advances to the deadline of each unhandled record in turn, and checks that the record has been handled by then. */
   private async checkDeadlines(): Promise<void> {
     const { driver, trace } = this.deps
     const { arrivals, boundMs, recoveredAtMs } = this.traffic

@@ -15,14 +15,13 @@ const NEEDS_RESTART: readonly LastingKind[] = ['syncs-fail', 'last-disk-fails']
 const CUTS_FROM_ALL: readonly LastingKind[] = ['cut-from-nodes', 'hears-no-node', 'reaches-no-node']
 
 /**
- * The topic whose records are all checked. Each partition has three replicas and needs two, so one faulty node leaves
- * enough.
+ * The topic whose records are all checked. With three replicas and a minimum ISR of two, it tolerates one faulty node.
  */
 export const ORDERS = { name: 'orders', partitions: 6, replicas: 3, minInSync: 2 } as const
 
 /**
- * Whether an isolated broker keeps its link to the controller, as it does in every second such seed. These plans need
- * dedicated controllers.
+ * Whether the isolated broker keeps its link to the controller. This is true for every second seed that isolates a
+ * broker, and requires dedicated controllers.
  */
 export function isControllerSpared(seed: number): boolean {
   const { kind, isActive } = CASES[seed % CASES.length] as LastingPlan

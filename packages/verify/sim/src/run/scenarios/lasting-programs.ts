@@ -183,7 +183,7 @@ export class LastingPrograms {
     workload.begun(operation)
     sent.offset = (await producer.send({ ...topicPartition, value: sent.value })).offset
     operation.endedUs = env.schedule.nowUs
-    // The outcome stays unknown without an offset. A broker that detects a duplicate batch may no longer know it.
+    // Leave the outcome unknown if no offset was returned, which can happen when the broker detects a duplicate batch.
     if (sent.offset >= 0) operation.outcome = 'ok'
     workload.ended(operation)
     return sent.value

@@ -17,11 +17,11 @@ const S = 1_000_000
 /** The timeout for each step. It is six times the longest timeout of the nodes. */
 const BOUND_US = 60 * S
 /**
- * The timeout with a flapping link. The broker reconnects within its session timeout, so it keeps its partitions. They
- * progress only while the link is up, a quarter of the time.
+ * The longer timeout for a flapping link. The broker reconnects within its session timeout and so keeps its partitions,
+ * but they make progress only a quarter of the time, while the link is up.
  */
 const FLAPPING_BOUND_US = 4 * BOUND_US
-/** How long the fault gets to take effect, so that later successes are not luck. */
+/** How long to wait for the fault to take effect, so that clients cannot succeed before it does. */
 const ONSET_US = 2 * S
 
 export interface LastingDeps {

@@ -10,13 +10,16 @@ import type { ScenarioDeps, ScenarioRun } from './scenario-run.ts'
 
 const S = 1_000_000
 const ROUNDS = 12
-/** Longer than a broker holds a request, so that an abandoned request cannot take effect after the next request. */
+/**
+ * This timeout exceeds the time for which a broker holds a request, so a timed-out request cannot take effect after the
+ * next request.
+ */
 const REQUEST_TIMEOUT_MS = 60_000
 
 /**
- * Commits offsets in rounds, and checks them after each round. Kills coordinators just as they respond, when followers
- * may not yet know that the write is committed. Random faults rarely hit that moment, and the next commit would hide
- * the loss.
+ * Commits offsets in rounds, and checks them after each round. Coordinators are killed just as they respond, when their
+ * followers may not yet know that the write is committed. Random faults rarely hit that moment, and a later commit
+ * would hide a lost offset.
  */
 export class OffsetsRun implements ScenarioRun {
   private readonly deps: ScenarioDeps

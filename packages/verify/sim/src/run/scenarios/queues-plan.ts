@@ -9,8 +9,8 @@ const S = 1_000_000
 const HORIZON_US = 22 * S
 const BOUND_US = 120 * S
 /**
- * Longer timeouts for a very slow disk, where a state write takes up to 4 s and a fetch can wait for two writes. The
- * production defaults also exceed that.
+ * Longer timeouts for a very slow disk, on which a fetch can wait for two state writes of up to 4 s each. The
+ * production defaults would be long enough too.
  */
 const FOR_CRAWLING_DISK = { lockMs: 15_000, requestTimeoutMs: 15_000, boundUs: 600 * S }
 
@@ -41,8 +41,8 @@ export function withQueues(plan: Plan): Plan {
 }
 
 /**
- * Provokes share group races: members acknowledge records that others now hold, and nodes lose power as they confirm an
- * accept.
+ * Builds a plan that provokes share group races. Members acknowledge records that other members have since acquired,
+ * and nodes lose power just as they confirm an acknowledgement.
  */
 export function withQueueRaces(plan: Plan): Plan {
   const usual = drawQueues(new Draw(new SeededRandom(`queue-races/${plan.seed}`)))

@@ -42,7 +42,7 @@ export interface QueuesDeps {
  * then finish every record. With a lasting fault, it must do so both before and after the repair.
  */
 export class QueuesRun {
-  /** How often rare situations arose. */
+  /** The number of occurrences of each rare situation. */
   readonly paths: Record<string, number> = {}
   private readonly deps: QueuesDeps
   private readonly draw: Draw
@@ -95,7 +95,7 @@ export class QueuesRun {
     return { acked, valuesRead: this.model.deliveries }
   }
 
-  /** Call when a node's process starts, and give it the returned world. */
+  /** Called when a node's process starts. Returns the `World` that the process must use. */
   spawned(node: SimNode, incarnation: Incarnation, world: World): World {
     const termOf = ({ topicId, partition }: JobLog): string => {
       const known = node.running?.broker?.context.image.topics.get(topicId)?.partitions[partition]
@@ -117,7 +117,7 @@ export class QueuesRun {
     return this.fault?.mayEnd(node) === true
   }
 
-  /** Call it when the faults of the plan have ended. */
+  /** Runs the final phase. Call this after the plan's faults have ended. */
   async run(): Promise<void> {
     const { plan, driver, trace } = this.deps
     await this.waitFor()
@@ -218,7 +218,7 @@ export class QueuesRun {
     return this.until('the workers do not close', () => this.workers.haveExited)
   }
 
-  /** Writes to each partition, and waits until the start offsets have reached the ends. */
+  /** Writes to each partition, and waits until the share group's start offsets reach the log end offsets. */
   private async drain(): Promise<void> {
     this.missing = () => 'the writer does not finish'
     for (const topic of this.deps.plan.topics) await this.writer.write(topic, 2)

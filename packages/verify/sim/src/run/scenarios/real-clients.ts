@@ -8,8 +8,8 @@ import type { Plan } from '../plan/plan.ts'
 
 const S = 1_000_000
 /**
- * The simulator's own clients do little in these runs: they create the topics, and show that the cluster accepts
- * writes.
+ * Low rates for the simulator's own clients, which in these runs only create the topics and verify that the cluster
+ * accepts writes.
  */
 export const LITTLE = {
   thinkMeanUs: 400_000,

@@ -45,8 +45,8 @@ export function withRestores(plan: Plan): Plan {
 function allButOne(draw: Draw, brokers: readonly number[]): Action[] {
   const intact = draw.pick(brokers)
   const others = brokers.filter((id) => id !== intact)
-  // The controller is slow to notice a power cut, so the intact broker leaves the ISR first. After the restores, no
-  // replica is then known to be complete.
+  // Usually cut the other brokers' power. The controller is slow to notice a power cut, so the intact broker leaves the
+  // ISR first, and no replica is known to be complete after the restores.
   const cut: Action[] = draw.chance(75)
     ? [{ kind: 'power-cut', atUs: RESTORE_US - 1, forUs: S / 2, nodes: others }]
     : []

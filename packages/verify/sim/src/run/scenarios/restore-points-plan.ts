@@ -57,8 +57,8 @@ export function withUndeletes(plan: Plan): Plan {
   const { restores: _, ...base } = withRestorePoints(plan)
   const draw = new Draw(new SeededRandom(`undeletes/${plan.seed}`))
   const topic = draw.pick(['plain', 'tiered', 'copies', ...STEP_TOPICS])
-  // Never reuse the name of a topic that groups read. The undelete would require stopping their consumers, which keep
-  // running here.
+  // Do not reuse the name of a topic that groups read. The undelete would then require stopping the consumers, and this
+  // scenario keeps them running.
   const hasGroups = GROUP_TOPICS.includes(topic)
   const accidents = Array.from({ length: draw.between(1, 2) }, (): Accident => ({
     isSafe: topic === 'copies' || draw.chance(50),

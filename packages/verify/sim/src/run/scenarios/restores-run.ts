@@ -114,7 +114,10 @@ export class RestoresRun implements ScenarioRun {
     return { objects: new Map(this.bucket.objects), backup, isExact: true }
   }
 
-  /** Restores a new cluster, runs the applications on it, and returns what survives its loss in turn. */
+  /**
+   * Restores the backup into a new cluster and runs the applications on it. Returns the bucket and backup that would
+   * survive if this cluster were lost too.
+   */
   private async restore({ objects, backup, isExact }: LostCluster, interruptions: number): Promise<LostCluster> {
     const { deps, draw } = this
     const { driver, schedule } = deps

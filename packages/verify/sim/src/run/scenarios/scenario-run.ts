@@ -13,7 +13,7 @@ import type { SimNode } from '../cluster/sim-node.ts'
 import type { Trace } from '../trace.ts'
 import { TieredRun } from './tiered-run.ts'
 
-/** Programs that drive a part of a run themselves, with faults and checks of their own. */
+/** A scenario that drives part of a run, with its own faults and checks. */
 export interface ScenarioRun {
   /** Called when the faults of the plan have ended. */
   run(): Promise<void>

@@ -41,8 +41,8 @@ function powerCutOfAll(draw: Draw, nodes: readonly number[], atUs: number): Acti
 }
 
 /**
- * One node is paused during writes. A second loses power, the rest are paused, and the first two must continue alone.
- * This sequence lost data in NATS.
+ * Pauses one node during writes, then cuts the power of a second node and pauses the rest. The first two nodes must
+ * continue alone. This sequence caused data loss in NATS.
  */
 function pausesInTurn(draw: Draw, nodes: readonly number[], atUs: number): Action[] {
   const first = draw.pick(nodes)
@@ -128,8 +128,8 @@ function restartInPartition(draw: Draw, nodes: readonly number[], atUs: number):
 }
 
 /**
- * A full disk leaves two replicas in sync. One of them is restored from a backup, and the other one dies, so that only
- * the outdated replica could lead.
+ * Leaves an outdated replica as the only possible leader. A full disk shrinks the ISR to two replicas, of which one is
+ * restored from a backup and the other dies.
  */
 function restoredReplica(draw: Draw, nodes: readonly number[], atUs: number): Action[] {
   const node = draw.pick(nodes)
@@ -143,7 +143,7 @@ function restoredReplica(draw: Draw, nodes: readonly number[], atUs: number): Ac
   ]
 }
 
-/** The clock of a machine is wrong by days or years. Meanwhile its node may start again. */
+/** Sets a machine's clock wrong by days or years, and sometimes restarts its node meanwhile. */
 function wrongClock(draw: Draw, nodes: readonly number[], atUs: number): Action[] {
   const node = draw.pick(nodes)
   const jump = { kind: 'clock-jump', atUs, node, byMs: drawLargeError(draw) } as const
@@ -160,8 +160,8 @@ function busyTopics(draw: Draw, nodes: readonly number[], atUs: number): Action[
 }
 
 /**
- * Routine operations (`operations.ts`) with occasional node failures. They favor the controller that bootstrapped the
- * cluster, whose disk may be replaced right afterwards.
+ * Draws routine operations (see `operations.ts`) with occasional node failures. They most often target the controller
+ * that bootstrapped the cluster, and may replace its disk right after the bootstrap.
  */
 function operations(draw: Draw, nodes: readonly number[], atUs: number): Action[] {
   const anyNode = (): number => (draw.chance(35) ? (nodes[0] as number) : draw.pick(nodes))
@@ -215,7 +215,7 @@ export function drawOperation(
   }
 }
 
-/** Faults that the real client notices, including on its links to the brokers. */
+/** Draws faults that affect the real client, including faults on its links to the brokers. */
 function realClients(draw: Draw, nodes: readonly number[], atUs: number): Action[] {
   const node = draw.pick(nodes)
   const forUs = draw.between(S, 8 * S)
@@ -253,7 +253,7 @@ function outagesInTurn(draw: Draw, nodes: readonly number[], atUs: number): Acti
   ]
 }
 
-/** Machines lose their power while syncs fail or logs are truncated. */
+/** Cuts the power of machines while syncs are failing or logs are being truncated. */
 function powerCuts(draw: Draw, nodes: readonly number[], atUs: number): Action[] {
   const before = draw.pick([none, none, failedSyncs, rapidFailovers, isolatedLeaders])(draw, nodes, atUs)
   return [...before, ...powerCutOfAll(draw, nodes, atUs + draw.between(S, 5 * S))]
@@ -266,7 +266,7 @@ function brokersComeAndGo(draw: Draw, nodes: readonly number[], atUs: number): A
   return faults(draw, nodes, atUs + draw.between(S, 3 * S))
 }
 
-/** Crashes and truncations while replicas move between disks, of which some are slow, full or broken. */
+/** Draws faults for runs that move replicas between disks: crashes, truncations, and slow, full or failed disks. */
 function diskFaults(draw: Draw, nodes: readonly number[], atUs: number): Action[] {
   const on = { atUs: atUs + draw.between(0, 5 * S), forUs: draw.between(S, 3 * S), node: draw.pick(nodes) }
   const fault = draw.pick<Action>([

@@ -26,7 +26,7 @@ import type { ScenarioDeps, ScenarioRun } from './scenario-run.ts'
 const EPOCH_MS = new SimClock({ nowUs: 0 }).wallMs()
 /** Every record is due before this time, except those scheduled for the distant future. */
 const END_MS = EPOCH_MS + DISTANT_MS
-/** How long to watch a new leader, in case it delivers records that are no longer waiting. */
+/** How long to watch a new leader for wrong deliveries of records that are no longer pending. */
 const TAKEOVER_MS = 1_000
 const MAX_INFLATED_BYTES = 1 << 20
 

@@ -9,7 +9,9 @@ import { drawScenario } from './scenarios.ts'
 
 const S = 1_000_000
 const HORIZON_US = 18 * S
-/** Most seeds have one of these besides their random faults, so that leaders change during uploads. */
+/**
+ * Failover scenarios that make leaders change during uploads. Most seeds run one in addition to their random faults.
+ */
 const FAILOVERS = ['rapid-failovers', 'isolated-leaders', 'power-cut-of-all', 'restored-replica'] as const
 
 /** Whether the seed causes unclean elections, as every fifth seed does. */

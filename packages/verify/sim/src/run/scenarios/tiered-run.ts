@@ -131,8 +131,8 @@ export class TieredRun {
   }
 
   /**
-   * Returns how far retention may lag. A new broker can adopt the time of an initial node whose clock is behind, and
-   * then distrust the true time for an hour.
+   * Returns how far retention may lag behind the true time. If an initial node's clock is behind, a new broker can
+   * adopt that wrong time, and then distrust the correct time for an hour.
    */
   private clockUncertaintyMs(): number {
     if (this.deps.initialNodes.every(({ wallOffsetMs }) => wallOffsetMs >= -CLOCK_TOLERANCE_MS)) return 0

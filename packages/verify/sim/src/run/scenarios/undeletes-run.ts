@@ -18,7 +18,10 @@ import type { SimNode } from '../cluster/sim-node.ts'
 const S = 1_000_000
 const LIMIT_US = 300 * S
 
-/** Topics are deleted and undeleted while applications use them, and while nodes, the bucket and the commands fail. */
+/**
+ * Deletes and undeletes topics while applications use them, and while faults hit the nodes, the bucket and the
+ * commands.
+ */
 export class UndeletesRun implements ScenarioRun {
   readonly hasOperator = true
   readonly counts = { acked: 0, valuesRead: 0 }
@@ -102,7 +105,7 @@ export class UndeletesRun implements ScenarioRun {
     this.begin(`prepares ${JSON.stringify(accident)}`)
     const at = await operator.backUp()
     const topicId = this.deps.invariants.image.topicByName(topic)?.id as string
-    // Give the groups without members offsets that are newer than the restore point.
+    // Set offsets for two idle groups after the backup, so that they are newer than the restore point.
     const idle = [
       [groups, group],
       [shareGroups, `${group}-queue`],

@@ -26,7 +26,10 @@ export interface WorkerKind extends RunKind {
   readonly bug?: readonly Edit[] | undefined
 }
 
-/** The timeout is generous, because a low-priority worker on a busy machine can be starved for minutes. */
+/**
+ * The default worker. Its timeout is generous, because a low-priority process on a busy machine can be starved for
+ * minutes.
+ */
 const WORKER: WorkerKind = { script: new URL('worker.ts', import.meta.url), hangMs: 900_000 }
 /** The CPU limit for a run with a planted bug, because some bugs make a run loop forever. */
 const PLANTED_CPU_MS = 60_000

@@ -10,24 +10,24 @@ export interface ManyOptions extends RunKind {
   /** The first seed; null for a random one, which is printed. */
   readonly first: number | null
   readonly count: number
-  /** No seed starts after this time; null for no limit. */
+  /** The time limit after which no more seeds are started, or null for no limit. */
   readonly seconds: number | null
   readonly json?: boolean
   /** Runs only the seeds whose plan description contains this text. */
   readonly with?: string | undefined
   /** Whether each rare code path must be taken in some seed. */
   readonly probes?: boolean
-  /** This many seeds run twice, and must give the same digest. The default is 0. */
+  /** The number of seeds that are run twice to check that their digests match. The default is 0. */
   readonly repeat?: number
 }
 
-/** If nothing was acknowledged in more than this percentage of the runs, the simulation tests too little. */
+/** The maximum percentage of runs without any acknowledged write. Above it, the simulation tests too little. */
 const IDLE_PERCENT = 20
 
 /** The search gives up after this many consecutive plans without the `--with` text. */
 const MAX_SKIPPED = 2_000
 
-/** Stops after this many failures. */
+/** The number of failures after which no more seeds are run. */
 const MANY_FAILURES = 25
 
 /** Runs seeds and prints the results. Returns true if no invariant was violated. */

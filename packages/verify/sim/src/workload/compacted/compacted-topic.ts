@@ -26,8 +26,8 @@ const ZSTD_SINCE = 7
 const CONFIGS: Readonly<Record<string, string>> = { 'segment.ms': '400', 'min.cleanable.dirty.ratio': '0' }
 
 /**
- * Repeatedly writes a few keys, partly in transactions, and reads the log from its start. The last value of each key
- * must be the one that was written last, and in the compacted part each key must occur only once.
+ * Repeatedly writes a few keys, partly in transactions, and reads the log from its start. Checks that each key ends
+ * with the value that was written last, and occurs only once in the compacted part of the log.
  */
 export class CompactedTopic extends TransactionalRole {
   private readonly cluster: CompactedView
@@ -68,7 +68,7 @@ export class CompactedTopic extends TransactionalRole {
     view.invalidate()
     if (connection === null) return
     const retains = draw.chance(30) ? { 'cleanup.policy': 'compact,delete', 'retention.ms': '3000' } : null
-    // Retention may remove any record, but never bring back an older value.
+    // With retention, any record may be missing. An older value must still never reappear.
     if (retains !== null) values.deletable = Infinity
     const configs: Record<string, string> = {
       ...CONFIGS,

@@ -96,8 +96,8 @@ export class Handler {
     const { plan, draw, process } = this.deps
     if (plan.mischief.length > 0 && draw.chance(plan.mischiefPercent))
       await this.mischief(draw.pick(plan.mischief), records[0] as ConsumedRecord, signal)
-    // Block only if the handler has not awaited anything. Blocking work after an await would pile up in a way that the
-    // consumer cannot prevent.
+    // Block the event loop only before the handler's first await. After an await, the consumer could not keep several
+    // handlers from blocking in the same turn.
     else if (plan.blocks) return process.block(plan.workMs)
     if (plan.workMs > 0) await process.sleep(draw.around(plan.workMs))
   }

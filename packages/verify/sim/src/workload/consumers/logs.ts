@@ -13,7 +13,7 @@ export interface Written {
   offset: number | null
   /** Whether a later record has the same key, so that compaction may remove this one. */
   isReplaced: boolean
-  /** A record that is `given-up` is treated as handled if it is among the dead letters. */
+  /** The result of handling the record. `given-up` counts as handled if the record is in the dead letter topic. */
   outcome: 'none' | 'given-up' | 'handled'
 }
 

@@ -134,7 +134,8 @@ export class Member {
     // A transaction may fail with UNKNOWN_SERVER_ERROR, because the client cannot tell whether it is retriable.
     const isUnknown = plan.reads === 'transactions' && String(failure?.error).includes('unknown server error')
     const hasReason = this.closing !== null || failure?.error instanceof ProgramError || isUnknown
-    // A consumer that faults kept from ever joining may stop, because that looks like a mistake in the program.
+    // Tolerate a stop if faults kept the consumer from ever joining, because the client treats that as an application
+    // error.
     if (!hasReason && (this.hasJoined || !this.isDisturbed))
       context.fail('partition-progress', `${process.name} has stopped reading by itself: ${String(failure?.error)}`)
     await this.consumer.close()

@@ -6,11 +6,17 @@ import { RetainedBytes } from './retained-bytes.ts'
 import type { ConsumersContext } from './context.ts'
 import type { WatchedProcess } from './watched-process.ts'
 
-/** A request takes time to reach the coordinator, so the session ends a little later than the member must assume. */
+/**
+ * The tolerance for session expiry. Requests take time to reach the coordinator, so a session really ends slightly
+ * later than the member assumes.
+ */
 const SLACK_MS = 500
 /** The longest event loop turn in which a consumer may still start a handler. Longer turns delay heartbeats. */
 const MAX_TURN_MS = 2_000
-/** The consumer may keep this many times `prefetchBytes`, and one whole batch from each broker. */
+/**
+ * The consumer's memory limit as a multiple of `prefetchBytes`. It may additionally hold one whole batch from each
+ * broker.
+ */
 const BUDGETS = 3
 /** Records handled at least this long before a close times out must be committed. */
 const COMMITTED_MS = 1_500
@@ -126,7 +132,8 @@ export class OwnershipChecks {
     const untilMs = process.now() - (isLate ? COMMITTED_MS : 0)
     for (const { run, isPaused, ended } of this.partitions.values()) {
       if (ended !== null && (ended.how === 'lost' || ended.atMs < sinceMs)) continue
-      // With ordering by key, handled records may follow an unhandled one, which a committed offset cannot express.
+      // Skip the check if ordering by key may have left an unhandled record before handled ones, because no offset can
+      // be committed past it.
       if (plan.orderBy === 'key' && (isLate || hasFailed || isPaused || run.open.size > 0)) continue
       const due = run.handled.filter((record) => record.atMs <= untilMs && record.offset >= run.repeatsBelow)
       const repeated = due.find(({ log, offset }) => !log.isDeleted && offset >= (traffic.stored.get(log) ?? 0))

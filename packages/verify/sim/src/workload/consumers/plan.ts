@@ -60,8 +60,9 @@ export interface Step {
 export type Blocker = 'busy' | 'paused' | 'retried' | 'stuck' | 'schema'
 
 /**
- * A node fault that starts with the first step or with the `Blocker`, and ends with the blocker. In `unclean-election`,
- * the node dies as the only in-sync replica, so the blocked partition loses records that the group has already handled.
+ * A node fault that starts with the first step or with the `Blocker`, and lasts until the blocker ends. With
+ * `unclean-election`, the node dies while it is the only in-sync replica, so the blocked partition loses records that
+ * the group has already handled.
  */
 export interface NodeFault {
   readonly kind: 'dead' | 'frozen' | 'cut-from-nodes' | 'unclean-election'
@@ -113,8 +114,8 @@ export function drawConsumers(draw: Draw, nodes: number): ConsumersPlan {
     assignor: draw.pick(['cooperative-sticky', 'cooperative-sticky', 'range']),
     from,
     members,
-    // Do not recreate topics during a node fault, because creation needs all nodes. Nor with `latest`, because it would
-    // be unclear which records the group must handle.
+    // Do not recreate topics during a node fault, because creation needs all nodes. Also avoid it if the group starts
+    // at `latest`, because it would be unclear which records the group must handle.
     steps: drawSteps(draw).filter((step) => step.do !== 'recreate' || (fault === null && from === 'earliest')),
     blocker,
     fault,

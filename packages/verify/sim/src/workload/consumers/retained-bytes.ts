@@ -10,8 +10,8 @@ interface Delivery {
   readonly to: number
   readonly bytes: number
   /**
-   * `arrived` is this batch's index among all fetched batches. `used` is the index of the newest batch when the
-   * application last received a record of this one.
+   * When the batch arrived (`arrived`), and when the application last received one of its records (`used`). Both times
+   * are measured by counting fetched batches.
    */
   readonly arrived: number
   used: number

@@ -103,7 +103,7 @@ export class ClassicMember extends Member {
       this.led = []
       this.assignments = leader === memberId ? this.computeAssignments(members) : []
       if (!response.skipAssignment) return
-      // The assignment from before this member's restart stays valid, but the partition count behind it is unknown.
+      // Keep the assignment from before this member's restart. The partition count that it was based on is unknown.
       this.assignments = []
       this.divided = -1
     }
@@ -156,8 +156,8 @@ export class ClassicMember extends Member {
     if (errorCode !== ErrorCode.NONE) return this.handleError(errorCode)
     const partitions = decodeAssignment(assignment)
     const { view } = this.client
-    // The client does not know a new partition yet. It fetches its assignment again after it has refreshed its
-    // metadata.
+    // If an assigned partition is not in the client's metadata yet, refresh the metadata and fetch the assignment
+    // again.
     if (partitions.some(({ topic, partition }) => view.find(topic, partition) === null)) {
       view.invalidate()
       return this.rest(RETRY_US)
@@ -179,7 +179,8 @@ export class ClassicMember extends Member {
     const sentUs = this.client.nowUs
     this.request(connection, HeartbeatApi, this.minVersion, request, ({ errorCode }) => {
       this.checkSession(connection, errorCode)
-      // A successful heartbeat alone proves nothing: as in Kafka, a loading coordinator accepts every heartbeat.
+      // Count the heartbeat only if the coordinator has finished loading. As in Kafka, a loading coordinator accepts
+      // every heartbeat.
       const isServed = this.ownedPartitions.servedBy === connection
       if (errorCode === ErrorCode.NONE && isServed) this.onHeartbeatAccepted(connection, sentUs)
       if (errorCode === ErrorCode.REBALANCE_IN_PROGRESS) this.rejoin(connection)

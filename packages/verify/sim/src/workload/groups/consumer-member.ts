@@ -126,7 +126,7 @@ export class ConsumerMember extends Member {
   /** Moves to the target assignment. Revocations come first and are reported; new partitions are used immediately. */
   private reconcile(sent: HeartbeatContext): void {
     const target = this.partitions()
-    // The client does not know this topic yet. It sends a full heartbeat after it has refreshed its metadata.
+    // If an assigned topic is unknown, refresh the metadata and then send a full heartbeat.
     if (target === null) {
       this.news = true
       this.client.view.invalidate()

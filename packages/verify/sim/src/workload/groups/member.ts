@@ -9,7 +9,7 @@ import type { Membership } from './committed.ts'
 
 const STEP_US = 100_000
 const S = 1_000_000
-/** After a pause of this length a member commits before it sends a heartbeat. */
+/** A member that was paused for this long commits its offsets before it sends a heartbeat. */
 const LATE_US = 1 * S
 /** A lower bound on all session and rebalance timeouts in these runs, allowing for a slightly fast clock. */
 const SHORTEST_SESSION_US = 1_600_000
@@ -116,8 +116,9 @@ export abstract class Member implements Role {
 
   /**
    * Commits a dummy offset before joining, so that the group is not deleted when it becomes empty. Deletion would reset
-   * the generations, which the checks use to order a partition's owners. If the group already has members, the commit
-   * is rejected, but one of them has made it before.
+   * the generation IDs, which the checks use to order a partition's owners.
+   *
+   * The commit is rejected if the group has members. That is harmless, because the first member has already committed.
    */
   private persistGroup(connection: WireConnection): void {
     const partitions = [{ partitionIndex: 0, committedOffset: 0, committedLeaderEpoch: -1, committedMetadata: '' }]

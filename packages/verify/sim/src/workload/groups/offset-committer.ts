@@ -147,7 +147,7 @@ export class OffsetCommitter {
     return [...new Set([draw.pick(PARTITIONS), draw.pick(PARTITIONS)])]
   }
 
-  /** Returns the offset for a new commit. */
+  /** Records a new commit, and returns the unique offset that it must use. */
   private record(commit: Commit): number {
     const offset = this.commits.push(commit) - 1
     const how = commit.transaction === null ? 'directly' : `in ${commit.transaction.name}`

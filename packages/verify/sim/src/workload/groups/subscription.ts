@@ -33,7 +33,7 @@ export function encodeAssignment(partitions: readonly TopicPartition[]): Uint8Ar
   return encodeToBytes(Assignment, 0, { version: 0, topics, userData: null })
 }
 
-/** Empty bytes are an empty assignment. */
+/** Decodes a member's assignment. An empty buffer means no partitions. */
 export function decodeAssignment(bytes: Uint8Array): readonly TopicPartition[] {
   if (bytes.length === 0) return []
   const { topics } = decode(Assignment, 0, bytes)

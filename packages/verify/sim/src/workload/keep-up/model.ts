@@ -32,14 +32,20 @@ export interface Traffic {
 const SLOWDOWN = 1.1
 /** The allowed multiple of the ideal lag, since a real consumer may serve its partitions in a different order. */
 const LAG_FACTOR = 1.5
-/** The round trips allowed per record: it can just miss a fetch, and a queue may have to acknowledge first. */
+/**
+ * The network round trips allowed per record. A record can arrive just too late for a fetch, and a queue may have to
+ * send acknowledgements before it fetches again.
+ */
 const ROUND_TRIPS = 3
 /** Extra lag allowed for the producer, the broker's fsync and the client's short timers. */
 const SLACK_MS = 100
 /** Above this rate, several records are sent at once, because each request is costly to simulate. */
 const MAX_SENDS_PER_SECOND = 200
 const MAX_TRAFFIC_MS = 40_000
-/** After the recovery, traffic continues for this long plus twice the lag bound, to expose a growing lag. */
+/**
+ * How long traffic continues after the recovery, in addition to twice the lag bound. This exposes a lag that keeps
+ * growing.
+ */
 const TAIL_MS = 3_500
 
 /** Draws the records of a plan, and computes the maximum lag allowed for them. */

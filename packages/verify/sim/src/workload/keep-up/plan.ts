@@ -82,7 +82,7 @@ const MAX_RECORD_MS = 150
 /** The maximum fixed cost of a round (one handler call per partition), so that a run spans many rounds. */
 const MAX_ROUND_MS = 400
 
-/** Draws traffic, and handlers that have at least 30 % of their time to spare. */
+/** Draws a plan whose handlers have at least 30% spare capacity for its traffic. */
 export function drawKeepUp(seed: number, draw: Draw): KeepUpPlan {
   const [mode, situation] = CASES[seed % CASES.length] as (typeof CASES)[number]
   for (;;) {
@@ -133,8 +133,9 @@ export function fixedCostMs({ mode, callMs, roundTripMs }: KeepUpPlan): number {
 }
 
 /**
- * Returns the fraction of all work that the busiest key or partition may have to wait for. That is its own work, plus
- * other work while all handler slots are taken. Each backlogged partition adds the same amount again.
+ * Returns the fraction of the total work that the busiest key or partition may have to wait for. This includes its own
+ * records, and other records that occupy all handler slots. The result is multiplied by one plus the number of
+ * backlogged partitions.
  */
 function serialShare({ mode, partitions, hotPercent, concurrency, backlogPartitions }: KeepUpPlan): number {
   const { order } = MODES[mode]

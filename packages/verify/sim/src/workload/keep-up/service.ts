@@ -2,7 +2,10 @@ import { type Client, type ConsumedRecord, type GroupConsumer, text } from '@mil
 import { BACKLOG, type KeepUpPlan, SMALL_BUFFERS } from './plan.ts'
 
 export const TOPICS = { live: 'orders', backlog: 'imports', output: 'invoices' } as const
-/** The keys of the records that have no deadline. The key of a live record is a number, and its value is its index. */
+/**
+ * The keys of records that have no deadline. In contrast, live records have a numeric key, and their index as the
+ * value.
+ */
 export const SPECIAL_KEYS = { first: 'first', retried: 'retried', slow: 'slow', backlog: 'backlog' } as const
 
 const SLOW_CALL_MS = 2_000

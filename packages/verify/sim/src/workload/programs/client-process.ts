@@ -44,7 +44,7 @@ export interface ProcessDeps extends ResponseErrorOptions {
 export class ClientProcess implements ClientWorld {
   readonly name: string
   readonly incarnation: Incarnation
-  /** How long the process was paused, in milliseconds. Its promises may take that much longer. */
+  /** How long the process was paused, in milliseconds. The deadlines for its promises are extended by this time. */
   stalledMs = 0
   /** Called just before the process sends a request. */
   onRequest: ((request: readonly Uint8Array[]) => void) | null = null
@@ -122,7 +122,7 @@ export class ClientProcess implements ClientWorld {
     return `${hex.slice(0, 8)}-${hex.slice(8, 12)}-4${hex.slice(13, 16)}-8${hex.slice(17, 20)}-${hex.slice(20)}`
   }
 
-  /** As in Node, a timer takes at least a millisecond. */
+  /** Sets a timer. As in Node, the minimum delay is one millisecond. */
   after(ms: number, run: () => void): ClientTimer {
     const timer = new OpenTimer(this.open, `a timer of ${ms} ms`)
     return timer.set(this.timers.after(timerMs(Math.max(1, ms)) * 1_000, timer.ending(run)))

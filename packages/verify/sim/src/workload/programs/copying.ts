@@ -90,7 +90,7 @@ export class CopyingProgram extends Program<CopierPlan> {
     }
     return consumer.runInTransactions(producer, async (records, open) => {
       const transaction = current as unknown as LedgerTransaction
-      // From now on EndTxn may be in flight without a response.
+      // From here on, the outcome is unknown until EndTxn returns.
       transaction.outcome = 'unknown'
       await this.write(records, open, transaction)
     })

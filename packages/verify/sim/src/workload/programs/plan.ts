@@ -107,7 +107,7 @@ export type ProducerStep =
       readonly bytes: number
       /** Whether the records are sent in a single `sendAll` call. */
       readonly together: boolean
-      /** After this time the program aborts the send. */
+      /** The delay after which the program aborts the send, or null if it does not. */
       readonly abortMs: number | null
     })
   | (Step & { readonly do: 'flush' })

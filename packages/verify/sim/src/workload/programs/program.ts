@@ -15,7 +15,7 @@ export interface ProgramDeps {
   /** Callbacks that record the start and the outcome of an operation. */
   readonly begun: (operation: Operation) => void
   readonly ended: (operation: Operation) => void
-  /** A process lifetime that is independent of the programs, which may be killed. */
+  /** The owner of events that must still run after a program's process is killed. */
   readonly incarnation: Incarnation
   readonly ledger: Ledger | null
   /** The values that each group has handled. */
@@ -27,7 +27,7 @@ export interface ProgramDeps {
   readonly trace: (who: string, text: string) => void
 }
 
-/** A promise may settle this much later than its timeout. */
+/** How long after its timeout a promise may still settle. */
 const GRACE_MS = 250
 /** The maximum number of connections that a process may open per second. Allows for a few per broker, plus retries. */
 const MAX_CONNECTIONS = 60

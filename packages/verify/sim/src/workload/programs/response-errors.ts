@@ -29,8 +29,8 @@ const OF_COORDINATORS = [
 const OF_LEADERS = [UNKNOWN_SERVER_ERROR, NOT_LEADER_OR_FOLLOWER, KAFKA_STORAGE_ERROR, LEADER_NOT_AVAILABLE] as const
 
 /**
- * The errors to inject, by API. They cover faults that simulated nodes do not have. The broker still executes the
- * request, so APIs that change state list only errors that can follow a successful execution.
+ * The errors to inject, by API. They stand in for faults that simulated nodes never have. The broker still executes the
+ * request, so for APIs that change state, only errors that can follow a successful execution are listed.
  */
 const ERRORS: Readonly<Partial<Record<string, readonly ErrorCode[]>>> = {
   Produce: [
@@ -59,7 +59,7 @@ const ERRORS: Readonly<Partial<Record<string, readonly ErrorCode[]>>> = {
 }
 
 export interface ResponseErrorOptions {
-  /** How many of 1,000 responses are replaced by errors now. */
+  /** Returns how many of every 1,000 responses are currently replaced with errors. */
   readonly errorsPer1000: () => number
   /** Whether to inject only retriable errors. */
   readonly hasOnlyRetriableErrors?: boolean

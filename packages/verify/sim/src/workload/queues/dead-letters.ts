@@ -17,7 +17,7 @@ export async function checkDeadLetters(context: QueueContext, model: GroupModel,
     const name = `${header('topic')}-${header('partition')}@${header('offset')}`
     const job = jobs.all.find(({ log, offset }) => `${log.name}@${offset}` === name)
     if (header('group') !== GROUP) fail('dead-letters', `the dead letter of ${name} names the group ${header('group')}`)
-    // The writer does not know the offsets of records whose response was lost.
+    // Skip unknown offsets. The writer does not learn a record's offset if the Produce response is lost.
     if (job === undefined) continue
     if (model.isAccepted(job)) fail('dead-letters', `${name} was accepted, and has a dead letter`)
     const copied = jobs.of(value)

@@ -84,7 +84,7 @@ export class GroupAdmin {
     }
   }
 
-  /** Resolves with null if there is no connection or no response. */
+  /** Sends a request to the coordinator. Resolves with null if there is no connection or no response. */
   private request<Q, R>(api: Api<Q, R>, request: Q, moreUs: number): Promise<R | null> {
     const { client, coordinator } = this
     return new Promise((resolve) => {

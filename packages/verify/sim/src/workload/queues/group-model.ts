@@ -123,7 +123,8 @@ export class GroupModel {
 
   private unseenDeliveries(period: ResetPeriod, job: Job): number {
     const sinceUs = Math.max(period.sinceUs, this.seenUs.get(job) ?? 0)
-    // If a response is delayed, its acquisition locks can expire before the broker sends it.
+    // Count long-pending requests as possible deliveries, because their acquisition locks can expire before the broker
+    // responds.
     const oldUs = this.nowUs - this.context.plan.lockMs * 900
     const held = [...this.sessions.values()].flatMap(({ calls }) => [...calls]).filter(({ readUs }) => readUs < oldUs)
     return held.length + this.lostFetchesUs.filter((atUs) => atUs >= sinceUs).length

@@ -129,7 +129,7 @@ export class JobWriter {
     const { jobs } = this.context
     const isHot = this.draw.chance(50)
     const key = isHot ? `hot-${this.draw.between(1, 2)}` : `key-${jobs.all.length}`
-    // Compaction also removes aborted records.
+    // Compaction can remove records with a reused key, and records of aborted transactions.
     const isReplaceable =
       isCompacted && (isHot || (isInTransaction && this.context.plan.isolation !== 'read_committed'))
     const job = jobs.add(log, { key, isReplaceable, transaction: isInTransaction ? 'open' : 'committed' })

@@ -4,8 +4,8 @@ import type { Ack, Delivery, ShareCall } from './share-calls.ts'
 import type { QueueContext } from './context.ts'
 
 /**
- * The fraction of the lock duration that is guaranteed. Clocks drift, and a broker reads its clock only once per event
- * loop turn.
+ * The fraction of the lock duration for which a lock is guaranteed to hold. It is below 1 because clocks drift, and a
+ * broker reads its clock only once per event loop turn.
  */
 const LOCK_SHARE = 0.98
 

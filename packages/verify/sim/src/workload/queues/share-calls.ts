@@ -51,8 +51,8 @@ export interface ShareCall {
   readonly generation: number
   readonly acks: readonly Ack[]
   /**
-   * Each partition's leadership period on this broker: `terms` when the request was read, and `termOf` now. Locks end
-   * when the period changes.
+   * Identifies this broker's leadership of each partition: `terms` as of when the request was read, and `termOf` as of
+   * now. A change of leadership releases the partition's locks.
    */
   readonly terms: ReadonlyMap<JobLog, string>
   termOf(log: JobLog): string

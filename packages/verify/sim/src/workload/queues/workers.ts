@@ -36,7 +36,7 @@ export class Workers {
     for (const plan of this.context.plan.workers) this.startOne(plan)
   }
 
-  /** Ends all workers. Those that vanish leave their share sessions open. */
+  /** Stops all workers. A worker that vanishes instead of closing leaves its share sessions open. */
   stop(): void {
     this.isStopped = true
     for (const plan of this.running.keys())

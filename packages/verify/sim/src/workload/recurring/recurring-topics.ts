@@ -4,7 +4,8 @@ import type { SimClient } from '../client.ts'
 import type { PartitionView } from '../cluster-view.ts'
 
 /**
- * The prefix of topics that are deleted and created again. Clients that expect to find their records again ignore them.
+ * The name prefix of the topics that are repeatedly recreated. Clients that rely on their records being kept ignore
+ * these topics.
  */
 export const RECURRING = '__recurring'
 
@@ -77,7 +78,7 @@ export class RecurringTopics {
     return operation
   }
 
-  /** `error` is undefined if there was no response. */
+  /** Completes an operation. `error` is undefined if there was no response. */
   end(client: SimClient, operation: Operation, error: number | undefined): void {
     operation.endedUs = client.nowUs
     if (error !== undefined && error !== ErrorCode.NONE) operation.error = error

@@ -24,7 +24,7 @@ export interface Change {
   /** The scheduled content, or null for a cancellation. */
   readonly content: Content | null
   readonly sentMs: number
-  /** `failed` is a definite rejection, or an aborted transaction. */
+  /** The result of the call. `failed` means that it was definitely rejected, or that its transaction was aborted. */
   outcome: 'unknown' | 'acknowledged' | 'failed'
   /** When the call (and its transaction, if any) was acknowledged, or Infinity if it was not. */
   acknowledgedMs: number

@@ -194,7 +194,8 @@ export class SchedulingPrograms {
   private drawContent(): Content {
     const { draw } = this.deps
     const key = draw.chance(15) ? null : this.drawKey()
-    // An oversized value fits while it is compressed. Only the broker can reject it, if the target decompresses it.
+    // Sometimes use an oversized value. It passes the size limit while compressed, so it is rejected only if the target
+    // topic decompresses it.
     const value = `value ${draw.between(0, 1e6)}`.padEnd(draw.chance(10) ? MAX_MESSAGE_BYTES + 1 : 0)
     return {
       dueMs: this.drawDueMs(),

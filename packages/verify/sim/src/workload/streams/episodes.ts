@@ -156,8 +156,8 @@ export class Episodes {
     await process.sleep(2 * plan.sessionTimeoutMs)
     for (const heal of cuts) heal()
     await judge.settle()
-    // Check now, because later records could hide an overwritten result. At-least-once programs have no windows to wait
-    // for.
+    // Check the results now, because later records could hide an overwritten result. This is possible for at-least-once
+    // programs, since they have no windows that must close first.
     if (plan.guarantee === 'atLeastOnce') await process.sleep(2_000).then(() => judge.resultsAgree())
   }
 
@@ -276,7 +276,7 @@ export class Episodes {
     await judge.settle()
   }
 
-  /** While a worker is cut off, a key is deleted, days pass, and compaction removes the tombstone. */
+  /** Cuts a worker off for days, during which a key is deleted and compaction removes its tombstone. */
   private async cutForDays(machine: WorkerMachine): Promise<void> {
     const { writer, judge, site, client, process } = this.deps
     await writer.send(writer.drawPrices())

@@ -28,8 +28,9 @@ export class Losses {
   }
 
   /**
-   * An operator re-creates a deleted changelog, or workers start while an internal topic is deleted. The workers may
-   * refuse to run, but they must commit nothing that is missing when the old topic has replaced the new one.
+   * Deletes an internal topic, which an operator or a starting worker may then recreate, and later undeletes the
+   * original. Workers may refuse to run meanwhile, but must not commit anything that would be lost with the temporary
+   * topic.
    */
   async replaceInternalTopic(
     kind: 'changelog' | 'repartition',
@@ -82,7 +83,7 @@ export class Losses {
     })
   }
 
-  /** A worker returns with its old state directory, and has to take over all tasks. */
+  /** Brings a worker back after weeks with its old state directory, and makes it take over all tasks. */
   async returnAfterWeeks(machine: WorkerMachine): Promise<void> {
     const { judge, site, machines } = this.deps
     await judge.settle()

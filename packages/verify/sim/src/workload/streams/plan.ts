@@ -7,7 +7,10 @@ export const PRICES = 'prices'
 export const WORKER_FAULTS = ['kill', 'power-cut', 'wipe', 'stop', 'close-client', 'pause', 'cut'] as const
 const BROKER_FAULTS = ['kill-broker', 'power-cut-of-brokers'] as const
 const GLOBAL_CHANGES = ['grow-global', 'grow-global-during-load', 'recreate-global', 'cut-for-days'] as const
-/** Plan overrides for every eighth seed of these themes, in which a topic, disk or machine is temporarily lost. */
+/**
+ * Plan overrides that temporarily lose a topic, a disk or a machine. They apply to every eighth seed of each listed
+ * theme.
+ */
 const LOSSES: Partial<Record<Theme, Partial<StreamsPlan>>> = {
   faults: { pattern: 'window', episodes: ['undelete-after-restart'] },
   'foreign keys': { episodes: ['undelete', 'return-after-weeks'] },
@@ -75,8 +78,8 @@ const THEMES = {
     pattern: 'repartition',
     episodes: drawEpisodes(draw, WORKER_FAULTS, 2).toSpliced(1, 0, 'grow-input'),
   }),
-  // Only this theme lets partitions become idle. With worker faults, a partition could become idle while its task is
-  // down, and its records would then be late.
+  // Only this theme enables the idle timeout, because it has no worker faults. Otherwise a partition could become idle
+  // while its task is down, and its records would then count as late.
   outage: (draw: Draw) => ({
     idleMs: 6_000,
     pattern: 'keyBy.*window',

@@ -21,11 +21,11 @@ export interface WriterDeps {
 
 const PARTITIONS = 2
 const KEYS = ['a', 'b', 'c', 'd', 'u0', 'u1', 'u2']
-/** The model expects that these tables do not change while streams look them up. */
+/** The tables that never change, because the model assumes that they are constant while streams look them up. */
 const CONSTANT_TOPICS = ['t2', RATES]
 /**
- * How long table versions are written before the records that look them up. This exceeds the 100 ms for which a task
- * assumes that an empty partition is still empty.
+ * The delay between writing table versions and writing the records that look them up. It exceeds the 100 ms for which a
+ * task assumes that an empty partition is still empty.
  */
 const VERSION_LEAD_MS = 150
 const DAY_MS = 86_400_000

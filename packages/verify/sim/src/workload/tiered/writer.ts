@@ -6,7 +6,7 @@ import type { ClientProcess } from '../programs/client-process.ts'
 import type { TieredTopic } from './plan.ts'
 import type { TieredContext } from './context.ts'
 
-/** A producer of one topic, with the real client. Its timestamps are not in order. */
+/** Writes records with out-of-order timestamps to one topic, using the real client. */
 export class TieredWriter {
   readonly process: ClientProcess
   private readonly context: TieredContext

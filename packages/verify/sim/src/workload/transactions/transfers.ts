@@ -8,7 +8,7 @@ import { TransactionalRole } from './transactional-role.ts'
 const PAUSE_MEAN_US = 120_000
 const ACCOUNTS = 3
 const COMMIT_PERCENT = 75
-/** The percentage of transactions that the producer lets time out before it tries to commit them. */
+/** The percentage of transactions that the producer tries to commit only after they have timed out. */
 const FORGOTTEN_PERCENT = 6
 /** The percentage of transactions whose transactional id is never used again, so that only the timeout can end them. */
 const ABANDONED_PERCENT = 2

@@ -78,8 +78,8 @@ export class WriteLedger {
   }
 
   /**
-   * Checks the compacted topic. Each key must have its last value that cannot be lost, a later value, or a value from a
-   * delayed request.
+   * Checks the compacted topic. Each key must have its latest value that is guaranteed to survive, a newer value, or a
+   * value from a delayed request.
    */
   private checkTable(rows: readonly Row[]): void {
     const table = this.writes.filter(({ topic }) => topic === COMPACTED_STEPS)

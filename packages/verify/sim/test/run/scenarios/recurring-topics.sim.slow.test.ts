@@ -9,8 +9,8 @@ const S = 1_000_000
 const YEAR_MS = 365 * 86_400_000
 
 /**
- * Three nodes, two topics that are deleted and created again, and nothing but the given faults. The first clock may be
- * wrong at the start.
+ * Builds a plan with three nodes, two repeatedly recreated topics and only the given faults. `wallOffsetMs` is the
+ * initial error of the first node's clock.
  */
 function planned(acts: readonly Action[], wallOffsetMs = 0): Plan {
   const drawn = drawPlan(1)

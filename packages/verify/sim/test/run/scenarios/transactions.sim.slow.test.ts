@@ -17,8 +17,8 @@ interface Scripted {
 }
 
 /**
- * Three nodes with transactional clients, and nothing but the given faults. Every run also checks all outcomes, and
- * that all transactions end.
+ * Runs three nodes with transactional clients and only the given faults. The run checks that every transaction ends
+ * with the correct outcome.
  */
 function run({ acts = [], transactions = {}, network = {} }: Scripted): Promise<RunReport> {
   const drawn = drawPlan(1)

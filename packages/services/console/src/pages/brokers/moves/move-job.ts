@@ -12,7 +12,7 @@ export interface JobOptions {
   readonly by: string | null
 }
 
-/** Reassigns partitions in the background, in small batches as the commands do. */
+/** Reassigns partitions in the background, in small batches like the CLI. */
 export class MoveJob extends MoveProgress {
   readonly purpose: Purpose
   readonly by: string | null

@@ -13,7 +13,7 @@ export function parseThrottle({ limit }: PageRequest['query']): number {
   return (LIMITS.find((choice) => String(choice) === limit) ?? DEFAULT_LIMIT) * MB
 }
 
-/** What a plan would move, and the button that begins it. */
+/** Renders a reassignment plan and the button that starts it. */
 export function planPane(purpose: Purpose, planning: Planning, request: PageRequest): Markup {
   const title = purpose.kind === 'balance' ? 'Balance the cluster' : `Drain broker ${purpose.broker}`
   return html`<section class="gap" aria-labelledby="plan-title" id="plan">

@@ -46,8 +46,8 @@ const SLICE_MS = 10
 const LONGEST_MS = 300_000
 const VALID_MS = 600_000
 /**
- * The cache time for a result that has nothing to execute. Slow results are kept longer, for `REST` times their
- * computation time.
+ * How long to cache a planning result that has no moves to execute. A result that was slow to compute is kept for
+ * `REST` times its computation time.
  */
 const ANSWER_MS = 5_000
 const REST = 10
@@ -132,7 +132,7 @@ async function make(client: Client, purpose: Purpose, signal: AbortSignal): Prom
   return { id: randomUUID(), purpose, madeMs: Date.now(), plan, view, afterwards }
 }
 
-/** Whether the quorum allows stopping a drained broker now. */
+/** Returns a sentence that says whether the controller quorum allows stopping the drained broker now. */
 export async function afterwardsText(admin: Client['admin'], id: number): Promise<string> {
   const { mayStop, warning } = stopAdvice(await readQuorumStatus(admin), id)
   return [mayStop && `Then broker ${id} can be stopped.`, warning].filter(Boolean).join(' ')

@@ -55,7 +55,7 @@ function jobPart(job: MoveJob, { nowMs, visitor }: Pick<PageRequest, 'nowMs' | '
     }`
 }
 
-/** Reassignments that a command or another client started. */
+/** Renders the reassignments that the CLI or another client started. */
 function othersPart(
   moving: readonly Reassignment[],
   { query, visitor }: Pick<PageRequest, 'query' | 'visitor'>,

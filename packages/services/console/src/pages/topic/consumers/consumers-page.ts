@@ -5,7 +5,7 @@ import { renderFooter, parseRowLimit } from '../../lists.ts'
 import { buildUrl, type Page, type PageRequest, type PageView } from '../../page.ts'
 import { resolveTopic, topicView } from '../topic-frame.ts'
 
-/** The groups that read a topic: those that are behind first. */
+/** Lists the groups that read a topic, lagging groups first. */
 export const consumersPage: Page = { path: '/topics/:topic/consumers', menuItem: 'topics', show: view }
 
 async function view(request: PageRequest): Promise<PageView> {

@@ -3,7 +3,7 @@ import { type DecodedPart, displayValue } from '@millrace/query'
 import type { RecordValue } from '@millrace/registry'
 import { hasFields, valueText } from '@millrace/registry/internal'
 
-/** How much of a value is written out. */
+/** Limits on how much of a JSON value is displayed. */
 export interface JsonLimits {
   /** A nested array or object longer than this is collapsed to a count of its elements. */
   readonly partCharacters: number
@@ -79,7 +79,7 @@ class JsonWriter {
     const names = isList ? null : Object.keys(value)
     const parts: readonly unknown[] = isList ? value : Object.values(value)
     const line = remainingAfter(value, LINE_CHARACTERS) < 0 ? null : compactJson(value)
-    // On the first level each field has a line of its own.
+    // Put a short value on one line, except at the top level, where each field has its own line.
     if (line !== null && line.length <= LINE_CHARACTERS && (indent !== '' || parts.length === 0)) return this.put(line)
     const [open, close] = isList ? '[]' : '{}'
     const { partCharacters } = this.limits

@@ -14,7 +14,7 @@ export interface Wanted {
   readonly signal: AbortSignal
 }
 
-/** The records of a list in the order of its rows. */
+/** The records to list, in display order. */
 export interface MessageList {
   readonly records: readonly ConsumedRecord[]
   readonly hasMore: boolean

@@ -22,7 +22,7 @@ const SEARCHING_MS = 500
 /** The number of ordinary rows shown below search results. */
 const FEW_ROWS = 15
 
-/** The records of a topic, and one of them beside the list. */
+/** Lists a topic's records, with the selected record in a side pane. */
 export const messagesPage: Page = { path: '/topics/:topic', menuItem: 'topics', show: view }
 
 async function view(request: PageRequest): Promise<PageView> {
@@ -64,7 +64,7 @@ interface Shown {
   readonly isRunning?: boolean
 }
 
-/** A read error is shown inline, so that the rest of the page stays usable. */
+/** Renders a read error inline, so that the rest of the page stays usable. */
 async function renderOrExplain(request: PageRequest, read: () => Promise<Shown>): Promise<Shown> {
   try {
     return await read()

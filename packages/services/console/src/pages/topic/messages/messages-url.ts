@@ -6,7 +6,7 @@ import { messagesPath } from '../topic-frame.ts'
 /** Where the list begins. */
 export type Start = 'newest' | 'live' | 'oldest' | { readonly timeMs: number }
 
-/** The parameters in the URL of a topic's messages. */
+/** The URL parameters of a topic's messages page. */
 export interface MessagesUrl {
   readonly start: Start
   /** Freezes a list of the newest records, so that new ones do not shift it while it is being read. */

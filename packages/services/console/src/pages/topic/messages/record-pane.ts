@@ -152,7 +152,7 @@ function valuePart(value: DecodedPart | null, bytes: number, { address, isWhole 
     ${isCut && more}`
 }
 
-/** The fields of the value that a condition names. */
+/** Returns the value fields that a filter condition refers to. */
 function referencedFields(filter: string): ReadonlySet<string> {
   return new Set(Array.from(filter.matchAll(/\bvalue(?:\.|->>?'(?:\$\.)?)(\w+)/g), ([, name = '']) => name))
 }

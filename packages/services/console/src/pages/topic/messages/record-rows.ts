@@ -113,7 +113,7 @@ export function valueCell({ value, decoded }: DecodedRecord): Markup {
   return html`<td class="cut mono">${preview(shownValue(decoded.value, MAX_PARSED))}</td>`
 }
 
-/** The fields of an object with their values; what does not fit is left out. */
+/** Renders as many of an object's fields and values as fit in a row. */
 function preview(value: unknown): MarkupPart {
   if (!hasFields(value)) return shortText(value, MAX_CHARACTERS)
   const shown: MarkupPart[] = []

@@ -188,7 +188,10 @@ export async function renewSearch({ visitor }: PageRequest, wanted: Wanted): Pro
   if (!wanted.address.isStopped) await searches.touch(visitor, jobName(wanted))?.addNewRecords()
 }
 
-/** The search that a URL names. It continues unless the URL pauses it. Throws if the condition is invalid. */
+/**
+ * Returns the search that the URL specifies, and resumes it unless the URL pauses it. Throws if the condition is
+ * invalid.
+ */
 export function searchFor(request: PageRequest, decoder: RecordDecoder, wanted: Wanted): SearchJob {
   const { visitor } = request
   const { found, isStopped } = wanted.address

@@ -109,8 +109,8 @@ async function planDeletions({ admin }: Client, topic: string, timeMs: number | 
     admin.partitionOffsets(topicPartitions, 'earliest'),
     admin.partitionOffsets(topicPartitions, 'latest'),
   ])
-  // `offsetsAt` waits for leaders. Otherwise a partition that just lost its leader would appear to have only older
-  // records, and be emptied.
+  // Use `offsetsAt`, which waits for leaders. Otherwise a partition that just lost its leader would appear to have only
+  // older records, and would be emptied.
   const kept = timeMs === null ? [] : await admin.offsetsAt(topic, Math.max(0, timeMs))
   return topicPartitions.map((topicPartition, at) => {
     const [first, end] = [firsts[at] ?? null, ends[at] ?? null]

@@ -15,8 +15,8 @@ export function settingText(name: string, value: string | null): string {
 }
 
 /**
- * The value that the topic would inherit without an override, in the unit of its name. Null if the cluster does not
- * report it.
+ * Returns the value that the topic would inherit without an override, converted to the topic setting's unit. Returns
+ * null if the cluster does not report it.
  */
 export function inheritedValue({ name, synonyms = [] }: ConfigEntry): string | null {
   const next = synonyms.find(({ source }) => source !== 'topic')

@@ -111,7 +111,7 @@ function toJson(setting: ConfigEntry): object {
   return { name, value, source, default: inheritedValue(setting) }
 }
 
-/** Sets a setting of a topic, or returns it to its default. */
+/** Overrides a topic setting, or resets it to its default. */
 export const changeSetting: Change = { path: '/topics/:topic/settings', make: change }
 
 async function change(request: ChangeRequest): Promise<ChangeResult> {
