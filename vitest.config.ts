@@ -46,8 +46,8 @@ const IN_PACKAGES: Settings = {
   execArgv: [
     ...FEWER_FULL_COLLECTIONS,
     ...LARGE_YOUNG_GENERATION,
-    // Silence expected warnings: kafkajs sets a negative timeout per connection, and tests trigger our client's
-    // warnings on purpose. Listeners still receive both.
+    // Silence two expected warnings: kafkajs sets a negative timeout on each connection, and tests trigger our client's
+    // warnings on purpose. These flags only stop the printing, so `warning` listeners still receive both.
     '--disable-warning=TimeoutNegativeWarning',
     '--disable-warning=MillraceWarning',
   ],
@@ -77,7 +77,7 @@ export const SUITES: Readonly<Record<string, Settings>> = {
 export default defineConfig({
   test: {
     projects: Object.entries(SUITES).map(([name, settings]) => ({ test: { name, ...EVERY_SUITE, ...settings } })),
-    // Many tests wait for processes, sockets and timeouts; one worker for each core would leave the cores idle.
+    // Run two workers per core, because many tests spend their time waiting for processes, sockets and timeouts.
     maxWorkers: 2 * availableParallelism(),
     coverage: { include: [`${PACKAGES}/src/**/*.ts`], reporter: ['json'], reportOnFailure: true },
   },

@@ -1,6 +1,7 @@
-// Builds the `millrace` package in place, for git installs and the container image. npm also runs this as `prepare`
-// after every install in a checkout, where it does nothing. The build scripts are compiled first, because not every
-// supported Node version can run TypeScript.
+// Builds the `millrace` package in place, for git installs and the container image. npm also runs this script as
+// `prepare` after every install in a checkout, but then the script does nothing.
+//
+// The TypeScript build scripts are compiled first, because not every supported Node version can run TypeScript.
 import { execFileSync } from 'node:child_process'
 import { dirname, join } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'

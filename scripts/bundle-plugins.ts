@@ -2,9 +2,10 @@ import { createRequire } from 'node:module'
 import type { Plugin } from 'rolldown'
 
 /**
- * Packages that are loaded on first use, so that programs using the client, test cluster or streams can be bundled
- * without extra options. Most contain native files, which bundlers such as esbuild cannot inline. The rest are large
- * and needed only for traffic between nodes.
+ * Packages that are loaded on first use instead of being imported. This lets users bundle a program that uses the
+ * client, the test cluster or streams without extra bundler options. Most of these packages contain native code, which
+ * bundlers such as esbuild cannot inline. The gRPC packages are listed because they are large and needed only for
+ * traffic between nodes.
  */
 const LAZY: ReadonlySet<string> = new Set([
   '@grpc/grpc-js',
@@ -16,7 +17,10 @@ const LAZY: ReadonlySet<string> = new Set([
 ])
 const PREFIX = '\0lazy:'
 
-/** Returns the packages that `code` loads lazily. They are dependencies although no import names them. */
+/**
+ * Returns the packages that `code` loads lazily. They must be listed as dependencies although no import statement
+ * mentions them.
+ */
 export function findLazyPackages(code: string): readonly string[] {
   // The bundler may add a suffix such as `$1` to avoid name collisions.
   return Array.from(code.matchAll(/\blazyPackage(?:\$\d+)?\("([^"]+)"\)/g), ([, name = '']) => name)
@@ -84,8 +88,9 @@ export function moduleUrl(): Plugin {
 const NODE_MODULES = /^import \{([^}]+)\} from (['"])node:(module|zlib)\2;?$/gm
 
 /**
- * Rewrites named imports that old Node versions lack. Those versions would otherwise fail with a SyntaxError before the
- * package can report which version it needs.
+ * Rewrites named imports from `node:module` and `node:zlib` as default imports with destructuring. Old Node versions
+ * lack some of the names, so a named import would fail with a SyntaxError before the package could report which Node
+ * version it needs.
  */
 export function readableImports(): Plugin {
   const readable = (_: string, names: string, _quote: string, module: string): string => {
@@ -95,7 +100,10 @@ export function readableImports(): Plugin {
   return inPlace('readable-imports', (code) => code.replaceAll(NODE_MODULES, readable), /node:(?:module|zlib)/)
 }
 
-/** A file in `dist` that every ES module imports first. It does nothing unless the program was bundled. */
+/**
+ * A shim in `dist` that every ES module imports first. If the user's program was bundled as an ES module, the shim
+ * provides the global `require` that CommonJS libraries need. In any other program it does nothing.
+ */
 export const BUNDLED_REQUIRE = {
   file: 'bundled-require.js',
   code: `// Libraries such as avsc and fastify are CommonJS, and require Node's own modules. In an ES module that esbuild has bundled, their "require" throws

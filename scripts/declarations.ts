@@ -1,8 +1,9 @@
-// Collects the type declarations of a published package. It includes only the files that the entry points need: an
-// import from another workspace package is redirected to the file that declares the name.
+// Collects the type declarations of a published package. Only the files that the entry points need are included. To
+// keep that set small, an import from another workspace package is redirected to the file that declares the imported
+// name.
 //
-// The declarations are written as CommonJS, which both module systems can import, so that a project that uses both sees
-// each type once.
+// The declarations are written as CommonJS, which ES modules can import too. A project that mixes the two module
+// systems therefore sees a single copy of each type.
 import { readFileSync } from 'node:fs'
 import { dirname, join, posix } from 'node:path'
 import { entryOf, installedSpecifier, publicEntry, workspaceName } from './workspace.ts'
@@ -15,7 +16,7 @@ const SPECIFIER = /(^\w.* from '|\bimport\(")([^'"]+)(?=['"])/gm
 const REEXPORT = /^export(?: type)? (?:\*|\{ (.*?),? \}) from '(\.\.?\/.*)';$/gm
 const DECLARED = /^export (?:declare )?(?:abstract )?(?:class|const|function|interface|type) (\w+)/gm
 
-/** Where a name is declared: the path of the `.ts` file in `dist`, and its name there. */
+/** Where an export is declared: the path of the `.ts` file in `dist`, and the name that the export has in that file. */
 interface DeclarationSite {
   readonly path: string
   readonly name: string
@@ -29,13 +30,13 @@ export class Declarations {
   private readonly compiled: (name: string) => string
   private readonly provided: ReadonlyMap<string, string>
   private readonly sites = new Map<string, ReadonlyMap<string, DeclarationSite>>()
-  /** The compiler's files for the entry points, by their paths in `dist`. */
+  /** Maps each entry point's path in `dist` to the compiler output file that supplies its declarations. */
   private readonly entries: ReadonlyMap<string, string>
   private readonly open: string[]
 
   /**
-   * `compiled` returns a package's compiler output directory. `provided` maps the workspace packages that a dependency
-   * supplies to their import specifiers.
+   * `compiled` returns a package's compiler output directory. `provided` lists the workspace packages that are imported
+   * from a dependency instead of being bundled, each with its import specifier.
    */
   constructor(compiled: (name: string) => string, entries: readonly string[], provided: ReadonlyMap<string, string>) {
     this.compiled = compiled
@@ -73,7 +74,7 @@ export class Declarations {
     return directory !== null && !this.provided.has(directory)
   }
 
-  /** An import or export of one name from the file that declares it. */
+  /** Returns a statement that imports or re-exports one name directly from the file that declares it. */
   private directImport(from: string, keyword: string, item: string, specifier: string): string {
     const [, type = '', name = '', alias = name] = /^(type )?(\w+)(?: as (\w+))?$/.exec(item) ?? []
     const site = this.findSite(specifier, name)

@@ -17,7 +17,7 @@ import { settingsReference } from './references/settings.ts'
 import { anchorOf } from './site/anchors.ts'
 import { ROOT, workspacePackages } from './workspace.ts'
 
-/** The generator of each generated page. It receives the page's current text. */
+/** Maps each generated page to a function that takes the page's current text and returns the new text. */
 const GENERATED: Readonly<Record<string, (text: string) => string>> = {
   'docs/reference/acls.md': (text) => withGenerated(text, aclTable()),
   'docs/reference/cli.md': commandReference,

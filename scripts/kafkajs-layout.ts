@@ -1,11 +1,12 @@
-// Gives the `@millrace/kafkajs` bundle the file layout of kafkajs, which tracers and deep imports rely on. The package
-// has no `exports` map, because deep imports are written both with and without a file extension.
+// Gives the `@millrace/kafkajs` bundle the same file layout as kafkajs, because tracing libraries and deep imports rely
+// on that layout. The package has no `exports` map, so that deep imports resolve both with and without a file
+// extension.
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join, posix } from 'node:path'
 
 /**
- * Fallback declarations of the disposal types. Old versions of `@types/node` lack them and conflict with the
- * `esnext.disposable` library.
+ * Fallback declarations of the disposal types, which old versions of `@types/node` lack. TypeScript's
+ * `esnext.disposable` library cannot be used instead, because it conflicts with those versions.
  */
 const DISPOSAL_TYPES = `declare global {
   interface Disposable {}
@@ -51,7 +52,8 @@ function modules(names: readonly string[]): Readonly<Record<string, Module>> {
     'src/consumer/assigners/index.js': pick('api.PartitionAssigners', ['roundRobin']),
     'src/loggers/index.js': { LEVELS: 'api.logLevel', createLogger: 'internals.createLogger' },
     'src/loggers/console.js': 'internals.consoleLogCreator',
-    // An empty stub: applications patch this class to stop a busy timer in kafkajs, which this package does not have.
+    // Some applications patch this class to stop a busy timer in kafkajs. This package has no such timer, but an empty
+    // stub keeps the patch from failing.
     'src/network/requestQueue/index.js': 'class RequestQueue {}',
     'src/network/socketFactory.js': 'internals.createSocketFactory',
     'src/producer/partitioners/index.js': pick('api.Partitioners', [
@@ -71,7 +73,8 @@ function modules(names: readonly string[]): Readonly<Record<string, Module>> {
 }
 
 /**
- * Generates a module that exports by plain assignment, so that `import()` detects the names and mocks can replace them.
+ * Generates a CommonJS module that defines its exports by plain assignment. That form lets `import()` detect the
+ * exported names, and lets mocks replace the exports.
  */
 function moduleText(path: string, module: Module): string {
   const body =

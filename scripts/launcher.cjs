@@ -1,6 +1,6 @@
 #!/usr/bin/env node
-// The installed command `millrace`. Versions of Node that are too old for Millrace must be able to run this file, so it
-// uses no syntax or API that Node 12 lacks.
+// The entry point of the installed `millrace` command. This file checks the Node version, so it must also run on
+// versions that are too old for Millrace. Use no syntax or API that Node 12 lacks.
 'use strict'
 const { existsSync, realpathSync } = require('fs')
 const { dirname, join, sep } = require('path')
@@ -8,7 +8,10 @@ const refusal = require('./node-check.cjs')
 
 const NODE_PACKAGE = 'node@24'
 
-/** The executable of the npm package `node`, if a supported version of it is installed beside this one. */
+/**
+ * Returns the executable of the npm package `node`, if a supported version is installed alongside Millrace. Otherwise
+ * returns null.
+ */
 function findNode() {
   let path
   try {
@@ -23,7 +26,8 @@ function findNode() {
 /** Prints the npm command that provides a supported Node for this kind of installation. */
 function refuse(node) {
   const [project] = __dirname.split(`${sep}node_modules${sep}`)
-  // For a global install, put `node` inside this package, so that it does not collide with the system's `node`.
+  // If Millrace is installed globally, suggest installing `node` inside Millrace's own directory, where it cannot
+  // collide with the system's `node`.
   const scope = existsSync(join(project, 'package.json')) ? '' : `--prefix "${dirname(__dirname)}" `
   console.error(refusal(process.versions.node))
   if (project.includes(`${sep}_npx${sep}`))
@@ -40,7 +44,8 @@ function runWith(node) {
   const stdio = ['inherit', 'inherit', 'inherit', 'ipc']
   const args = [...process.execArgv, __filename, ...process.argv.slice(2)]
   const child = require('child_process').spawn(node, args, { stdio })
-  // On Windows the console signals the child too, and `kill` would end it without a clean shutdown.
+  // Forward signals, except on Windows. There the console already signals the child, and `kill` would terminate the
+  // child without a clean shutdown.
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGUSR2', 'SIGBREAK'])
     process.on(signal, () => process.platform === 'win32' || child.kill(signal))
   process.on('message', (message) => child.send(message, () => undefined))
@@ -53,7 +58,8 @@ function runWith(node) {
 }
 
 if (refusal(process.versions.node) === null) {
-  // Set the thread pool size here. `main.js` does so too, but Node 22 has already started the pool to load that file.
+  // Set the thread pool size before loading `main.js`. That file sets the size too, but too late for Node 22, which
+  // starts the pool in order to load the file.
   if (process.argv[2] === 'server' && !process.env.UV_THREADPOOL_SIZE) process.env.UV_THREADPOOL_SIZE = '54'
   void import('./main.js')
 } else {

@@ -16,11 +16,14 @@ import {
   workspacePackages,
 } from './workspace.ts'
 
-/** The directories of `packages/`. A group imports only from itself and from the groups before it. */
+/**
+ * The package groups, which are the directories of `packages/`. A group may import only from itself and from groups
+ * earlier in this list.
+ */
 const GROUPS = ['core', 'cluster', 'sdk', 'services', 'connect', 'node', 'verify', 'cli']
 /** The groups that may import only from themselves and `core`, so that the SDK never contains a broker. */
 const ONLY_CORE = ['cluster', 'sdk']
-/** The directories of `test-e2e/src`. Each may import only from itself and from those before it. */
+/** The directories of `test-e2e/src`. Each may import only from itself and from directories earlier in this list. */
 const E2E_GROUPS = ['harness', 'faults', 'compat', 'bench', 'features']
 /**
  * The unexported modules that end-to-end programs may import: test tools, process hooks and the classes that the
@@ -30,8 +33,8 @@ const E2E_INTERNALS =
   /\/(?:sim\/src\/planted\/.*|testing\/src\/ports|base\/src\/(?:\w+\/)?limits|controller\/src\/index|controller-link\/(?:membership|controller-session))\.ts$/
 
 /**
- * An allowed deep import. The simulator runs the random programs of the streams tests, which the published package must
- * not export.
+ * A deep import that the simulator is allowed to use. The simulator needs the random programs from the streams tests,
+ * but the published streams package must not export test code.
  */
 const STREAMS_MODEL = '/sdk/streams/test/model/index.ts'
 
@@ -198,8 +201,9 @@ function checkManifest(name: string, { directory, manifest }: Package, allowed: 
 }
 
 /**
- * Checks that the root package.json, which describes `millrace`, lists the dependencies of all packages bundled into
- * it. The connectors and streams-s3 need large libraries, so they are installed separately.
+ * Checks that the root package.json, which is the manifest of `millrace`, lists the dependencies of every package that
+ * `millrace` bundles. The connectors and streams-s3 are not bundled: they need large libraries, so users install them
+ * separately.
  */
 function checkRoot(): void {
   const root = readManifest(ROOT)
@@ -238,7 +242,8 @@ function checkImports(name: string, allowed: readonly string[], path: string): v
     if (local !== null && local !== name && !allowed.includes(local))
       problems.push(`${where}: ${name} may not import ${local}`)
     const isModel = /^@millrace\/[^/]+\/model$/.test(specifier) && name === 'sim'
-    // These subpaths are allowed, so that a Connect worker, console or registry need not load a node's libraries.
+    // Allow importing these subpaths directly. Importing the whole package would make a Connect worker, console or
+    // registry load libraries that only a node needs.
     const isLight = /^@millrace\/(runtime\/(logger|cgroup|basic-world)|server\/services)$/.test(specifier)
     if (/^@millrace\/[^/]+\/(?!internal$)./.test(specifier) && !isModel && !isLight)
       problems.push(`${where}: import the package itself, not its file ${specifier}`)

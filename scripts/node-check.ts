@@ -1,9 +1,13 @@
-// Generates the code with which an installed package rejects unsupported Node versions. It must parse on any version.
+// Generates the code that makes an installed package reject unsupported Node versions. The generated code must parse on
+// any Node version.
 
 /** The supported form of `engines`: caret ranges followed by an open range, as in `^22.15.0 || >=23.8.0`. */
 const RANGE = /^(?:\^\d+\.\d+\.0 \|\| )*>=\d+\.\d+\.0$/
 
-/** Returns the source of a function that maps a Node version to an error message, or to null if it is supported. */
+/**
+ * Returns the source code of a function that checks a Node version. That function returns an error message, or null if
+ * the version is supported.
+ */
 export function nodeRefusal(engines: string): string {
   if (!RANGE.test(engines)) throw new Error(`package.json: engines must have the form of ${RANGE}, not "${engines}"`)
   const oldest = Array.from(engines.matchAll(/(\d+)\.(\d+)\.0/g), ([, major, minor]) => [Number(major), Number(minor)])

@@ -31,7 +31,8 @@ async function pack(target: string): Promise<void> {
 
 const target = process.argv[2]
 if (target === undefined) {
-  // This script is also each package's `prepack`. Failing here keeps `npm pack` from packing unbuilt sources.
+  // Each package's `prepack` hook runs this script without a target. Fail in that case, so that a plain `npm pack`
+  // cannot pack unbuilt sources.
   process.stderr.write(USAGE)
   process.exitCode = 2
 } else await pack(resolve(target))

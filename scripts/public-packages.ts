@@ -30,13 +30,14 @@ import {
 } from './workspace.ts'
 
 /**
- * The package with the error classes. `instanceof` needs a single copy of them, so a published package imports them
- * from its dependency instead of bundling them.
+ * The workspace package that defines the error classes. `instanceof` works only if each class is loaded once. A
+ * published package that depends on another Millrace package therefore imports the classes from that dependency instead
+ * of bundling a second copy.
  */
 const SHARED = 'base'
 /**
- * This package is bundled into every package that uses it, and is published without workspace dependencies. A connector
- * therefore installs from a single tarball. Loading several copies of the package is safe.
+ * `connect` is bundled into every package that uses it, and is itself published without workspace dependencies. A
+ * connector can therefore be installed from a single tarball. Loading several copies of `connect` is safe.
  */
 const SELF_CONTAINED = 'connect'
 /**
@@ -45,16 +46,22 @@ const SELF_CONTAINED = 'connect'
  */
 const COMMAND_LINE = 'cli'
 /**
- * This package bundles the client, so that a single tarball replaces kafkajs. It is CommonJS only, because tracers
- * patch `require`.
+ * The kafkajs adapter bundles the client, so that a single tarball replaces kafkajs. The adapter is built only as
+ * CommonJS, because tracing libraries instrument it by patching `require`.
  */
 const KAFKAJS = 'kafkajs'
-/** An ESM-only dependency. It is bundled into the CommonJS files, whose loaders could not require it. */
+/**
+ * A dependency that is available only as an ES module. It is bundled into the CommonJS build, because that build is for
+ * loaders that cannot `require` ES modules.
+ */
 const ONLY_MODULE = 'jose'
 
-/** Maps the directory of each workspace package that a dependency supplies to its import specifier. */
+/**
+ * The workspace packages that are imported from a dependency instead of being bundled. Maps each package's directory
+ * name to its import specifier.
+ */
 type Provided = ReadonlyMap<string, string>
-/** Source files, by their path in `dist` without its extension. */
+/** The bundler's entry points. Maps each output path in `dist`, without the extension, to the source file. */
 type Input = Readonly<Record<string, string>>
 
 interface InternalEntry {
@@ -83,8 +90,8 @@ export class PackageBuilder {
   }
 
   /**
-   * Writes the `millrace` package. It bundles all the workspace packages that it needs, so it can be installed from
-   * git.
+   * Writes the `millrace` package. All required workspace packages are bundled in, so that `millrace` can be installed
+   * from git.
    */
   async millrace(target: string): Promise<void> {
     const entries = exportedPackages(readManifest(this.root)).map((name) => `${name}/index`)
@@ -253,8 +260,8 @@ export class PackageBuilder {
       transform: { target: 'node22' },
       // Modules have no side effects, so unused ones can be dropped.
       treeshake: { moduleSideEffects: false },
-      // Disable two warnings: timings depend on machine load, and one package may statically import what another loads
-      // lazily.
+      // Disable two unhelpful warnings. Slow bundler timings only reflect machine load. An "ineffective" dynamic import
+      // is expected when one package statically imports a module that another package loads lazily.
       checks: { bundlerTimings: false, ineffectiveDynamicImport: false },
       plugins: [
         lazyPackages(this.root),
@@ -264,8 +271,8 @@ export class PackageBuilder {
         { name: 'workspace', resolveId },
       ],
     })
-    // No source maps are needed, because the output keeps its names and labels each source file. JSDoc is dropped,
-    // because editors read it from the declarations.
+    // No source maps are needed, because the output keeps the original identifiers and marks where each source file
+    // begins. JSDoc is dropped, because editors read it from the declaration files.
     const { output } = await bundle.write({ ...options, comments: { jsdoc: false } })
     await bundle.close()
     return output.filter((file) => file.type === 'chunk')
@@ -323,8 +330,8 @@ export class PackageBuilder {
   }
 
   /**
-   * Returns the version range of dependency `name` for package `of`. A third-party range comes from the root manifest,
-   * or else from the package's own.
+   * Returns the version range with which package `of` depends on `name`. For a third-party dependency, the root
+   * manifest takes precedence over the manifest of `of`.
    */
   private version(name: string, of: string): string {
     const directory = workspaceName(name)
@@ -350,7 +357,8 @@ export class PackageBuilder {
 /** The specifiers that bundled code loads from outside its package. */
 function externalImports(chunks: readonly OutputChunk[]): string[] {
   const written = new Set([S3_BUNDLE, ...chunks.map(({ fileName }) => fileName)])
-  // The bundler also lists imports that it has removed, so check that they still appear in the code.
+  // The bundler's list includes imports that were optimized away, so keep only the imports that still appear in the
+  // code.
   const left = chunks.flatMap(({ imports, dynamicImports, code }) =>
     [...imports, ...dynamicImports].filter((name) => !written.has(name) && code.includes(`"${name}"`)),
   )

@@ -6,7 +6,10 @@ function repositoryUrl({ GITHUB_SERVER_URL: server, GITHUB_REPOSITORY: name }: N
   return server && name ? `${server}/${name}` : null
 }
 
-/** The fields for the manifest of the package in `directory`. npm accepts provenance only with `repository`. */
+/**
+ * Returns the repository links for the manifest of the package in `directory`. npm requires the `repository` field to
+ * publish with provenance.
+ */
 export function repositoryFields(directory: string, env = process.env): object {
   const url = repositoryUrl(env)
   if (url === null) return {}

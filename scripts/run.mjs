@@ -1,6 +1,8 @@
-// `node scripts/run.mjs FILE ARGS` runs `node FILE ARGS` on a machine that may have only Node 20 and npm. It first
-// installs whatever is missing (a newer Node, pnpm and the dependencies), so it cannot have dependencies itself.
+// `node scripts/run.mjs FILE ARGS` runs `node FILE ARGS` on a machine that may have only Node 20 and npm.
 // `node scripts/run.mjs pnpm ARGS` runs the project's version of pnpm.
+//
+// This script first installs whatever is missing: a newer Node, pnpm and the dependencies. The script itself therefore
+// cannot import any dependency.
 import { spawn, spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -14,7 +16,7 @@ const root = dirname(dirname(fileURLToPath(import.meta.url)))
 const tools = join(root, '.tools')
 const isWindows = process.platform === 'win32'
 const PNPM = /@([^+]+)/.exec(readManifest(root).packageManager)[1]
-/** The oldest Node that can run the sources directly, because they contain `using` declarations. */
+/** The oldest Node version that can run the sources directly. Older versions do not support `using` declarations. */
 const NODE_MAJOR = 24
 const LOCK_TIMEOUT_MS = 30 * 60_000
 /** The file that records the lockfile hash of the last completed install. */
@@ -72,7 +74,10 @@ function onPath(program) {
   return isWindows ? [process.env.comspec ?? 'cmd.exe', '/d', '/c', program] : [program]
 }
 
-/** Returns the directory of a package in .tools. npm lists it in the manifest only when the download is complete. */
+/**
+ * Returns the directory of a package in .tools, or null if the package is not fully installed. Checking the manifest
+ * rules out partial downloads, because npm lists a package there only after the download completes.
+ */
 function findTool(name) {
   const directory = join(tools, 'node_modules', name)
   return readManifest(tools).dependencies?.[name] !== undefined && existsSync(directory) ? directory : null
@@ -145,7 +150,7 @@ function isRunning(pid) {
 
 /**
  * Acquires the install lock, and returns a function that releases it. Each process writes a file named after its PID,
- * and holds the lock if no other live process has such a file. A killed process therefore blocks nobody.
+ * and holds the lock if no other live process has such a file. A killed process therefore leaves no stale lock.
  */
 async function lock() {
   const directory = join(tools, 'locks')
@@ -170,8 +175,8 @@ async function lock() {
 }
 
 /**
- * Returns the result of `find`. If it finds nothing, calls `install` first, unless another process completes the
- * installation meanwhile.
+ * Returns the result of `find`, installing the tool first if it is missing. `install` is skipped if another process
+ * installs the tool while this process waits for the lock.
  */
 async function provide(find, install) {
   const found = find()
@@ -199,7 +204,8 @@ function run(node, [file, ...args]) {
   // Windows the console sends every signal to both, and `kill` would prevent a clean shutdown.
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGBREAK'])
     process.on(signal, () => isWindows || (signal === 'SIGINT' && isatty(0)) || child.kill(signal))
-  // Stop the child if our parent exits. npm signals only its shell, which exits without forwarding the signal.
+  // Stop the child if this script's parent exits. npm sends signals only to the shell that runs this script, and that
+  // shell exits without forwarding them.
   const parent = process.ppid
   if (process.env.npm_lifecycle_event !== undefined)
     setInterval(() => process.ppid === parent || child.kill('SIGTERM'), 500).unref()

@@ -1,6 +1,6 @@
-// Bundles the S3 layer and the parts of the AWS SDK that it needs into one file, for packages that contain a node. The
-// full SDK would be a fifth of the install size, and few nodes use it. Packages that use the SDK directly keep it as a
-// dependency.
+// Bundles the S3 client and the required parts of the AWS SDK into one file, for the packages that can run a Millrace
+// node. Depending on the full SDK would make up a fifth of the install size, although few nodes use S3. Packages that
+// call the SDK directly keep the SDK as a regular dependency.
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type Plugin, rolldown } from 'rolldown'

@@ -37,7 +37,10 @@ export function libraryExport(name: string, entry = 'index'): Conditions {
   return { 'module-sync': file, module: file, bun: file, require: `./dist/${name}/${entry}.cjs`, default: file }
 }
 
-/** The entry of a library in `typesVersions`. TypeScript 5 with `module: commonjs` reads that instead of `exports`. */
+/**
+ * Returns a library's `typesVersions` entry. With `module: commonjs`, TypeScript 5 reads `typesVersions` instead of
+ * `exports`.
+ */
 export function libraryTypes(name: string, entry = 'index'): readonly string[] {
   return [`./dist/${name}/${entry}.d.ts`]
 }
@@ -49,14 +52,17 @@ export function entryOf(specifier: string): string {
 }
 
 /**
- * Returns the source entry that is published as `entry`. `connect` differs, because its `index.ts` also exports the
- * worker.
+ * Returns the source module that is published as `entry`. The two are the same except in `connect`, which publishes
+ * `public.ts` because its `index.ts` also exports the worker.
  */
 export function publicEntry(entry: string): string {
   return entry === 'connect/index' ? 'connect/public' : entry
 }
 
-/** Rewrites a workspace specifier for a published package. `provided` lists the packages that a dependency supplies. */
+/**
+ * Rewrites an import of a workspace package for use in a published package. `provided` has the new specifier of each
+ * workspace package that comes from a dependency.
+ */
 export function installedSpecifier(specifier: string, provided: ReadonlyMap<string, string>): string {
   return specifier.replace(/^@millrace\/([^/]+)/, (whole, name: string) => provided.get(name) ?? whole)
 }

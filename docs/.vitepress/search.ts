@@ -17,11 +17,13 @@ export function addRowAnchors(markdown: MarkdownRenderer): void {
 }
 
 export const search: DefaultTheme.LocalSearchOptions = {
-  // VitePress indexes sections, so each row with an anchor is appended as a section of its own.
+  // VitePress indexes a page by section. To make table rows searchable, append each row that has an anchor as a
+  // separate section.
   _render(source, env, markdown) {
     // Pages that show a source file are not indexed.
     if (/\.\w+\.md$/.test(env.relativePath)) return ''
-    // Code blocks lose their language here, because highlighting is slow and the index does not need it.
+    // Strip the language tags from code blocks. This skips syntax highlighting, which is slow and of no use to the
+    // index.
     const html = markdown.render(source.replaceAll(/^```\w+/gm, '```'), env)
     const rows = Array.from(
       html.matchAll(/<tr id="row-(.+?)">(.*?)<\/tr>/gs),

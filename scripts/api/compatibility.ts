@@ -54,7 +54,8 @@ function lostMembers(old: Report, now: Report): string[] {
   return [...old.items.values()].flatMap((item) => {
     const current = counterpart(now, item)
     if (current === undefined) return []
-    // The member may have moved to a base type, or its inline type may have become a named declaration.
+    // Before reporting a member as removed, look for it in the types that the declaration newly refers to. The member
+    // may have moved to a base type, or from an inline type to a named type.
     const known = new Set(targets(old, item).map(({ name }) => name))
     const holders = new Set([current])
     for (const holder of holders)
@@ -78,7 +79,8 @@ function releasedProgram(packageName: string, old: Report, now: Report): Use[] {
     const { name, directions } = item
     const line = (code: string): Use => ({ subject: name, code })
     const current = counterpart(now, item)
-    // An unexported type may be renamed. In that case it is compared through the declarations that use it.
+    // Renaming an unexported type is allowed. If the old name is gone, keep the released definition, so that the type
+    // is still checked indirectly through the declarations that use it.
     if (current === undefined && !now.exports.has(name)) return old.statements(item).map(line)
     const imported = line(`import { ${name} } from './${packageName}.js'`)
     if (current !== undefined && now.statements(current).join() === old.statements(item).join()) return [imported]

@@ -23,7 +23,9 @@ const ENTRY_POINTS = new Set([
 /** Types that mirror other libraries and need no docs here: OpenTelemetry's module and kafkajs's broker. */
 const FOREIGN_TYPES = /\/open-telemetry\.ts |\/kafkajs\/\S+ (?:Broker|BrokerMetadata|ProduceRequest|FetchRequest)$/
 
-/** Returns a message for each problem, which begins with the path of its source file. */
+/**
+ * Returns a message for each missing or inadequate doc comment. Each message begins with the path of the source file.
+ */
 export function findUndocumented(report: Report): string[] {
   return [...report.items.values()].flatMap((item) => {
     const { name, module, statements } = item.declaration
@@ -60,7 +62,8 @@ function needsComment({ name, directions }: Item, { node, path, isReversed }: Pu
 
 function findProblem(path: string, comments: ReadonlyMap<string, string>): string | null {
   const comment = comments.get(path) ?? ''
-  // An inline option needs no comment if its method's comment mentions it.
+  // An option that is declared inline in a method's signature needs no comment of its own if the method's doc comment
+  // mentions the option.
   const [, method = '', option] = /^(.+\..+)\.(.+)$/.exec(path) ?? []
   if (comment === '') return comments.get(method)?.includes(`\`${option}\``) ? null : 'has no doc comment'
   if (/^(?:Default|By default|In (?:milli)?seconds)\b/.test(comment))

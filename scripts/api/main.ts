@@ -1,5 +1,5 @@
-// `npm run api` checks the public API of the published packages. The released API is compiled from the history of the
-// repository, so rewriting the reports cannot hide a break.
+// `npm run api` checks the public API of the published packages. The released API is compiled from the git history, so
+// editing the checked-in API reports cannot hide a breaking change.
 import { execFileSync } from 'node:child_process'
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'

@@ -3,8 +3,8 @@ import { posix } from 'node:path'
 import { declaredName, nameOf, type Node, parse } from './syntax.ts'
 
 /**
- * The statements that declare one name in a file. There are several for overloads, or if a type and a value share the
- * name.
+ * The statements that declare one name in a file. A name has several statements if it is overloaded, or if it names
+ * both a type and a value.
  */
 export interface Declaration {
   readonly name: string

@@ -6,8 +6,8 @@ import { COMPILER } from './compatibility.ts'
 import { createReports, type Report } from './report.ts'
 
 /**
- * The packages whose types other packages use. Their reports are built first, so that later reports can import from
- * them.
+ * The packages whose types are used by other packages. Their API reports are built first, so that the other reports can
+ * import those types.
  */
 const FOUNDATIONS = ['client', 'registry', 'connect', 'streams']
 

@@ -1,5 +1,6 @@
-// Generates code that uses a declaration as it was released. Other type names in that code refer to the current types,
-// so each change is reported only once, at the declaration that changed.
+// Generates code that uses a declaration according to its released signature. Any other types in that signature resolve
+// to their current definitions. A changed type is therefore reported only once, and not again for every declaration
+// that mentions it.
 import type { ESTree } from 'rolldown/utils'
 import type { Direction } from './report.ts'
 import { isMember, type Member, nameOf, type Node, parse } from './syntax.ts'
@@ -72,7 +73,8 @@ export class ReleasedUses {
   }
 
   /**
-   * Generates a function with the released signature that calls the current one, with and without optional arguments.
+   * Generates a wrapper that has the released signature and calls the current function, once with and once without the
+   * optional arguments.
    */
   private call(callee: string, { params, typeParameters, returnType }: Signature): string {
     const parameters = (params as readonly (ESTree.FormalParameter | ESTree.FormalParameterRest)[]).map(

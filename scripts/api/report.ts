@@ -3,7 +3,10 @@ import { type Declaration, type Export, type Import, Modules, type Workspace } f
 import { type Surface, surfaceOf } from './surface.ts'
 import { declaredName, declaresValue, type Node, unwrap } from './syntax.ts'
 
-/** Whether users pass values of a type to the package, or receive them from it. */
+/**
+ * The direction in which values of a type flow: `input` if users pass them to the package, and `output` if the package
+ * returns them to users.
+ */
 export type Direction = 'input' | 'output'
 
 export interface Item {

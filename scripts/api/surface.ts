@@ -1,4 +1,5 @@
-// Finds what users can see of a declaration: its public members, and the other declarations that those refer to.
+// Finds the user-visible surface of a declaration: its public members, and the other declarations that those members
+// refer to.
 import { type Declaration, type Import, Module } from './modules.ts'
 import { children, isMember, type Member, nameOf, type Node, unwrap } from './syntax.ts'
 
@@ -9,7 +10,10 @@ export interface Reference {
   readonly target: Declaration | Import
   /** The name as written in the referencing file. */
   readonly localName: string
-  /** Whether input and output are swapped at this position, as they are in a function's parameters. */
+  /**
+   * Whether values at this position flow in the opposite direction to the enclosing type. For example, if users receive
+   * a function, they supply its parameters.
+   */
   readonly isReversed: boolean
 }
 
@@ -31,17 +35,17 @@ export interface Surface {
 /** The AST fields that hold the name of another declaration. */
 const NAME_FIELDS = new Set(['typeName', 'exprName', 'expression', 'superClass', 'qualifier'])
 /**
- * Matches the internals of a node and of a compiled streams topology. Tests can reach them, but they are not public
- * API.
+ * Matches the source paths of server internals and of the compiled streams topology. Tests can reach these types, but
+ * they are not public API.
  */
 const INTERNALS =
   /^packages\/(?:cluster|node\/server|core\/base\/src\/world|sdk\/streams\/src\/graph\/(?:node|topology))\b/
 const SETTING = /^\{(?=.*\bdoc: )[^{]*?\btype: ['"]([A-Z]+)['"];/s
 
 /**
- * Returns the public surface of a declaration, or null if it is in `INTERNALS`. Omits private, protected and
- * `@internal` members. Also omits constructors that users cannot call because they take an instance of an unexported
- * class.
+ * Returns the public surface of a declaration, or null if the declaration matches `INTERNALS`. Omits private, protected
+ * and `@internal` members. Also omits any constructor that needs an instance of an unexported class, because users
+ * cannot call such a constructor.
  */
 export function surfaceOf(declaration: Declaration, exported: ReadonlySet<Declaration>): Surface | null {
   if (INTERNALS.test(declaration.module.path) && !exported.has(declaration)) return null

@@ -1,5 +1,5 @@
-// Mutation testing with Stryker; see docs/internals/testing.md. Stryker is installed on demand, because CI does not run
-// it.
+// Runs mutation tests with Stryker; see docs/internals/testing.md. Stryker is installed on demand, because CI does not
+// need it.
 import { execSync, spawnSync } from 'node:child_process'
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'

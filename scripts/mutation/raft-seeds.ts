@@ -1,4 +1,5 @@
-// A small subset of the simulation seeds of `npm test`, because every surviving mutant has to run them all.
+// The Raft simulation seeds for mutation testing. This is only a small subset of the seeds of `npm test`, because every
+// seed is run for every surviving mutant.
 import { expect, it } from 'vitest'
 import { RaftSimulation } from '../../packages/verify/sim/src/cores/raft/raft-simulation.ts'
 

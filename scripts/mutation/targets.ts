@@ -3,8 +3,8 @@ export interface Target {
   /** The source files to mutate. `!` excludes files. */
   readonly mutate: readonly string[]
   /**
-   * The test files. They should take about a second in total, because a surviving mutant runs every test that covers
-   * it.
+   * The test files. Together they should take only about a second, because all tests that cover a mutant are run unless
+   * one of them kills the mutant.
    */
   readonly tests: readonly string[]
 }

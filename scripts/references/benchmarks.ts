@@ -1,6 +1,6 @@
 // Generates the benchmark tables and charts from saved results. The table for NAME.json is inserted between the markers
-// `<!--results:NAME-->` and `<!--/results-->`. A result file holds the table's rows, or raw benchmark output if it has
-// a converter in `DERIVED`.
+// `<!--results:NAME-->` and `<!--/results-->`. A result file normally holds the table's rows. If `DERIVED` has a
+// converter for the file, the file holds raw benchmark output instead.
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Measurement } from '../../test-e2e/src/bench/nexmark/measure.ts'
@@ -21,7 +21,10 @@ const DERIVED: Readonly<Record<string, () => Table>> = {
   headline,
 }
 
-/** The rows of the README's summary table, as [title, result name, start of the row to copy from that result]. */
+/**
+ * The rows of the README's summary table. Each entry has the row's title, the name of a benchmark result, and a prefix
+ * that selects the row to copy from that result.
+ */
 const HEADLINE: readonly (readonly [title: string, result: string, row: string])[] = [
   ['Records/s of 1 KB, default batches', 'default-batches', '1 KB'],
   ['Records/s with lz4 and TLS', 'kafka-producers', 'lz4'],

@@ -82,8 +82,8 @@ function section(command: Command, path: readonly string[], common: ReadonlyMap<
 }
 
 /**
- * Returns the text that follows a command's help. Commander has no getter for it, so this prints the help without its
- * generated part.
+ * Returns the custom text that follows a command's help. Commander has no getter for that text, so this function
+ * captures the help output with the generated part suppressed.
  */
 function textAfterHelp(command: Command): string {
   let text = ''

@@ -45,7 +45,8 @@ function definition(declared: Declaration, source: string): string[] {
     return block(`enum ${declared.name}`, values)
   }
   if ('cases' in declared) {
-    // If a case declares its message inline, the comment goes on the message rather than on the case.
+    // The pattern matches only `oneof` cases that refer to a message by name. If a case declares its message inline,
+    // the source comment is copied to the message instead of the case.
     const cases = Object.entries(declared.cases).flatMap(([kind, [tag, { name }]]) =>
       member(String.raw`\b${kind}: \[${tag}, ${name}\]`, `${name} ${snakeCase(kind)} = ${tag};`),
     )

@@ -7,7 +7,10 @@ import { code, GENERATED_NOTICE, page, sentence, table } from './markdown.ts'
 
 /** The settings that Apache Kafka's own classes declare. A line begins with the scope and the name. */
 const KAFKA_SETTINGS = 'packages/core/settings/test/kafka-settings.txt'
-/** Settings that Kafka also supports, but that are missing from `KAFKA_SETTINGS` because it declares them elsewhere. */
+/**
+ * Settings that Kafka supports although they are not in `KAFKA_SETTINGS`. Kafka declares them outside the classes from
+ * which that list was taken.
+ */
 const UNDECLARED_IN_KAFKA = /^(?:allow\.everyone\.if\.no\.acl\.found|super\.users|\w+\.replication\.throttled\.rate)$/
 const UNITS: readonly (readonly [suffix: RegExp, sizes: Readonly<Record<string, number>>])[] = [
   [/\.ms$/, { d: 86_400_000, h: 3_600_000, min: 60_000, s: 1000 }],
@@ -79,7 +82,9 @@ function withoutEffect(keys: readonly ConfigKey[]): string {
   )
 }
 
-/** Formats a default value, adding a larger unit if the value is an exact multiple of it. */
+/**
+ * Formats a default value. If the value is a whole number of a larger unit, appends that form, as in `60000` (1 min).
+ */
 function formatDefault({ name, default: text }: ConfigKey): string {
   if (text === null || text === '') return text === null ? 'none' : 'empty'
   const value = Number(text)

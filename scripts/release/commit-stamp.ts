@@ -2,7 +2,7 @@ import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import type { Plugin } from 'rolldown'
 
-/** Writes the commit into the bundled code, which exports it as `COMMIT`. */
+/** A bundler plugin that embeds the git commit hash in the code, where it is exported as `COMMIT`. */
 export function commitStamp(root: string): Plugin {
   return {
     name: 'commit-stamp',
@@ -14,7 +14,8 @@ export function commitStamp(root: string): Plugin {
 }
 
 /**
- * Returns the commit being built. SOURCE_COMMIT supplies it where it cannot be detected, as in a Docker build context.
+ * Returns the commit being built. If the commit cannot be detected, as in a Docker build context, falls back to the
+ * SOURCE_COMMIT environment variable.
  */
 async function findCommit(root: string): Promise<string> {
   const finder = pathToFileURL(join(root, 'packages/cli/src/source-commit.js')).href

@@ -48,7 +48,10 @@ async function selectParts(): Promise<readonly [string, Part][]> {
   return parts
 }
 
-/** Checks that the working tree matches its commit and version, and returns the commit. */
+/**
+ * Checks that the working tree has no uncommitted changes and that all copies of the version number agree. Returns the
+ * commit.
+ */
 async function checkSources(): Promise<string> {
   if (!existsSync(join(ROOT, '.git'))) refuse('These sources have no repository. Make the release in a clone.')
   const changes = values['allow-dirty'] ? '' : await run('git', 'status', '--short')

@@ -41,7 +41,8 @@ function sortByDependencies(tarballs: readonly Tarball[]): readonly Tarball[] {
 }
 
 function npm(...args: readonly string[]): SpawnSyncReturns<string> {
-  // Also set the scope's registry, because a user's own setting for it would override --registry.
+  // Also set the registry for the `@millrace` scope, because a scoped registry in the user's npm config would override
+  // --registry.
   const options = [`--registry=${values.registry}`, `--@millrace:registry=${values.registry}`, '--loglevel=error']
   return spawnSync('npm', [...args, ...options], { encoding: 'utf8' })
 }
@@ -59,7 +60,7 @@ function publish({ name, version, path }: Tarball): boolean {
   return process.exit(1)
 }
 
-// Validate the URL, because npm would silently fall back to its default registry.
+// Validate the registry URL. Given an invalid URL, npm would silently fall back to its default registry.
 if (positionals.length !== 1 || !/^https?:$/.test(URL.parse(values.registry ?? '')?.protocol ?? '')) refuse(USAGE)
 const directory = resolve(...positionals)
 const files = globSync('millrace-*.tgz', { cwd: directory }).toSorted()

@@ -12,16 +12,19 @@ const COPIES: Readonly<Record<string, RegExp>> = {
 }
 
 /**
- * Returns the version under which a package is published. `@millrace/kafkajs` needs a 2.x version, because it is
- * installed as `kafkajs`, and tracers and peer dependencies accept only that range. For example, 0.2.1 becomes 2.4.1,
- * and 1.0.0 becomes 2.102.0.
+ * Returns the version under which a package is published. Only `@millrace/kafkajs` gets a different version: it is
+ * installed under the name `kafkajs`, for which tracing libraries and peer dependencies accept only 2.x. For example,
+ * 0.2.1 becomes 2.4.1, and 1.0.0 becomes 2.102.0.
  */
 export function packageVersion(name: string, version: string): string {
   if (name !== 'kafkajs') return version
   return version.replace(/^(\d+)\.(\d+)/, (_, major, minor) => `2.${100 * Number(major) + Number(minor) + 2}`)
 }
 
-/** Returns the corrected text of each file whose copy differs from the root's version, by its path from the root. */
+/**
+ * Finds the files whose copy of the version number differs from the root package.json. Returns the corrected text of
+ * each file, keyed by its root-relative path.
+ */
 export function findStaleCopies(root: string): ReadonlyMap<string, string> {
   const { version } = readManifest(root)
   const stale = new Map<string, string>()

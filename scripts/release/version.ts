@@ -1,4 +1,4 @@
-// `npm version` runs this program after it has changed the root's package.json, and before it commits.
+// A hook that `npm version` runs between updating the root package.json and creating the commit.
 import { execFileSync } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { parseOptions, refuse } from '../tests/options.ts'
 
 /**
- * The exit code with which a setup script reports that it cannot run on this machine. Its last output line says why.
+ * The exit code of a setup script that cannot run on this machine. The script's last line of output gives the reason.
  */
 const UNAVAILABLE = 3
 

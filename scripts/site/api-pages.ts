@@ -1,4 +1,5 @@
-// The API reference has a page for each published package, with the signatures of its report and their doc comments.
+// Generates the API reference. Each published package gets a page with the signatures from its API report and their doc
+// comments.
 import type { Declaration, Import, Module } from '../api/modules.ts'
 import type { Item, Report } from '../api/report.ts'
 import type { Node } from '../api/syntax.ts'

@@ -18,7 +18,10 @@ npm run docs -- build   builds the site in docs/.vitepress/dist, and checks its 
 
 The first run installs VitePress in docs/.vitepress. Restart the server to update the sidebar, search and API pages.`
 
-/** The functions of VitePress that are used here. Its own types are missing until it is installed. */
+/**
+ * The VitePress functions that this script uses. They are declared here because VitePress is installed on demand, so
+ * its type declarations may be missing.
+ */
 interface VitePress {
   build(root: string): Promise<void>
   createServer(root: string, options: { port: number }): Promise<{ listen(): Promise<void>; printUrls(): void }>
@@ -46,7 +49,10 @@ function writePage(path: string, content: string | Buffer): void {
   writeFileSync(file, content)
 }
 
-/** Adds a file and everything that it links to, and writes its page again whenever the file changes. */
+/**
+ * Adds a file to the site, along with every file that it links to. While the site is being served, a page is
+ * regenerated whenever its file changes.
+ */
 function addFile(file: string): void {
   if (added.has(file)) return
   added.add(file)

@@ -1,5 +1,5 @@
-// Turns files of the repository into pages of the site. The site contains every file that the manual links to, so it
-// does not depend on where the repository is hosted.
+// Turns repository files into pages of the documentation site. Every file that the manual links to is included, so the
+// links work regardless of where the repository is hosted.
 import { readFileSync, statSync } from 'node:fs'
 import { join, posix } from 'node:path'
 import { ROOT } from '../workspace.ts'
@@ -42,7 +42,7 @@ export function readPage(file: string): { content: string | Buffer; linked: stri
       const target = posix.join(posix.dirname(file), link)
       const stats = statSync(join(ROOT, target), { throwIfNoEntry: false })
       if (stats?.isDirectory()) return `${text} (\`${target}\` in the repository)`
-      // A link to a missing file stays in the page, so that the build reports it.
+      // If the target is missing, keep the link anyway, so that the site build reports a dead link.
       if (stats !== undefined) linked.push(target)
       return `[${text}](${sitePath(target)}${anchor ?? ''})`
     })

@@ -1,4 +1,5 @@
-// `npm run hunt` searches for bugs with fresh seeds until it finds one. Add a test with the seed of each bug it finds.
+// `npm run hunt` tries fresh seeds until it finds a bug. For each bug found, add a regression test with the failing
+// seed.
 import { spawn } from 'node:child_process'
 import { randomInt } from 'node:crypto'
 import { once } from 'node:events'
@@ -48,7 +49,7 @@ interface Result {
   readonly reason?: string
 }
 
-/** Runs a search in a process group of its own, so that stopping it stops its workers, too. */
+/** Runs a search in a separate process group, so that its worker processes can be stopped along with it. */
 async function run(search: Search, shareSeconds: number): Promise<Result> {
   const { name, unavailable, seconds } = search
   if (unavailable !== undefined) return { name, outcome: 'skipped', seconds: 0, reason: unavailable }

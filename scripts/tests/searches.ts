@@ -16,8 +16,8 @@ export interface Search {
   readonly args: (seconds: number) => readonly string[]
   readonly env?: Readonly<Record<string, string>>
   /**
-   * How long the search runs per round. If unset, the search is killed when its share of the time is up, so it must
-   * exit on its first failure.
+   * How long the search runs per round. If unset, the search runs until it is killed at the end of its time slot. Such
+   * a search must exit on its first failure, or the failure would go unnoticed.
    */
   readonly seconds?: number
   /** Set if the search uses planted bugs and fixed seeds, so that running it again finds nothing new. */
@@ -45,8 +45,8 @@ const PLANTED_FILES = TEST_FILES.filter((path) => path.endsWith('.planted.test.t
 const RANDOM_FILES = TEST_FILES.filter((path) => !PLANTED_FILES.includes(path) && isRandom(path))
 
 /**
- * The test files that also run against clusters with TLS, SASL and ACLs, each with the name that selects it. The
- * client's OpenTelemetry test counts as `client`, although it lives in the `testing` package.
+ * The test files that also run against clusters with TLS, SASL and ACLs. `part` is the name that selects the file on
+ * the command line. The client's OpenTelemetry test counts as `client`, although it lives in the `testing` package.
  */
 const SECURED_FILES = TEST_FILES.filter(
   (path) => !PLANTED_FILES.includes(path) && (HAS_SERVERS || !/[/\\]e2e[/\\]/.test(path)),
@@ -57,8 +57,8 @@ const SECURED_FILES = TEST_FILES.filter(
 })
 
 /**
- * Returns the names that select a random test file: its package, plus an extra name for connector round trips, SQL
- * comparisons with PostgreSQL and random DDL.
+ * Returns the names that select a randomized test file on the command line. Every file is selected by its package name.
+ * Connector round trips, SQL comparisons with PostgreSQL and random DDL tests have a second name too.
  */
 function randomParts(path: string): readonly string[] {
   if (path.endsWith('postgres-queries.test.ts')) return [owningPackage(path), 'sql']
@@ -66,7 +66,7 @@ function randomParts(path: string): readonly string[] {
   return /connect.*round-trips/.test(path) ? [owningPackage(path), 'round-trips'] : [owningPackage(path)]
 }
 
-/** Returns one round of the searches selected by `parts`, or of all searches if it is empty. */
+/** Returns the searches for one round. `parts` selects them by name, and an empty list selects all searches. */
 export function searchesFor(parts: readonly string[], seed: number): readonly Search[] {
   const isChosen = (...names: readonly string[]): boolean =>
     parts.length === 0 || names.some((name) => parts.includes(name))

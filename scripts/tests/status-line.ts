@@ -7,7 +7,7 @@ const LOG_INTERVAL_MS = 30_000
  * Shows what is running. A terminal gets one line that is updated in place; a log gets new lines at growing intervals.
  */
 export class StatusLine implements Disposable {
-  /** A stream for other output, which keeps it from mixing with the status line. */
+  /** Write all other output to this stream, so that the output does not mix with the status line. */
   readonly output: Writable
   private readonly stream: NodeJS.WriteStream
   private readonly started = performance.now()

@@ -63,7 +63,10 @@ class FailuresOnly extends MinimalReporter {
   override reportTestSummary(): void {}
 }
 
-/** Resolves when all files have run. A run without a test file fails, and so does one with an unhandled error. */
+/**
+ * Runs the test suites, and resolves when all files have finished. The run also counts as failed if no test file
+ * matched or an error went unhandled.
+ */
 export async function runSuites(options: SuitesOptions): Promise<SuitesResult> {
   const started = performance.now()
   const files: FileResult[] = []

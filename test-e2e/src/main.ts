@@ -1,10 +1,10 @@
-// `npm run e2e -- NAME` runs the program in the directory with this name, or a suite of tests. Without a name it lists
-// the programs, with the comment at the top of each `main.ts`.
+// `npm run e2e -- NAME` runs the program in the directory NAME, or the test suite NAME. Without a name, the command
+// lists the programs, using the comment at the top of each `main.ts` as the description.
 import { globSync, readFileSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 
-/** The subdirectories with programs. `harness` has only the code that they share. */
+/** The subdirectories that contain programs. `harness` is not listed, because it holds only shared code. */
 const GROUPS = {
   faults: 'correctness while processes, disks and networks fail',
   compat: 'compatibility with Apache Kafka, its ecosystem and other platforms',

@@ -83,7 +83,8 @@ export class Shop {
   }
 
   /**
-   * Starts one service, or all. A service that exits is restarted, and reads its source and its properties file again.
+   * Starts the given service, or all services. A service that exits is restarted, which reloads its source code and
+   * properties file.
    */
   start(service?: Service): void {
     for (const program of this.#select(service)) program.start()
@@ -122,7 +123,8 @@ export class Shop {
       for (;;) {
         let verdict = await this.#judge(amend)
         await sleep(1000)
-        // A total that ends up too high is briefly correct while it grows, so check twice before reporting success.
+        // Check twice before reporting success. A total that is still growing can match the expected value for a moment
+        // and then exceed it.
         if (verdict.problems.length === 0) verdict = await this.#judge(amend)
         if (verdict.problems.length === 0 || Date.now() > deadline) return verdict
         onWaiting?.(verdict.problems)

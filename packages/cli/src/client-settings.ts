@@ -39,8 +39,8 @@ export function givenSettings(commandConfig: string | undefined): Readonly<Recor
 }
 
 /**
- * Detects a misspelled `bootstrap.servers` key or a file in the wrong format. Otherwise the command would silently fall
- * back to the local cluster.
+ * Throws if a key looks like a misspelled `bootstrap.servers`, or if the file looks like JSON. Without this check, the
+ * command would silently fall back to the local cluster.
  */
 function checkOtherNames(keys: readonly string[], commandConfig = 'the environment'): void {
   const isOther = (key: string): boolean => key !== 'bootstrap.servers' && nearestName(key, ADDRESSES) !== null

@@ -28,7 +28,7 @@ async function configuredVoters(admin: Admin, brokers: readonly number[]): Promi
   return Array.from(voters.matchAll(/(\d+)@/g), ([, id]) => Number(id))
 }
 
-/** Runs `use` with its own connections, so that a node that hangs does not delay the requests for the others. */
+/** Runs `use` with a separate admin client, so that a request to a hung node does not delay requests to other nodes. */
 export async function withOwnAdmin<T>(connection: ConnectionSettings, use: (admin: Admin) => Promise<T>): Promise<T> {
   const client = createClient({ clientId: 'millrace-cli', ...NODE_LIMITS, ...connection })
   try {

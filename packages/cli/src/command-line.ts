@@ -47,7 +47,10 @@ export async function runCommandLine(argv: readonly string[]): Promise<void> {
   }
 }
 
-/** All commands with their options. The command reference of the manual is generated from them. */
+/**
+ * Builds the program with all its commands and options. The manual's command reference is generated from these
+ * definitions.
+ */
 export function createProgram(): Command {
   const program = new Program('millrace')
     .description('Event streaming platform: an ordered, replicated log that implements the Kafka protocol.')

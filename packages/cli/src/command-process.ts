@@ -3,7 +3,10 @@ import type { Readable, Writable } from 'node:stream'
 
 type Output = Writable & { readonly isTTY: boolean; readonly columns: number }
 
-/** The subset of `process` that commands use. Server commands need a real process, and use `process` directly. */
+/**
+ * The subset of `process` that commands use, which tests can replace. Commands that run a server use the real `process`
+ * instead.
+ */
 export interface CommandProcess {
   readonly stdin: Readable & { readonly isTTY: boolean; readonly fd: number }
   readonly stdout: Output

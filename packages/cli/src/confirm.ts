@@ -15,8 +15,8 @@ interface Confirmation {
   /** The question to ask, such as `Delete topic orders?`. */
   readonly question: string
   /**
-   * Returns sentences that describe what will be lost and who uses it, or none if the change is harmless. It is not
-   * called in non-interactive runs, so scripts need no extra requests or permissions.
+   * Returns sentences that describe what will be lost and who uses it, or an empty array if the change is harmless.
+   * Called only for a prompt or a dry run, so that scripts need no extra requests or permissions.
    */
   readonly effects: () => readonly string[] | Promise<readonly string[]>
 }

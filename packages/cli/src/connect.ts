@@ -16,8 +16,8 @@ const RETRY_TIMEOUT_MS = 5_000
 const CLOSE_TIMEOUT_MS = 5_000
 
 /**
- * Runs `use` with a client and closes it afterwards. If the cluster cannot be reached the
- * error says what to do. See `watchReader` for `outlivesReader`.
+ * Runs `use` with a client, and closes the client afterwards. If the cluster is unreachable, the error includes a hint
+ * for the user. `outlivesReader` is passed to `watchReader`.
  */
 export async function withClient<T>(
   options: ClusterOptions,

@@ -14,8 +14,8 @@ export interface DeliveryOptions {
 type Delivery = ({ readonly deliverAfter: number } | { readonly deliverAt: number }) & { readonly scheduleId?: string }
 
 /**
- * Returns the fields that schedule a record, or null if no delivery option was given. A single record is always given a
- * schedule ID, so that the command can print it.
+ * Returns the fields that schedule a record, or null if no delivery option was given. When a single record is sent with
+ * `--value`, a missing schedule ID is generated here, so that the command can print it.
  */
 export function parseDelivery(options: DeliveryOptions): Delivery | null {
   const { scheduleId, value } = options

@@ -23,8 +23,8 @@ export function heapFlags(command: string | undefined): readonly string[] {
 }
 
 /**
- * The Node built-ins to load before setting the heap flags. Once the flags change, V8 rejects Node's code cache, and
- * compiling the modules costs 100 ms.
+ * The Node built-ins to load before setting the heap flags. After the flags have changed, V8 rejects Node's code cache,
+ * so loading these modules later would cost 100 ms of compilation.
  */
 export function preloadedBuiltins(command: string | undefined): readonly string[] {
   const ofClients = ['child_process', 'crypto', 'tls', 'zlib']

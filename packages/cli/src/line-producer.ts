@@ -55,7 +55,7 @@ interface Entry {
   readonly record: ProducerRecord | Error
 }
 
-/** Sends lines as records, reports the result of each in the order of the input, and counts them. */
+/** Sends input lines as records and counts them. Results are reported in input order. */
 export class LineProducer {
   private readonly producer: Producer
   private readonly options: LineProducerOptions
@@ -112,8 +112,8 @@ export class LineProducer {
   }
 
   /**
-   * Waits for all acknowledgements and prints the totals. Returns an error that describes the unwritten records, or
-   * null. `readToEnd` says whether the whole input was read.
+   * Waits for all acknowledgements and prints the totals. Returns null if all input was written, or else an error that
+   * says which records were not. `readToEnd` says whether the whole input was read.
    */
   async end(readToEnd: boolean): Promise<MillraceError | null> {
     await this.producer.flush()

@@ -5,9 +5,9 @@ import { enableCompileCache } from 'node:module'
 import { setFlagsFromString } from 'node:v8'
 
 enableCompileCache()
-// Enlarge Node's thread pool from its default of four. A hung disk can block up to 24 threads, while other disks,
-// compression and the metadata log still need the pool. The size is read on first use, so the installed command sets it
-// even earlier (`scripts/launcher.cjs`).
+// Enlarge Node's thread pool from its default of four threads. A hung disk can block up to 24 threads, and enough must
+// remain for other disks, compression and the metadata log. Node reads the size when the pool is first used, so the
+// installed command sets it even earlier, in `scripts/launcher.cjs`.
 if (process.argv[2] === 'server') process.env['UV_THREADPOOL_SIZE'] ??= '54'
 // Handle SIGHUP first, because the terminal may be closed while the other modules load.
 const { keepAfterHangup } = await import('./signals.ts')
@@ -24,6 +24,6 @@ if (['server', '--service-process'].includes(process.argv[2] ?? ''))
 if (typeof MILLRACE_COMMIT === 'undefined')
   globalThis.MILLRACE_COMMIT = (await import('./source-commit.js')).findSourceCommit()
 
-// This file is also the entry point of a node's service process, because every kind of installation includes it.
+// A node starts its service process through this file too, because this file exists in every kind of installation.
 if (process.argv[2] === '--service-process') (await import('./services/program.ts')).runServiceProcess()
 else await (await import('./command-line.ts')).runCommandLine(process.argv)

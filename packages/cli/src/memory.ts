@@ -38,15 +38,17 @@ export function memoryPerProcess(limitBytes: number | null, processes: number): 
 }
 
 /**
- * Returns the memory share of each `millrace dev` process. A single node runs in-process. Multiple nodes share the
- * limit with the command's own process and its console.
+ * Returns the memory limit for each process of `millrace dev`. A single node runs in the command's process, and gets
+ * the whole limit. With several nodes, the limit is divided into one share per node, plus one for the command and its
+ * console.
  */
 export function devShare(nodes: number): number | null {
   return nodes === 1 ? memoryLimit() : memoryPerProcess(memoryLimit(), nodes + 1)
 }
 
 /**
- * Returns the arguments that limit a node to its memory share. Without them, it would assume the whole cgroup limit.
+ * Returns the arguments that limit a node to its share of memory. Without these arguments, each node would size itself
+ * for the whole cgroup limit.
  */
 export function memoryArguments(shareBytes: number | null): MemoryArguments {
   if (shareBytes === null) return { ofNode: [], ofServer: [] }

@@ -17,7 +17,10 @@ export function sparePort(port: number): number {
   return atOffset(port, SPARE_OFFSET)
 }
 
-/** Returns the ports of the registry and the console of a local node. They leave room for 99 consecutive nodes. */
+/**
+ * Returns the registry and console ports of a local node. They are 100 and 200 away from the client port, so 99 nodes
+ * can have consecutive client ports without a conflict.
+ */
 export function servicePorts(port: number): { readonly registry: number; readonly console: number } {
   return { registry: atOffset(port, 100), console: atOffset(port, 200) }
 }

@@ -61,8 +61,8 @@ function requireLogins(read: ReadConfig): ReadConfig {
 }
 
 /**
- * The error for invalid settings. It lists all problems with their origins, and the ignored variables, which may be the
- * cause.
+ * Builds the error for invalid settings. The message lists each problem and where the setting came from. It also lists
+ * ignored environment variables, because a problem may be due to one of them not being applied.
  */
 export function invalidSettings(
   { problems, ignoredVariables = [] }: Pick<ReadConfig, 'problems'> & Partial<Pick<NodeSettings, 'ignoredVariables'>>,
@@ -97,8 +97,8 @@ function inFile(path: string): { readonly settings: readonly Property[]; readonl
 const DIRECTORY_KEYS = ['log.dirs', 'log.dir', 'metadata.log.dir']
 
 /**
- * Keeps using data directories that an earlier version created from a Latin-1 properties file. That version read the
- * file as UTF-8, so the directory names contain U+FFFD.
+ * Replaces a configured data directory with its garbled name if only the garbled directory has data. An earlier version
+ * read Latin-1 properties files as UTF-8, so it created directories with U+FFFD in place of non-ASCII characters.
  */
 function withUsedDirectories(settings: readonly Property[], file: Buffer): readonly Property[] {
   if (isUtf8(file)) return settings

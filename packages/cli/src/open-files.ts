@@ -3,12 +3,12 @@ import { LIMIT_TABLE, overrideLimits } from '@millrace/base'
 import type { NodeConfig } from '@millrace/server'
 import { parseInteger, USUAL_CONNECTIONS } from '@millrace/settings'
 
-/** Each open file uses about 2 KB of memory, mostly in the kernel, so their number is capped. */
+/** The upper bound on open segment files. Each open file uses about 2 KB of memory, mostly in the kernel. */
 const MAX_OPEN_SEGMENTS = 32_768
 
 /**
- * Raises the limit on open segments if the process has spare file descriptors. A dirty segment must be synced before it
- * is closed, so a directory with more active partitions than open files would sync constantly.
+ * Raises the limit on open segment files if the process has spare file descriptors. If a log directory has more active
+ * partitions than the limit, it must keep closing segments, and closing a dirty segment requires a sync.
  */
 export function raiseOpenFiles({ logDirs, listeners, properties }: NodeConfig): void {
   let limits: string

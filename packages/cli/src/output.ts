@@ -4,8 +4,8 @@ import { commandProcess } from './command-process.ts'
 import { withProgramName } from './program-name.ts'
 
 /**
- * Makes a name safe to print, as one line without control characters. This applies to pipes too, because `grep` or
- * `head` may pass it on to a terminal.
+ * Makes a name safe to print, as one line without control characters. Names are escaped even if the output is a pipe,
+ * because `grep` or `head` may pass them on to a terminal.
  */
 export function displayName(name: string): string {
   return terminalText(name)
@@ -26,7 +26,7 @@ export function printJson(value: unknown): void {
   commandProcess().stdout.write(`${JSON.stringify(value)}\n`)
 }
 
-/** Prints a message on standard error, so that it also appears with --json. */
+/** Prints a message on standard error, where it cannot interfere with --json output. */
 export function note(text: string): void {
   printError(`${withProgramName(text)}\n`)
 }
@@ -115,8 +115,8 @@ export function wrapText(text: string, maxWidth: number, signs = [' ', ',', '/',
 }
 
 /**
- * A table column with a minimum width, which is optional for the last column. With `grows`, it widens to fit its
- * longest cell.
+ * A table column. `width` is the minimum width, and may be omitted for the last column. With `grows`, the column widens
+ * to fit its longest cell.
  */
 export interface Column {
   readonly title: string
@@ -145,7 +145,10 @@ export function kafkaLines(
   return lines.some((line) => line.trimEnd().length > maxWidth) ? tableLines(titles, cells, maxWidth) : lines
 }
 
-/** Draws a box around lines of text. A line that is too long for the terminal wraps, indented to its second column. */
+/**
+ * Draws a box around lines of text. A line that is too long for the terminal is wrapped. If the line has a label and a
+ * value, the continuation is aligned with the value.
+ */
 export function box(texts: readonly string[], columns = terminalWidth()): string {
   const maxWidth = columns - 4
   const lines = texts.flatMap((text) => {

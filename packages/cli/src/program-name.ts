@@ -2,8 +2,8 @@ const COMMANDS =
   /\bmillrace (?=(?:server|dev|demo|console|topic|produce|consume|query|group|transaction|health|config|doctor|debug|completion|changes|log|backup|restore|dead-letters|scheduled|scheduler|migrate|cluster|disk|quorum|chaos|connect|connector|registry|schema|streams|user|security|acl|quota|plan|apply|export)\b)/g
 
 /**
- * Replaces `millrace` in a message with the command that started this program (an npm script, in a checkout), so that
- * users can copy and run suggested commands.
+ * Rewrites the `millrace` commands in a message as npm scripts if this program was started through npm in a source
+ * checkout. Users can then copy and run the suggested commands.
  */
 export function withProgramName(text: string): string {
   if (process.env['npm_package_name'] !== 'millrace') return text

@@ -14,8 +14,9 @@ export type DetailRow = readonly [string, string | number | null]
 const NOT_DECODED: Decoded = { key: null, value: null }
 
 /**
- * Returns a record decoder. Scripts receive raw bytes unless they request decoding. Human-readable output falls back to
- * raw bytes if the registry is down, since that outage may be what the user is investigating.
+ * Returns a record decoder. With `--json`, records are decoded only if the user requests it. Human-readable output is
+ * decoded by default, but falls back to raw bytes if the registry is down, because the user may be investigating that
+ * very outage.
  */
 export async function openDecoder(
   options: ClusterOptions & DecodeOptions,

@@ -3,8 +3,9 @@ const SECRET = /(?:password|passphrase|secret|secret\.key|access\.key|keystore\.
 const REFERENCE = /^(?:\$\{[^}]*\})?$/
 
 /**
- * Returns a warning if the command line contains secrets, which all users of the machine can see, or else null.
- * `advice` receives the first such setting and returns a sentence that suggests an alternative.
+ * Returns a warning if any of the settings given on the command line is a secret, or else null. Other users of the
+ * machine can see a command's arguments. `advice` receives the key of the first secret, and returns a sentence that
+ * suggests a safer way to pass it.
  */
 export function exposedSecrets(
   flag: string,

@@ -95,7 +95,10 @@ function parseValue(line: string, { keySeparator, keyField }: InputOptions): Tes
   return { key: line.slice(0, at), value: line.slice(at + separator.length) }
 }
 
-/** Parses a record. Its partition is dropped, because the original topic may have had more partitions. */
+/**
+ * Parses a line of JSON into a test record. Any partition number is ignored, because the record may come from a topic
+ * with more partitions than the test topic.
+ */
 function parseRecord(line: string): TestRecord {
   const json = parseExactJson(line)
   if (!isJsonObject(json) || !('value' in json)) throw new Error('it is not a JSON object with the field "value"')

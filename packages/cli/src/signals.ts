@@ -9,7 +9,10 @@ export type ShutdownSignal = keyof typeof EXIT_CODES
 /** The IPC message that acts like SIGTERM. Process managers such as PM2 send it on Windows, which lacks that signal. */
 export const SHUTDOWN = 'shutdown'
 
-/** Under npm one Ctrl-C arrives twice: from the terminal and from npm. A repetition within this time is ignored. */
+/**
+ * A signal that repeats within this time is ignored. Under npm, a single Ctrl-C arrives twice: once from the terminal
+ * and once from npm.
+ */
 const REPETITION_MS = 250
 
 /** The exit code of a process that was ended by this signal. */

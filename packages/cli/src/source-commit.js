@@ -1,4 +1,5 @@
-// This file is JavaScript because the build imports it, and may run on a Node version without TypeScript support.
+// This file is JavaScript because the build script imports it, and that script may run on a Node version without
+// TypeScript support.
 import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'
 

@@ -62,8 +62,8 @@ export async function requireSameTopic(admin: Admin, { name, topicId }: TopicMet
 }
 
 /**
- * Rejects if the topic is protected from deletion, with a hint on lifting the protection. If the user cannot read the
- * setting, the check is left to the cluster.
+ * Rejects if the topic is protected from deletion. The error explains how to lift the protection. If the user cannot
+ * read the topic's settings, we proceed and rely on the cluster to enforce the protection.
  */
 export async function rejectProtected(admin: Admin, name: string): Promise<void> {
   const topic = scheduleTarget(name) ?? name
@@ -95,8 +95,8 @@ async function countRecords(
 }
 
 /**
- * Describes the scheduled records that would be deleted with the topic. This applies only on Millrace, which we
- * recognize because it marks the schedule topic as internal.
+ * Describes the scheduled records that would be deleted with the topic. Only Millrace deletes them, and we recognize a
+ * Millrace cluster by its schedule topics being marked as internal.
  *
  * We list all topics, because requesting the schedule topic by name would auto-create it.
  */
@@ -139,7 +139,8 @@ async function describeReaders(
 }
 
 /**
- * Describes the topic's producers. Brokers track only idempotent producers, but most clients are idempotent by default.
+ * Reports when a producer last wrote to the topic. Brokers track only idempotent producers, but that covers most
+ * clients with default settings.
  */
 async function describeWriters(admin: Admin, { name, partitions }: TopicMetadata): Promise<readonly string[]> {
   const sampled = partitions.slice(0, SAMPLED_PARTITIONS)

@@ -2,7 +2,10 @@ import { printError } from './output.ts'
 
 const FIRST_REPEAT_MS = 2_000
 
-/** Prints on standard error what the command waits for, and its progress, at growing intervals. */
+/**
+ * Reports on standard error what the command is waiting for and how far it has got. The interval between reports grows
+ * over time.
+ */
 export class WaitingLine {
   /** The progress text to show in the next line. */
   state = ''

@@ -12,7 +12,10 @@ import {
 import { ScheduleReader } from '@millrace/scheduler'
 import { getJson, type HttpEndpoint } from './http-endpoints.ts'
 
-/** The total time limit for reading schedules directly when no node reports them. */
+/**
+ * The total time limit for reading pending retries directly from schedule topics. This is the fallback when no node
+ * reports the retries over HTTP.
+ */
 const READ_MS = 10_000
 
 export interface RetryCheckOptions {

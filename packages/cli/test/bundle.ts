@@ -86,8 +86,8 @@ const externalPackages: Plugin = {
 }
 
 /**
- * Rewrites `import.meta` to the original source paths, because code locates other files relative to them. `../main.js`
- * still resolves to the bundle, so that child nodes also run bundled code.
+ * Makes `import.meta` in bundled code refer to the original source file, because the code locates other files relative
+ * to its source. References to `../main.js` are exempt, so that child nodes also run from the bundle.
  */
 const sourcePaths: Plugin = {
   name: 'source-paths',

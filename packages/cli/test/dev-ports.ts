@@ -2,10 +2,11 @@ import { randomInt } from 'node:crypto'
 import { isFree, reservePort } from '../../node/testing/src/ports.ts'
 
 /**
- * Reserves ports for `millrace dev` or `millrace security init`, and returns the first node's client port. The other
- * nodes follow in steps of `distance`. The ports 10,000 and 20,000 above each are free too.
+ * Reserves a client port for each node of `millrace dev` or `millrace security init`, and returns the first. The client
+ * ports are `distance` apart. For each client port P, the ports P + 10,000 and P + 20,000 are also free.
  *
- * All ports are below the ephemeral range, distinct from those of `freePorts`, and reserved until this process exits.
+ * The reservations last until this process exits. All ports are below the ephemeral range, and never overlap with those
+ * from `freePorts`.
  */
 export async function freePort(nodes = 1, distance = 1): Promise<number> {
   const span = (nodes - 1) * distance

@@ -46,8 +46,8 @@ const TYPES: Record<CodecName, kafkajs.CompressionTypes> = {
 }
 
 /**
- * A short fetch wait, because kafkajs stops a consumer only after its last fetch, which by default takes up to five
- * seconds.
+ * The maximum wait of a fetch. It is short because kafkajs lets the pending fetch finish before stopping a consumer,
+ * which by default takes up to five seconds.
  */
 const WAIT_MS = 250
 const TIMES = { maxWaitTimeInMs: WAIT_MS, heartbeatInterval: 300, rebalanceTimeout: 10_000 }

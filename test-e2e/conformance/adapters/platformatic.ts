@@ -14,7 +14,10 @@ interface Member {
   readonly topic: string
   readonly queue: (ReadRecord & { readonly leaderEpoch: number })[]
   readonly next: Map<number, { offset: number; leaderEpoch: number }>
-  /** The last message of each partition, which a transaction needs to commit its offset. */
+  /**
+   * The last message read from each partition. The library needs the message object to commit an offset in a
+   * transaction.
+   */
   readonly last: Map<number, Message>
 }
 
@@ -125,8 +128,8 @@ const failures = new Map<string, unknown>()
 
 function attach(name: string, member: Member): void {
   members.set(name, member)
-  // Keep records that arrived before a rebalance. Although the stream resets to the committed offsets, an in-flight
-  // fetch continues after these records, so they are not redelivered.
+  // Do not clear the queue on a rebalance, because the queued records would not be redelivered. The stream does reset
+  // to the committed offsets, but a fetch that is already in flight continues from after the queued records.
   member.stream.on('data', (message) => {
     if (!owned(member).includes(message.partition)) return
     member.queue.push({ ...read(message), leaderEpoch: message.leaderEpoch })

@@ -149,8 +149,8 @@ class KcatAdapter implements Adapter {
 }
 
 /**
- * Splits records into separate kcat invocations, because headers and the meaning of an empty value apply to a whole
- * invocation.
+ * Splits records into groups, one per kcat invocation. A new group starts when the headers or the treatment of empty
+ * values must change, because kcat sets both for a whole invocation.
  */
 function runs(records: readonly PlainRecord[]): PlainRecord[][] {
   const split: PlainRecord[][] = []

@@ -47,8 +47,8 @@ function toolRunner(command: ToolCommand): ToolRunner {
 }
 
 /**
- * Returns a tool's output from the first error on, without stack traces. Returns the end of the output if it has no
- * error.
+ * Extracts a short error message from a tool's output: a few lines starting at the first error, without stack traces.
+ * If no line mentions an error, returns the last lines.
  */
 function complaint(printed: string): string {
   const lines = printed.split('\n').filter((line) => line.trim() !== '' && !line.startsWith('\tat '))

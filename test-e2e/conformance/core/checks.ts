@@ -76,8 +76,8 @@ function short(text: string | undefined): string {
 }
 
 /**
- * Calls `reached` until it returns true. After the timeout, throws {@link Difference} with the state that it returned
- * last.
+ * Polls `reached` until it returns true. Until then, `reached` returns a description of the current state. On timeout,
+ * throws {@link Difference} with the last description.
  */
 export async function eventually(
   what: string,

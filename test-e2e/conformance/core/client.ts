@@ -13,7 +13,7 @@ export interface ReadyClient {
 /** A client under test, which is one column of the results table. */
 export interface ClientSpec {
   readonly name: string
-  /** The exact version, and the version of the library that it uses. */
+  /** The exact version of the client, and of any underlying library. */
   readonly version: string
   readonly limitations: Limitations
   /** Features that this client does not support, with the reasons. */

@@ -27,7 +27,8 @@ export interface RunLimits {
 export function runProgram(command: string, args: readonly string[], limits: RunLimits = {}): Promise<Finished> {
   return new Promise((resolve) => {
     const child = spawn(command, args)
-    // Do not use the timeout option of spawn, because its timer remains if the program cannot be started.
+    // Use a separate timer instead of the `timeout` option of `spawn`, because `spawn` leaves its timer running if the
+    // program cannot be started.
     const late = setTimeout(() => child.kill('SIGKILL'), limits.timeoutMs ?? 60_000)
     const pieces: Buffer[] = []
     let err = ''

@@ -90,7 +90,10 @@ export interface Operations {
   sharePoll: [{ member: string; timeoutMs: number }, { readonly jobs: readonly Job[] }]
   /** Returns when the brokers have confirmed all acknowledgements, and fails if they refuse one. */
   shareAcknowledge: [{ member: string; acknowledgements: readonly Acknowledgement[] }, object]
-  /** Starts a transactional producer. `producer` names it in the test, since several can share a transactional ID. */
+  /**
+   * Starts a transactional producer. Later operations refer to it by the name in `producer`, because several producers
+   * can share a transactional ID.
+   */
   openProducer: [{ producer: string; transactionalId: string }, object]
   begin: [{ producer: string }, object]
   /** Writes records with the given producer, and waits for the acknowledgements. */

@@ -10,7 +10,10 @@ import { ReferenceClient } from './reference-client.ts'
 export const MECHANISMS = ['PLAIN', 'SCRAM-SHA-256', 'SCRAM-SHA-512', 'OAUTHBEARER'] as const
 export type Mechanism = (typeof MECHANISMS)[number]
 
-/** How a client connects to the listener. Clients get it in a file, in the form that their adapter needs. */
+/**
+ * The credentials and TLS settings for connecting to the secured listener. They come in several forms, so that each
+ * adapter can use the form that its client needs.
+ */
 export interface Login {
   readonly mechanism: Mechanism
   readonly username: string
@@ -100,7 +103,7 @@ function secureLines(directory: string, ports: Readonly<Record<'plain' | 'peer' 
   ].join('\n')
 }
 
-/** Writes a token and the key with which it can be checked. Returns the path of the key. */
+/** Writes a signed JWT and the public key that verifies it. Returns the path of the key file. */
 function writeTokens(directory: string): string {
   const { publicKey, privateKey } = generateKeyPairSync('rsa', { modulusLength: 2048 })
   const encoded = (value: object): string => Buffer.from(JSON.stringify(value)).toString('base64url')

@@ -77,8 +77,8 @@ export class GroupTest {
   }
 
   /**
-   * Infers the assignment for clients that do not report it: writes a record to each partition and checks that every
-   * member reads one.
+   * Checks that every member has a partition, for clients that do not report their assignment. Writes a record to each
+   * partition, and expects every member to read at least one record.
    */
   private async inferAssignment(): Promise<true | string> {
     const before = new Map([...this.seen].map(([member, records]) => [member, records.length]))

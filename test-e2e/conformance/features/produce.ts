@@ -30,7 +30,7 @@ const SHAPES: Readonly<Record<string, Omit<PlainRecord, 'partition'>>> = {
   large: { key: base64('large'), value: base64('0123456789'.repeat(20_000)), headers: [] },
 }
 
-/** A test for each codec: the stored batches use it, and clients can read them. */
+/** One test per codec. Each checks that the stored batches use the codec, and that the client can read them back. */
 export const codecFeatures: readonly Feature[] = CODECS.map((codec) => ({
   name: `produce-${codec}`,
   shows: `records written with ${codec === 'none' ? 'no codec' : codec} are stored in this form and can be read by the same client`,

@@ -1,5 +1,5 @@
-// Share groups (KIP-932): acknowledgements of single records, and what happens to them when a consumer or a broker
-// dies.
+// Tests share groups (KIP-932): per-record acknowledgements, and what happens to acquired records when a consumer or a
+// broker dies.
 import { ClientError } from '../core/adapter.ts'
 import { eventually, expectEqual, expectTrue } from '../core/checks.ts'
 import type { AcknowledgeType, Job } from '../core/operations.ts'

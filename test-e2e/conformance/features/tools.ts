@@ -90,7 +90,10 @@ async function electsLeaders(context: TestContext): Promise<void> {
   shows('leader-election', printed, /(Successfully completed leader election|Valid replica already elected)/)
 }
 
-/** Moves a replica to a spare broker, or resubmits the same assignment if there is none. */
+/**
+ * Moves a replica to a broker that does not host the partition yet. If there is no such broker, resubmits the current
+ * assignment.
+ */
 async function reassigns(context: TestContext): Promise<void> {
   const tool = toolOf(context)
   const ids = await brokers(context)

@@ -87,7 +87,7 @@ async function survivesCrash(context: TestContext): Promise<void> {
 
 const COUNT = 20
 
-/** Reads records, and writes their copies and the offsets of the group in one transaction. */
+/** Reads records, then writes copies of them and commits the group's offsets in a single transaction. */
 async function commitsOffsets(context: TestContext): Promise<void> {
   const { reference, group } = context
   const input = await context.topic()

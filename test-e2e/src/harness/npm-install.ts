@@ -5,8 +5,9 @@ import { promisify } from 'node:util'
 const RETRY_DELAYS_MS = [10_000, 60_000]
 
 /**
- * Runs `npm install` with retries, because npm gives up on interrupted downloads and on releases whose dependencies are
- * still being published. Reports npm's reason for every failure, even under `npm --silent`.
+ * Runs `npm install` with retries. npm itself does not retry after an interrupted download, or when a new release
+ * depends on a package that is still being published. Reports npm's reason for every failure, even under
+ * `npm --silent`.
  */
 export async function npmInstall(
   args: readonly string[],

@@ -22,7 +22,10 @@ export interface NpmRegistry {
   stop(): Promise<void>
 }
 
-/** Starts Verdaccio. It stores the packages of Millrace, and reads all others from the machine's registry. */
+/**
+ * Starts a Verdaccio npm registry. It hosts Millrace's packages, and proxies all other packages from the registry that
+ * this machine normally uses.
+ */
 export async function startNpmRegistry(directory: string, port: number): Promise<NpmRegistry> {
   const upstream = execFileSync('npm', ['config', 'get', 'registry'], { encoding: 'utf8' }).trim()
   const own = { access: '$all', publish: '$all' }

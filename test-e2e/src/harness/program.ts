@@ -13,7 +13,10 @@ type Value<D> = D extends false ? boolean : D extends null ? string | undefined 
 
 export interface Program<D extends Defaults> {
   readonly values: { readonly [K in keyof D]: Value<D[K]> }
-  /** Prints progress. With --json, it stays off standard output, which then carries only the report. */
+  /**
+   * Prints a progress message. With --json, progress is not written to standard output, which is reserved for the
+   * report.
+   */
   say(text: string): void
   /** The value of a numeric option. Throws unless it is an integer of at least `min`. */
   whole(name: keyof D & string, min: number): number

@@ -5,7 +5,9 @@ import { bytesRead, bytesReadOfWritten, tables } from '../../src/bench/aged/repo
 import { type AgedRun, type Phase, runAged } from '../../src/bench/aged/run.ts'
 import { CLI } from '../../src/harness/cluster/node-program.ts'
 
-/** Small logs, but with large last segments, so that the test notices if a node reads them in full at startup. */
+/**
+ * Small logs with large last segments. The large segments make it obvious if a node reads whole segments at startup.
+ */
 const SIZES = { ...sizesAt(0.002), lastSegmentBytes: 20 * MIB, appendedBytes: MIB / 2 }
 
 describe('a node with an aged log directory', () => {

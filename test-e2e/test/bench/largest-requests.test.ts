@@ -11,8 +11,8 @@ it('a node with little memory answers the largest requests, and goes on serving 
   const { measured, failures, peakBytes } = await measureLargestRequests(APIS)
   expect(failures).toEqual([])
   expect(new Set(measured.map(({ api }) => api))).toEqual(new Set(APIS))
-  // Without the node's limits, these requests take seconds. Check CPU time, because wall time mostly reflects machine
-  // load.
+  // If the node did not limit the work per request, these requests would take seconds. Assert on CPU time, because wall
+  // time mostly reflects machine load.
   expect(measured.filter(({ cpuMs }) => cpuMs > 5_000)).toEqual([])
   expect(peakBytes).toBeLessThan(1_000_000_000)
 }, 600_000)

@@ -1,5 +1,5 @@
-// Tests and measures the start, file descriptors and idle cost of a thousand partitions on one node, and of three
-// hundred on three.
+// Tests startup time, file descriptor use and idle cost in two setups: 1,000 partitions on one node, and 300 partitions
+// on three nodes.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { ClusterView, waitFor, withWire } from '../../src/harness/cluster/cluster-view.ts'

@@ -28,7 +28,10 @@ describe('the work of the controller and of the metadata', () => {
     ])
   })
 
-  /** Returns the counts that grew by more than their allowed factor. */
+  /**
+   * Compares the large cluster's counts with the small cluster's, and describes each count that grew by more than its
+   * allowed factor.
+   */
   function excess(large: SceneCounts, fixture: keyof SceneCounts, factors: Partial<Counts>): string[] {
     if (small[fixture].steps === 0) throw new Error(`no steps were counted for ${fixture}`)
     return (Object.entries(factors) as [keyof Counts, number][])

@@ -70,8 +70,8 @@ describe.skipIf(missing !== null)(`nodes in namespaces${why}`, () => {
     await environment.links({ delayMs: 80 })
     expect(await ask(1, `/round-trip?to=${hostOf(2)}`)).toBeGreaterThanOrEqual(160)
     await environment.links({})
-    // Poll until one round trip is fast. A busy machine delays only some round trips, but a slow link would delay them
-    // all.
+    // A single fast round trip proves that the injected delay is gone. Poll for it, because a busy machine can slow
+    // down some round trips.
     await expect.poll(() => ask(1, `/round-trip?to=${hostOf(2)}`), { timeout: 60_000 }).toBeLessThan(160)
   })
 

@@ -30,7 +30,10 @@ function controlRenewals(): { world: ClientWorld; renew: () => void } {
   return { world: { ...PROCESS, after }, renew }
 }
 
-/** Holds back the next commit. `timeOut` makes it fail in the client, and `deliver` passes it to the coordinator. */
+/**
+ * Intercepts the next OffsetCommit request. `timeOut` makes the request fail in the client, and `deliver` sends the
+ * request on to the coordinator.
+ */
 function holdCommit(): Promise<{ timeOut: () => void; deliver: () => Promise<unknown> }> {
   const send = Reflect.get(Connection.prototype, 'send')
   const spy = vi.spyOn(Connection.prototype, 'send')

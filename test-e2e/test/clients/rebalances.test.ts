@@ -1,5 +1,5 @@
-// Changes the members of a group and restarts its coordinator while records are written. Longer tests are
-// `npm run e2e -- rebalance` and `rolling`.
+// Changes a group's members and restarts its coordinator while records are written. For longer runs, use
+// `npm run e2e -- rebalance`.
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { badLines } from '../../src/harness/cluster/log-lines.ts'
 import { unloggedRebalances } from '../../src/harness/cluster/members/rebalance-lines.ts'

@@ -1,5 +1,4 @@
-// Adds a broker to a cluster and removes another one with `millrace cluster`, and looks at the result with Kafka's
-// tools.
+// Adds one broker and removes another with `millrace cluster`, and verifies the result with Kafka's tools.
 import { createTestCluster, type TestCluster } from '@millrace/testing'
 import { describe, expect, it } from 'vitest'
 import { runProgram } from '../../../packages/node/testing/test/run-program.ts'

@@ -1,4 +1,4 @@
-// Pauses a node for longer than its session while clients write. When it continues, it must not act as leader.
+// Pauses a node beyond its session timeout while clients write. After resuming, the node must not act as leader.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { ClusterView, waitFor, withWire } from '../../src/harness/cluster/cluster-view.ts'
@@ -49,13 +49,14 @@ async function pauseLeader(cluster: ProcessCluster, view: ClusterView, choose: '
   const victim = replicas[0] as number
   await view.createTopic(topic, [replicas], { 'min.insync.replicas': '2' })
   await view.inSync(topic, 3)
-  // Bootstrap from the other nodes, because kafkajs refreshes metadata only from nodes that it is connected to.
+  // Bootstrap from the nodes that will not be paused. kafkajs refreshes metadata only over existing connections, so it
+  // needs a connection to a healthy node.
   const bootstrap = cluster.nodes.filter(({ id }) => id !== victim).map(({ port: at }) => `127.0.0.1:${at}`)
   const writer = await new KafkaJsWriter(bootstrap, topic, 500).leisurely().start()
   await progress(writer, 100)
   const { port } = cluster.node(victim)
   const before = await Promise.all([1, 2, 3, 4, 5, 6].map(() => Wire.open(port)))
-  // Use every connection once, so that the node has accepted it.
+  // Send a request on each connection, to make sure that the node has accepted them all before it is paused.
   for (const wire of before) expect((await wire.fetch(topic, 0)).error).toBe(0)
 
   const paused = performance.now()

@@ -56,7 +56,10 @@ const arrived = (topic: string): Promise<true> =>
 
 const hasDirectory = (node: number, topic: string): boolean => existsSync(join(cluster.node(node).data, `${topic}-0`))
 
-/** Waits until the directory of a partition is deleted, also under its temporary name. */
+/**
+ * Waits until a partition's directory is gone from a node. A directory that has only been renamed for deletion does not
+ * count as gone.
+ */
 const directoryGoes = (node: number, topic: string): Promise<true> =>
   waitFor(`node ${node} without a folder of ${topic}`, 10_000, () =>
     readdirSync(cluster.node(node).data).some((name) => name.startsWith(`${topic}-0`)) ? null : true,

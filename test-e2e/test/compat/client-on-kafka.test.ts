@@ -1,5 +1,6 @@
-// Runs the client against Apache Kafka, because Millrace's brokers remove some hazards that the client must also handle
-// itself. Needs Java and Kafka's jars. The tests run concurrently, because offsets take at least a minute to expire.
+// Runs the client against Apache Kafka. The client must cope with some hazards that never occur with Millrace's
+// brokers, so only Kafka can test them. Needs Java and Kafka's jars. The tests run concurrently, because committed
+// offsets take at least a minute to expire.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type Client, createClient, type GroupConsumer, type GroupConsumerOptions, text } from '@millrace/client'
 import { afterAll, beforeAll, describe, it, vi } from 'vitest'
@@ -94,7 +95,8 @@ describe.skipIf(!hasKafka)('on Apache Kafka', { concurrent: true, timeout: 300_0
     await vi.waitUntil(() => members.paused.assignment.length > 0, WAIT)
     members.paused.pause({ topic, partition: 0 })
 
-    // Commit two sentinel offsets that are never refreshed. Once they expire, Kafka has also removed all older offsets.
+    // Commit two sentinel offsets that are never refreshed. When a sentinel expires, the test knows that any older
+    // offset would have expired too, unless the client refreshed it.
     await client.admin.groups.alterOffsets('first-unused', offsets)
     await sleep(5_000)
     await client.admin.groups.alterOffsets('second-unused', offsets)

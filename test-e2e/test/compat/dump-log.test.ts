@@ -20,7 +20,7 @@ const SETTINGS = [
 ]
 const CODECS = ['none', 'gzip', 'snappy', 'lz4', 'zstd'] as const
 const COMPACTED = new Set(['compacted', '__consumer_offsets', '__transaction_state'])
-/** Creates segments with few records, so that many have no entry in their offset index. */
+/** Topic settings that produce very short segments, so that many segments have an empty offset index. */
 const SHORT = { 'segment.ms': '300', 'index.interval.bytes': '200', 'min.insync.replicas': '2' }
 const STORAGE_ERROR = 56
 
@@ -34,7 +34,7 @@ describe.skipIf(!hasKafka)('Kafka’s dump tool', () => {
   let view: ClusterView
   /** The number of rounds of `write`, each of which uses every codec. */
   let rounds = 0
-  /** The reason why node 3 has no small disk, or null if it has one. */
+  /** The reason why a small disk could not be mounted for node 3, or null once it is mounted. */
   let refusal: string | null = 'not mounted yet'
 
   beforeAll(async () => {
@@ -65,8 +65,8 @@ describe.skipIf(!hasKafka)('Kafka’s dump tool', () => {
   async function write(goesOn: () => boolean): Promise<void> {
     await using client = createClient({ bootstrap: cluster.bootstrap })
     for (; goesOn(); rounds++) {
-      // Retry, because kafkajs abandons a transaction when its connection breaks. The next producer with the same ID
-      // ends it.
+      // Retry, because kafkajs abandons a transaction when the connection breaks. The retry uses the same transactional
+      // ID, which ends the abandoned transaction.
       await waitFor('transactions', 60_000, () => writeTransactions().then(() => true))
       for (const compression of CODECS) {
         const producer = client.producer({ compression })

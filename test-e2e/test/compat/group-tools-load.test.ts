@@ -1,5 +1,6 @@
-// Compares Kafka's kafka-consumer-groups with `millrace group describe` for twenty groups under load. One tool's values
-// must lie between the values that the other reports just before and just after.
+// Compares Kafka's kafka-consumer-groups with `millrace group describe` for twenty groups under load. The values keep
+// changing, so one tool runs just before and just after the other. The values of the middle run must lie between those
+// of the outer two.
 import { execFile } from 'node:child_process'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { promisify } from 'node:util'

@@ -43,7 +43,7 @@ const COMMANDS: readonly string[] = [
   '--describe --user-defaults --client app',
   '--describe --client-defaults',
   '--describe --ip-defaults',
-  // Some limits are removed, others change, and one was never set.
+  // Remove a quota, change a quota, and remove a quota that was never set.
   `--alter --delete-config producer_byte_rate --add-config consumer_byte_rate=4096 ${ALICE}`,
   `--describe ${ALICE}`,
   `--alter --delete-config consumer_byte_rate ${APP}`,

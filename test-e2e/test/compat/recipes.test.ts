@@ -25,8 +25,8 @@ function has(program: string, ...args: string[]): boolean {
 }
 
 /**
- * Runs a recipe and returns its output. Resolves only when the pipes close, so the recipe must have stopped its
- * `millrace dev`.
+ * Runs a recipe and returns its output. This waits for the output pipes to close, so it hangs if the recipe leaves its
+ * `millrace dev` process running.
  */
 async function run(recipe: string, program: string, ...args: string[]): Promise<string> {
   const env = {
@@ -52,8 +52,8 @@ it.skipIf(!has('python3', '-m', 'pip', '-V'))('the recipe for pytest passes', { 
 })
 
 it.skipIf(!has('go', 'version'))('the recipe for go test passes', { timeout: TIMEOUT_MS }, async () => {
-  // The first build of the client is faster without optimizations and vet. The other flags match the S3 server's build,
-  // so Go reuses its cached standard library.
+  // Disable vet and optimizations to speed up the first build of the Go client. The remaining flags match the flags
+  // used to build the test S3 server, so that Go reuses the standard library from that build's cache.
   const flags = ['-vet=off', '-trimpath', '-gcflags=all=-l -dwarf=false', '-gcflags=github.com/...=-N -l -dwarf=false']
   const output = await run('go', 'go', 'test', '-v', '-count=1', ...flags)
   expect(output).toContain('--- PASS: TestAnOrderArrives')

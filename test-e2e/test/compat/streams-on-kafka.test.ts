@@ -71,7 +71,8 @@ describe.skipIf(!hasKafka)('on Apache Kafka', () => {
 
   it('windows close, and functions with state and timers run', async () => {
     await createTopics(2, 'orders')
-    // Payments have no key, so only a single partition keeps their order.
+    // Create `payments` with one partition. Its records have no key, so with more partitions they would not stay in
+    // order.
     await createTopics(1, 'payments')
     await using _ = await start(revenue)
     const order = (hours: number) => ({ userId: 'ada', total: 5, createdAt: Date.now() - hours * HOUR_MS })

@@ -9,7 +9,8 @@ import { Fixture } from '../../src/faults/connector-kills/scene.ts'
 const SEED = Number(process.env['MILLRACE_SEED'] ?? 1)
 const KILLED = Array.from({ length: inject('depth') }, () => ['broker', 'worker'] as const).flat()
 /**
- * A long pause between database transactions, because each becomes a CPU-intensive Kafka transaction on three brokers.
+ * The pause between database transactions. It is long in order to save CPU, because every database transaction becomes
+ * a Kafka transaction across three brokers.
  */
 const PAUSE_MS = 200
 

@@ -84,7 +84,7 @@ async function differences(server: Server, table: 'copied' | 'created'): Promise
   return differing
 }
 
-/** Shows the offsets of a source, stores the same ones again, and resets them. */
+/** Exercises a source connector's offsets API: reads the offsets, writes them back unchanged, and then resets them. */
 async function changeOffsets(name: string): Promise<void> {
   const path = `/connectors/${name}/offsets`
   await worker.ask('PUT', `/connectors/${name}/stop`)

@@ -1,5 +1,5 @@
-// Small rounds of `npm run e2e -- random-applications`. At depth 1, each database gets one pass, in which the only
-// worker is killed.
+// Runs small rounds of `npm run e2e -- random-applications`. At the default test depth, each database is tested once,
+// with a single worker that gets killed.
 import { join } from 'node:path'
 import { HAS_SERVERS } from '@millrace/test-servers'
 import { expect, inject, it } from 'vitest'

@@ -43,7 +43,10 @@ function begin(connector: string, query = ''): Promise<Response> {
   return fetch(`${fixture.url}/connectors/${connector}/verify?${query}`, { method: 'POST' })
 }
 
-/** Returns the verification's error, or else its differences and its reasons for skipping anything. */
+/**
+ * Summarizes a verification response. Returns the error if the verification failed. Otherwise returns the differences
+ * found, and the reason for each part that was not verified.
+ */
 async function findings(answer: Response | Promise<Response>): Promise<readonly string[]> {
   const line = (await (await answer).text()).trim().split('\n').at(-1) ?? ''
   const last = JSON.parse(line) as { readonly report: Report } | { readonly error: string }

@@ -1,4 +1,5 @@
-// Opens every console page in a real browser, on a cluster with HTML markup in every name and value that allows it.
+// Opens every console page in a real browser. To test escaping, the cluster's names and values contain HTML markup
+// wherever that is allowed.
 import { readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { createClient } from '@millrace/client'

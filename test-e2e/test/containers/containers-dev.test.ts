@@ -1,5 +1,5 @@
-// Runs `dev` in the image as docs/start/recipes.md does. MILLRACE_IMAGE names an image to use instead of the one of
-// deploy/compose.yaml.
+// Runs `millrace dev` in the container image, as described in docs/start/recipes.md. Set MILLRACE_IMAGE to override the
+// image from deploy/compose.yaml.
 import { execFile, spawnSync } from 'node:child_process'
 import { cpSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'

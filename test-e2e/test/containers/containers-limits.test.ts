@@ -15,7 +15,9 @@ import { PageClient } from '../../src/features/console/page-client.ts'
 const WAIT = { timeout: 240_000, interval: 250 }
 const BUILD_TIMEOUT_MS = 1_200_000
 
-/** Queries that each use the maximum memory allowed: for input records, the result, sorting or a single value. */
+/**
+ * Queries that each push one kind of memory use to its limit: input records, the result, sorting, and a single value.
+ */
 const LARGEST_QUERIES = [
   'select max(value) from scans',
   'select group_concat(value) from scans where offset < 120',
@@ -28,7 +30,7 @@ interface QueryState {
   readonly problem: { readonly message: string } | null
 }
 
-/** Runs a query as a browser does. Returns why it has failed, or null. */
+/** Submits a query to the console as a browser would. Returns the error message, or null if the query succeeded. */
 async function problemOf({ consoleUrl }: LimitedNode, sql: string): Promise<string | null> {
   const body = new URLSearchParams({ sql, max: '100GB' })
   const started = await fetch(`${consoleUrl}/query`, { method: 'POST', body, redirect: 'manual' })

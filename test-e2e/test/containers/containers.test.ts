@@ -1,4 +1,5 @@
-// Tests the container image and the compose file: writes to three containers, kills the leader's, and reads everything.
+// Tests the container image and the compose file. Writes to a cluster of three containers, kills the container of the
+// partition leader, and reads all records back.
 import { execFileSync, spawnSync } from 'node:child_process'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'

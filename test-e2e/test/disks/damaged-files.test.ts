@@ -50,7 +50,10 @@ describe('a node in a cluster of three', () => {
 
   afterAll(() => cluster?.stop())
 
-  /** Stops the node, damages its files and starts it again. Returns its log lines up to its full recovery. */
+  /**
+   * Stops the node, damages its files and restarts it. Returns the messages that the node logged from the restart until
+   * it had fully recovered.
+   */
   async function comeBack(
     damage: (data: string) => void,
     signal: 'SIGKILL' | 'SIGTERM' = 'SIGKILL',
@@ -118,7 +121,8 @@ describe('a node in a cluster of three', () => {
   })
 
   it('quarantines a log with a damaged byte in its middle, and copies it from the leader', async () => {
-    // Also delete the epoch file to force a full scan, because a node trusts its log after a clean shutdown.
+    // Also delete the leader epoch checkpoint, which forces a full scan of the log. After a clean shutdown, the node
+    // would otherwise trust the log and miss the damage.
     const lines = await comeBack((data) => {
       flip(log(data), 20_000)
       rmSync(join(data, `${TOPIC}-0`, 'leader-epoch-checkpoint'), { force: true })

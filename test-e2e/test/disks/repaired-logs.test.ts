@@ -1,4 +1,4 @@
-// Damages the log of a partition without other replicas, and repairs it with the command line.
+// Damages the log of a partition that has only one replica, and repairs the log with `millrace log repair`.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { readFileSync, rmSync } from 'node:fs'

@@ -23,7 +23,7 @@ async function fill(cluster: ProcessCluster, view: ClusterView, topic: string): 
   const leader = (await view.partition(topic)).leader
   const values = Array.from({ length: NUMBER_OF_RECORDS }, (_, at) => `${topic}-${at}`)
   await withWire(cluster.node(leader).port, async (wire) => {
-    // Wait, because a leader appears in the metadata before it has created its log.
+    // Wait until the leader has created the log, which happens only after the metadata names it as leader.
     await waitFor('the log', 5_000, async () => ((await wire.fetch(topic, 0)).error === 0 ? true : null))
     for (const value of values) expect((await wire.produce(topic, value)).error).toBe(0)
   })
@@ -90,8 +90,8 @@ describe('a node whose log directory was wiped', () => {
     const range = { from: 0, to: NUMBER_OF_RECORDS }
     const survivor = cluster.nodes.find(({ id }) => id !== victim.id) as NodeProcess
     const copied = (): string[] => batchesOnDisk(victim.data, REPLICATED, range)
-    // Poll, because a replica is in sync once its journal has the records, and they reach the segment file slightly
-    // later.
+    // Poll the segment file. A replica counts as in sync as soon as the records are in its journal, but they reach the
+    // segment file slightly later.
     await expect.poll(copied, { timeout: 30_000 }).toHaveLength(NUMBER_OF_RECORDS)
     expect(copied()).toEqual(batchesOnDisk(survivor.data, REPLICATED, range))
   })

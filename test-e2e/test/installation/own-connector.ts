@@ -1,4 +1,5 @@
-// The tests of `installation.test.ts` for "Write a connector": the commands and files are taken from the manual.
+// The part of `installation.test.ts` that follows the manual page "Write a connector", using the commands and files
+// from that page.
 import { execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { cpSync, existsSync, mkdirSync, readFileSync, realpathSync, symlinkSync, writeFileSync } from 'node:fs'

@@ -1,4 +1,5 @@
-// The tests of `installation.test.ts` for `@millrace/kafkajs`, installed from its tarball alone under the name kafkajs.
+// The part of `installation.test.ts` that tests `@millrace/kafkajs`. Only that package's tarball is installed, under
+// the name `kafkajs`.
 import { execFile } from 'node:child_process'
 import { cpSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'

@@ -15,7 +15,10 @@ interface Installed {
 
 export function testOldNode(installed: () => Promise<Installed>, timeoutMs: number): void {
   let paths: Installed
-  /** A project nested in `project`, so that its copy of `millrace` can resolve its dependencies. */
+  /**
+   * A project with its own copy of `millrace`. It is nested inside `project`, so that the copy finds its dependencies
+   * in the outer node_modules.
+   */
   let inner: string
   const command = (project = inner): string => join(project, 'node_modules/millrace/dist/millrace.cjs')
   const run = (arg: string, project = inner) => spawnSync(paths.oldNode, [command(project), arg], { encoding: 'utf8' })

@@ -1,5 +1,5 @@
-// The tests of `installation.test.ts` for the kinds of JavaScript projects: module systems, bundles, test runners, Bun,
-// and TypeScript's settings.
+// The part of `installation.test.ts` that covers different kinds of JavaScript project: module systems, bundlers, test
+// runners, Bun, and TypeScript settings.
 import { execFile } from 'node:child_process'
 import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
@@ -9,7 +9,7 @@ import { outerEnvironment, programOf } from '../../../packages/node/testing/test
 
 /** The paths of the installations that the tests use. */
 export interface Installed {
-  /** A project with all tarballs. The tests make their directories beside it. */
+  /** A project in which all tarballs are installed. The tests create their own directories next to it. */
   readonly project: string
   /** The `node_modules` with the packages of `TOOLS`. */
   readonly tools: string

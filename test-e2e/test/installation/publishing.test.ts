@@ -33,7 +33,10 @@ const WORKFLOW = {
 }
 const IMAGE = 'images.example/team/millrace'
 
-/** The package managers, each with its commands for adding dependencies, running their programs and running Node. */
+/**
+ * The package managers under test, each with its commands for adding a dependency, running a dependency's executable,
+ * and running Node.
+ */
 const MANAGERS = [
   { name: 'npm', add: ['npm', 'install'], exec: ['npx'], node: ['node'] },
   { name: 'pnpm', add: [...PNPM, 'add'], exec: [...PNPM, '--silent', 'exec'], node: ['node'] },

@@ -1,5 +1,5 @@
-// Prints the key of a record that is only in the bucket of the given URL. `installation.test.ts` runs it in a project
-// of its own.
+// Reads a record that exists only in tiered storage, and prints its key. The bucket URL is given as an argument.
+// `installation.test.ts` runs this program in a separate project.
 import { setTimeout } from 'node:timers/promises'
 import { text } from '@millrace/client'
 import { createTestCluster } from '@millrace/testing'

@@ -73,8 +73,8 @@ it('a node uses a renewed certificate without a restart, and nobody is disconnec
   const [{ certificate }] = listeners as [SaslListener]
   copyFileSync(ca.issue('/OU=nodes/CN=renewed').path, certificate?.path ?? '')
   const renewed = (): number => node.lines().filter(({ event }) => event.includes('uses the new certificate')).length
-  // Wait for two reloads, by the client listener and the inter-node listener. A listener retries if it reads a
-  // half-copied file.
+  // Wait until both the client listener and the inter-node listener have reloaded the certificate. The copy above need
+  // not be atomic, because a listener retries if it reads a half-written file.
   await waitFor('the new certificate', 20_000, () => (renewed() >= 2 ? true : null))
   await write(100, 'with the new certificate')
   expect(await written()).toBe(400)

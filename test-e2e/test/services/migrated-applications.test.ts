@@ -1,5 +1,5 @@
-// A migrated topic keeps its offsets but gets a new topic ID. Applications that store topic IDs must still recognize
-// it.
+// A migrated topic keeps its offsets but gets a new topic ID. These tests check that applications that store topic IDs
+// still recognize the topic.
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

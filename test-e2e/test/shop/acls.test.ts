@@ -1,5 +1,5 @@
-// Removes a sample of the shop's ACLs, one per situation. `npm run e2e -- shop-acls` tests all of them, with a 30 s
-// limit each.
+// Tests the removal of a few of the shop's ACLs: before a service's first start, before a restart, and under load.
+// `npm run e2e -- shop-acls` tests every ACL, with a 30 s limit each.
 import { expect, it, onTestFinished } from 'vitest'
 import { AclTrial, namesAcl, type Removal, REMOVALS } from '../../src/features/shop-acls/removals.ts'
 import { HAS_DATABASE } from './run.ts'

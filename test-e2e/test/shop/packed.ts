@@ -1,4 +1,5 @@
-// The shop's test, which runs as part of `installation.test.ts` to reuse its tarballs.
+// Tests the example shop against the packed packages. This runs as part of `installation.test.ts`, to reuse the
+// tarballs built there.
 import { cpSync, readdirSync } from 'node:fs'
 import { delimiter, dirname, join } from 'node:path'
 import { expect, it } from 'vitest'

@@ -27,8 +27,8 @@ const NOTIFIED = {
 const BOTH_REMINDED = [reminded('a'), reminded('b')]
 
 /**
- * A valid run with three orders. Two were acknowledged, and one of those became a dead letter. The third has an unknown
- * outcome, and was not written.
+ * The data of a correct run with three orders. Orders `a` and `b` were acknowledged, and the e-mail for `b` became a
+ * dead letter. The third order was never acknowledged, and was not written.
  */
 const CLEAN: Facts = {
   orders: [order('a', 'DE', 100), order('b', 'DE', 250), { ...order('unknown', 'DE', 7), acknowledgement: null }],

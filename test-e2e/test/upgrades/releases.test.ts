@@ -1,5 +1,5 @@
-// Tests the current version against earlier releases: their clusters of various sizes, their faulty batches and their
-// CLIs.
+// Tests compatibility with earlier releases: clusters of various sizes that those releases created, malformed batches
+// that they stored, and their CLIs.
 import { execFile } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -77,8 +77,8 @@ describe.each(releases)('release %s', (release) => {
       ['old', old],
     ] as const) {
       await view.createTopic(topic, [[1]], { 'retention.ms': '-1', 'segment.ms': '100' })
-      // For the topic `young`, this creates a batch whose timestamp is too old: if the last record has no explicit
-      // timestamp, kafkajs uses the first record's.
+      // In the topic `young`, the second record is new, but the batch header gets the old timestamp. That is because
+      // kafkajs uses the first record's timestamp for the batch if the last record has no explicit timestamp.
       const messages = [
         { value: 'first', timestamp: old },
         { value: 'second', ...(second && { timestamp: second }) },
@@ -101,8 +101,8 @@ describe.each(releases)('release %s', (release) => {
     const often = { 'segment.ms': '100', 'min.cleanable.dirty.ratio': '0', 'max.compaction.lag.ms': '100' }
     await view.createTopic('prices', [[1]], { 'cleanup.policy': 'compact', ...often })
     const kafka = new Kafka({ brokers: cluster.bootstrap, logLevel: logLevel.NOTHING })
-    // Use a new producer for each value, because compaction keeps an emptied batch only if it is a producer's last
-    // batch.
+    // The test needs compaction to leave an empty batch behind. Compaction keeps an empty batch only if it is a
+    // producer's last batch, so use a new producer for each value.
     for (const value of ['old', 'new', 'newest']) {
       const producer = kafka.producer({ idempotent: true })
       await producer.connect()
@@ -119,8 +119,8 @@ describe.each(releases)('release %s', (release) => {
         ? true
         : null
     await waitFor('a compaction', 60_000, compacted)
-    // Wait for full compaction, since the first pass may have seen only one record. Count on disk, because clients
-    // cannot read every release's compacted batches.
+    // Wait until compaction has removed the old value, which the first pass may not do. Count the records in the
+    // segment files, because some releases write compacted batches that clients cannot read.
     const stored = (): number =>
       segmentFiles(cluster.node(1).data, 'prices', 0, '.log')
         .flatMap((file) => Array.from(splitBatches(readFileSync(file))))

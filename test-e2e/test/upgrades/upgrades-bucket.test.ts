@@ -68,7 +68,8 @@ it.runIf(releases.includes(LAST_RELEASE))(
     await run(finalized, ['topic', 'alter', TOPIC, '--config', 'retention.ms=86400000'])
     await trimAndLose(finalized, 2)
 
-    // The release could read the older restore points, but must not silently fall back to them.
+    // The old release cannot read the restore point taken after finalization. It must report that, instead of silently
+    // falling back to an older restore point.
     const outdated = await start(released)
     await expect(restore(outdated)).rejects.toThrow('This release cannot read')
     await outdated.stop()

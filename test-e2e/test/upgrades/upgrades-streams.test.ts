@@ -1,5 +1,5 @@
-// Tests upgrades of the streams library. Each release's state must remain usable, and its examples and manual snippets
-// must run unchanged.
+// Tests upgrades of the streams library. The current version must be able to use the state written by each earlier
+// release, and to run that release's examples and documentation snippets unchanged.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { rmSync, writeFileSync } from 'node:fs'
@@ -44,7 +44,9 @@ async function libraryIn(pathOf: (path: string) => string): Promise<Library> {
   return { ...(await load<typeof streams>(pathOf('packages/sdk/streams/src/index.ts'))), json: client.json }
 }
 
-/** Starts a worker on the test's cluster, overriding any brokers in `options`. It is closed when the test ends. */
+/**
+ * Starts a worker on the test's cluster, overriding any brokers in `options`. The worker is closed when the test ends.
+ */
 async function start(app: streams.App, options: Omit<streams.RunOptions, 'brokers'>): Promise<streams.Worker> {
   const worker = await app.run({
     ...options,
@@ -144,7 +146,7 @@ describe.each(tested)('streams of release %s', async (release) => {
     rmSync(directory, { recursive: true, force: true })
   })
 
-  /** Lets the release process the first records. Returns the directory of its state. */
+  /** Processes the pre-upgrade input with the old release's library. Returns the state directory. */
   async function runReleased(name: string): Promise<string> {
     const stateDir = join(directory, name)
     for (const topic of new Set(BEFORE.map(([one]) => one)))
@@ -182,8 +184,8 @@ describe.each(tested)('streams of release %s', async (release) => {
   })
 
   /**
-   * Runs snippets from the manual with the current version, changing only the locations in the `run` options. Returns
-   * the worker, its log and the printed output.
+   * Runs snippets from the old release's manual with the current library. The broker addresses and directories in the
+   * `run` options are replaced with the test's own. Returns the worker, its log and the printed output.
    */
   async function runManual(name: string, stateDir: string, starts: readonly RegExp[]) {
     const workers: streams.Worker[] = []
@@ -209,7 +211,7 @@ describe.each(tested)('streams of release %s', async (release) => {
     expect(find(...Object.values(PIECES)).toSorted()).toEqual(code.toSorted())
   })
 
-  // Earlier manuals have no such snippet, so this test is not defined for them.
+  // The loop defines this test only for releases whose manual has the `orders` snippet.
   for (const source of find(PIECES.orders))
     it('have a manual whose steps give their results', async () => {
       const app = streams.streams('manual')

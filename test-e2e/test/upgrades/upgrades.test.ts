@@ -152,8 +152,8 @@ describe.runIf(releases.includes(LAST_RELEASE))('the last release', () => {
     { timeout: 600_000 },
     async () => {
       const released = await releasedProgram(LAST_RELEASE)
-      // Take frequent snapshots, because each version must load the other's, including their balancer state and log
-      // start offsets.
+      // Take metadata snapshots often, to test that the old and new versions can load each other's snapshots, including
+      // the balancer state and log start offsets.
       await startReleased(LAST_RELEASE, [
         'metadata.log.max.record.bytes.between.snapshots=1000',
         'auto.balance.enable=true',
@@ -213,8 +213,8 @@ describe.each(releases)('release %s', (release) => {
       await view.inSync(TOPIC, 3)
       await progress(writer, 50)
       if (id !== 2) continue
-      // Make sure that an upgraded node is the controller. It must be able to place a topic on node 3, which still runs
-      // the release.
+      // Make sure that the active controller is an upgraded node. That controller must be able to place a topic on node
+      // 3, which still runs the old release.
       if ((await view.controller()) === 3) {
         await cluster.node(3).kill('SIGKILL')
         cluster.node(3).start()

@@ -18,7 +18,10 @@ export interface Login {
   readonly password: string
 }
 
-/** Returns the text of a client properties file: the administrator's addresses and CA, with the given login. */
+/**
+ * Returns the text of a client properties file. It copies the broker addresses and CA from the administrator's file,
+ * and uses the given login.
+ */
 export function clientProperties(adminConfig: string, registryUrl: string, { user, password }: Login): string {
   const cluster = readFileSync(adminConfig, 'utf8').replaceAll(LOGIN_SETTINGS, '').replaceAll(/^#.*$/gm, '').trim()
   return `${cluster}

@@ -1,5 +1,5 @@
-// A secured cluster of three nodes on this machine: TLS, SCRAM and ACLs, with a schema registry, a console and a
-// directory as its bucket.
+// A three-node cluster on this machine, secured with TLS, SCRAM and ACLs. It has a schema registry and a console, and
+// uses a local directory as its object store.
 import { execFile } from 'node:child_process'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
@@ -8,7 +8,9 @@ import { freePort, untilReady } from './network.ts'
 import { MILLRACE, Program } from './program.ts'
 
 const NODES = [0, 1, 2]
-/** Each port's offset from the node's client port, as `millrace security init` chooses them. */
+/**
+ * What to add to a node's client port to get each of its other ports. `millrace security init` uses the same layout.
+ */
 const PORTS = { clients: 0, registry: 100, console: 200, peers: 10_000, metrics: 20_000 }
 
 export interface Cluster {

@@ -1,4 +1,4 @@
-// Finding free ports, and waiting for the servers that listen on them.
+// Helpers to find free ports and to wait for servers to start.
 import { randomInt } from 'node:crypto'
 import { createServer } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -6,7 +6,10 @@ import type { Program } from './program.ts'
 
 const START_TIMEOUT_MS = 180_000
 
-/** Finds a port P such that P + offset is free for every offset. All of them are below the ephemeral port range. */
+/**
+ * Finds a port P such that port P + offset is free for every offset. All these ports are below the ephemeral port
+ * range.
+ */
 export async function freePort(offsets: readonly number[] = [0]): Promise<number> {
   for (let attempt = 0; attempt < 100; attempt++) {
     const port = randomInt(10_000, 32_000 - Math.max(...offsets))

@@ -56,8 +56,8 @@ export class Program {
       ...options
     } = this.#options
     const output = openSync(log, 'a')
-    // A separate process group shields the child from the terminal's Ctrl-C, so it can finish its work before the
-    // results are checked.
+    // Start the child in its own process group, so that Ctrl-C in the terminal does not reach it. The child can then
+    // finish its work before the results are checked.
     const child = spawn(file, args, {
       ...options,
       env: { ...process.env, ...options.env },
@@ -90,8 +90,9 @@ export class Program {
 }
 
 /**
- * Starts a watchdog shell that kills the child if this process dies. We send the shell a line when the child exits, so
- * if its input closes without a line, this process has died.
+ * Starts a watchdog shell that kills the child if this process dies. The shell waits for a line on standard input,
+ * which we send when the child exits. If the input closes before that line arrives, the shell knows that this process
+ * has died.
  */
 function killWithThisProcess(child: ChildProcess, signal: NodeJS.Signals): void {
   if (process.platform === 'win32' || child.pid === undefined) return

@@ -1,4 +1,5 @@
-// A Connect worker that runs one connector, so that each connector has its own user.
+// A Connect worker that runs a single connector. Separate workers let each connector log in to the cluster as a
+// different user.
 import { setTimeout as sleep } from 'node:timers/promises'
 
 /** Returns the worker's settings, except for the connection settings. */

@@ -22,7 +22,8 @@ function bill({ id: orderId, customerId, cents }: Order) {
   return [
     { topic: 'invoices', key: orderId, value: { orderId, cents } },
     { topic: 'emails', key: orderId, value: { orderId, customerId, subject, invoicedAt } },
-    // The reminder waits in the cluster, where a payment can cancel it by its schedule ID.
+    // The cluster holds the reminder until it is due. If the customer pays first, the schedule ID is used to cancel the
+    // reminder.
     { ...reminder, deliverAfter: PAYMENT_TERM_MS, scheduleId: orderId },
   ]
 }
@@ -30,7 +31,8 @@ function bill({ id: orderId, customerId, cents }: Order) {
 await consumer.runInTransactions(producer, (orders, transaction) => {
   for (const order of orders) {
     const records = order.value === null ? [] : bill(order.value)
-    // Each order continues its own trace. There is no need to await the send, because the commit waits for it.
+    // Send the records as part of the order's trace. There is no need to await the send, because the commit waits for
+    // it.
     client.trace(order, () => void transaction.sendAll(records), { group: 'billing' })
   }
 })

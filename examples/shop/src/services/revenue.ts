@@ -1,5 +1,5 @@
-// Revenue: a streams application that joins each order with its customer, and adds up each hour by country. A timer
-// follows up on each order.
+// Revenue: a streams application that joins each order with its customer, and computes the hourly revenue per country.
+// It also sets a follow-up timer for each order.
 import { json } from '@millrace/client'
 import { count, streams, sum } from '@millrace/streams'
 import { type Customer, ORDER_V1, type Reminder, startOfHour } from '../records.ts'
@@ -25,7 +25,8 @@ const customers = app.stream('customers', { value: json<Customer>() }).keyBy((cu
 
 const byCustomer = sales
   .merge(customers)
-  // The state is partitioned by this internal topic, so `orders` and `customers` can get more partitions at any time.
+  // Repartition through an internal topic with a fixed partition count. The state then does not depend on how the
+  // inputs are partitioned, so partitions can be added to `orders` and `customers` at any time.
   .repartition('by-customer', { partitions: 2 })
 
 byCustomer

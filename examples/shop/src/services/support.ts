@@ -1,5 +1,5 @@
-// Support: sends the e-mails that have failed back to their queue, as `millrace dead-letters send-back` and the console
-// do.
+// Support: returns failed e-mails from the dead letter topic to their queue, like `millrace dead-letters send-back` or
+// the console.
 import { connectionOptions, createClient } from '@millrace/client'
 import * as openTelemetry from '@opentelemetry/api'
 

@@ -14,7 +14,8 @@ interface Entry<Value> {
 }
 
 export async function gatherFacts(client: Client, ledger: Ledger, databaseUrl: string): Promise<Facts> {
-  // Read effects before their causes. Otherwise a concurrent order could appear as an effect without a cause.
+  // Read the effects (such as invoices) before their causes (orders). Otherwise, if an order were placed between the
+  // reads, we could see its invoice but not the order.
   const lag = { billing: await ordersLag(client, 'billing'), revenue: await ordersLag(client, 'revenue') }
   const emailsSent = ledger.emails()
   const revenue = await readRevenue(databaseUrl)

@@ -119,7 +119,8 @@ function checkEmails(placed: readonly LedgerOrder[], { emailsSent, deadLetters, 
   const [sent, failed, returned] = [counter(emailsSent), counter(deadLetters), counter(sentBack)]
   const unsent = [...ids].filter((id) => sent(id) === 0)
   const unfounded = emailsSent.filter((id) => !ids.has(id))
-  // A queue delivers at least once, so an e-mail can have several dead letters. Each of them may be sent back once.
+  // A queue delivers at least once, so an e-mail can have several dead letters. Report an e-mail only if it was sent
+  // back more times than it has dead letters.
   const repeated = [...new Set(sentBack)].filter((id) => returned(id) > failed(id))
   return [
     ...report('orders without an e-mail', unsent),

@@ -30,7 +30,10 @@ export function newReplicas(
     })
 }
 
-/** Removes one replica. The preferred leader is the last choice, because removing it forces a leader change. */
+/**
+ * Removes one replica from the partition, preferring an out-of-sync replica. Avoids the preferred leader, because
+ * removing it forces a leader change.
+ */
 function removeOne(layout: Layout, partition: PartitionSlot, inSync: readonly number[]): void {
   const { replicas, planned } = partition
   const [leader] = planned.replicas

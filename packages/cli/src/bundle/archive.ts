@@ -22,7 +22,8 @@ function createHeader(path: string, size: number): Buffer {
   const [mode, owner, modified] = [octal(0o600, 8), octal(0, 8), octal(Math.floor(Date.now() / 1000), 12)]
   const header = Buffer.alloc(BLOCK_BYTES)
   header.write(path)
-  // Tar computes the checksum with the checksum field set to spaces. The `0` after it is the type flag.
+  // Fill the checksum field with spaces for now, as tar requires while the checksum is computed. The final `0` is the
+  // type flag.
   header.write(`${mode}${owner}${owner}${octal(size, 12)}${modified}${' '.repeat(8)}0`, MAX_PATH_BYTES)
   header.write('ustar\u000000', 257)
   const checksum = header.reduce((sum, byte) => sum + byte, 0)

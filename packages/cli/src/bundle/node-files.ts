@@ -2,7 +2,10 @@ import { pluralize } from '@millrace/base'
 import type { Admin, NodeDebugReport } from '@millrace/client'
 import type { BundleContents } from './contents.ts'
 
-/** The allowlist of metric labels, which hold only names, IDs or states. A series with any other label is omitted. */
+/**
+ * The metric labels that are safe to share, because their values are only names, IDs or states. A series with any other
+ * label is left out of the bundle.
+ */
 const LABELS: ReadonlySet<string> = new Set(
   `api broker class client_id cluster_name commit consumer_id directory error event follower group kind le limit listener
   major member_host minor node operation partition patch phase quantile quota reason request space state status topic

@@ -1,5 +1,5 @@
-// Shell completion. The scripts call `millrace completion SHELL --complete` for their candidates, so they never go
-// stale.
+// Shell completion. The shell scripts get their candidates by calling `millrace completion SHELL --complete`, so an
+// installed script never goes out of date.
 import { homedir } from 'node:os'
 import type { Argument, Command, Option } from 'commander'
 import type { ConnectionOptions } from '../client-settings.ts'

@@ -41,8 +41,8 @@ export function loginAuth(
 }
 
 /**
- * Whether the registry has the same users as the cluster. If the console uses different logins for the two, the
- * registry has separate users and must not be sent cluster passwords.
+ * Whether the registry shares its user accounts with the cluster. We assume that it does unless the console itself uses
+ * a different login for each. A registry with separate accounts must not be sent users' cluster passwords.
  */
 function hasClusterUsers({ url, auth }: RegistryConnection, consoleUser: string): boolean {
   if (auth !== undefined) return 'username' in auth && auth.username === consoleUser
@@ -55,8 +55,9 @@ function withoutCredentials({ url, tls }: RegistryConnection): RegistryConnectio
 }
 
 /**
- * Returns a registry client that logs in as the user, or null if the registry allows anonymous access. We rely on the
- * registry for authorization only if it rejected our anonymous probe with a 401.
+ * Returns a registry client that logs in as the user, or null if the registry allows anonymous access. To find out, we
+ * send a request without credentials. Only a 401 response shows that the registry enforces access control, so only then
+ * is `authorizesUser` true.
  */
 async function registryAs(
   registry: RegistryConnection,

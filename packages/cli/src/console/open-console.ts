@@ -59,7 +59,7 @@ export async function openConsole(options: OpenConsoleDeps): Promise<Console> {
   }
 }
 
-/** Finds the HTTP endpoints of Millrace's nodes in their settings. Apache Kafka has none. */
+/** Discovers the nodes' HTTP endpoints by reading the broker settings. Apache Kafka brokers have no such endpoints. */
 class ClusterEndpoints implements NodeEndpoints {
   private readonly client: Client
   private readonly connection: ConnectionOptions

@@ -8,11 +8,11 @@ export interface DevOptions {
   /** The bind address of everything except the inter-node listener. Default: 127.0.0.1. */
   readonly host?: string
   /**
-   * The addresses to advertise, as `host` or `host:port`. The first uses `port`, and each additional address uses its
-   * own port.
+   * The addresses to advertise, as `host` or `host:port`. Each has its own listener. The first listener binds to the
+   * `port` option, and the others bind to the port in their address.
    */
   readonly advertise?: readonly string[]
-  /** A file from which to read the first advertised address, once it has been written. */
+  /** A file that contains the first advertised address. Startup waits until the file has been written. */
   readonly advertiseFile?: string
   /** The port of the first node's HTTP endpoint. Defaults to `port` + 20,000, or a free port if that is taken. */
   readonly httpPort?: number
@@ -39,7 +39,10 @@ export interface DevOptions {
   readonly apply?: string
   /** Settings for all nodes. They override environment variables. */
   readonly settings?: Readonly<Record<string, string>>
-  /** Runs before anything else uses the cluster. If it rejects, the cluster is stopped. */
+  /**
+   * A callback that populates the cluster before anything else uses it. If the callback rejects, the cluster is
+   * stopped.
+   */
   readonly fill?: (client: Client) => Promise<void>
 }
 
@@ -51,8 +54,8 @@ export interface NodePorts {
   /** The schema registry's port, or null if this node has no registry. Only the first node can have one. */
   readonly registry: number | null
   /**
-   * The port for extra listeners that advertise their own bind address. They are needed when the main client listener
-   * advertises some other address.
+   * The port of the extra client listeners. They serve clients that connect directly to one of this machine's
+   * addresses, and that may be unable to reach the address that the main listener advertises.
    */
   readonly spare?: number
   /** Overrides for the default settings, which make the node listen on 127.0.0.1. */

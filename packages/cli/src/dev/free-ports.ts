@@ -92,8 +92,8 @@ class PortAllocator {
   }
 
   /**
-   * Reserves `count` consecutive ports, starting at the option's value `first`. Returns null if the option was not
-   * given.
+   * Reserves `count` consecutive ports starting at `first`, which the user set with the command-line option `option`.
+   * Returns null if the option was not given.
    */
   async choose(option: string, first: number | undefined, count: number): Promise<readonly number[] | null> {
     if (first === undefined) return null
@@ -141,16 +141,16 @@ async function otherPort(port: number, nodes: number, host: string): Promise<num
 }
 
 /**
- * Whether the port is free on all addresses. If another process listens on it at a different address, that process's
- * clients could reach us by mistake.
+ * Whether the port is free on all addresses. If another process used the same port on a different address, its clients
+ * could reach us by mistake.
  */
 async function isAlone(port: number): Promise<boolean> {
   return (await listenProblem('::', port)) !== 'EADDRINUSE'
 }
 
 /**
- * Returns the error from binding the port, or null if it is free. For a wildcard host we also try 127.0.0.1, because
- * macOS and Windows allow a wildcard bind even when another process is listening there.
+ * Returns the error from binding the port, or null if the port is free. For a wildcard host we also try 127.0.0.1,
+ * because on macOS and Windows a wildcard bind succeeds even if another process has the port on 127.0.0.1.
  */
 async function problemAt(host: string, port: number): Promise<string | null> {
   return (await listenProblem(host, port)) ?? (ownHost(host) === host ? null : listenProblem(ownHost(host), port))

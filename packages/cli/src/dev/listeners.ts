@@ -118,7 +118,10 @@ function parseAdvertised(text: string, nodes: number): Advertised {
   return address
 }
 
-/** Waits until the file is non-empty. A port that Docker maps at random is known only when the container runs. */
+/**
+ * Waits until the file contains the address to advertise. The address is passed in a file because a random port that
+ * Docker publishes is not known until the container has started.
+ */
 async function waitForFile(path: string): Promise<string> {
   printError(`Waiting for the address to advertise in ${path}\n`)
   for (let left = (FILE_WAIT_MINUTES * 60_000) / POLL_INTERVAL_MS; left > 0; left--) {

@@ -39,11 +39,12 @@ function ownGateways(): readonly string[] {
 }
 
 /**
- * Lets one port serve both a container's host and its neighbours (other containers on the same network).
+ * Lets one port serve both a container's host and its neighbours (other containers on the same network), which need
+ * different advertised addresses.
  *
- * A neighbour's connection to `port` is handed to the listener that advertises our address on that network. A
- * connection through a published port stays with the main listener. Such a connection comes from the gateway, from our
- * own address, or from outside our networks.
+ * When a neighbour connects to `port`, we hand the connection to the listener that advertises our address on the shared
+ * network. Connections through a published port stay with the main listener. We recognize those by their source: the
+ * gateway, our own address, or an address outside our networks.
  */
 export function withNeighbours(
   streams: ByteStreams,

@@ -35,8 +35,8 @@ function hasNeverJoined(data: string): boolean {
 }
 
 /**
- * Waits until no process uses the nodes' data. Nodes exit on their own after `millrace dev` is killed. Rejects with
- * `MillraceError` DIRECTORY_LOCKED on timeout.
+ * Waits until no process has the nodes' data directories locked. If an earlier `millrace dev` was killed, its nodes may
+ * still be shutting down. Rejects with `MillraceError` DIRECTORY_LOCKED on timeout.
  */
 export async function untilNodesEnded(dir: string): Promise<void> {
   const ids = nodesWithData(dir)

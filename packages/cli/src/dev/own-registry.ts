@@ -2,15 +2,15 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { printError } from '../output.ts'
 
 /**
- * How long to wait for the registry. The first request starts the service process, so we allow as much time as the
- * watchdog allows for that startup.
+ * How long to wait for the registry. The first request starts the process that hosts the registry, so this matches the
+ * watchdog's timeout for starting that process.
  */
 const TIMEOUT_MS = 60_000
 const POLL_INTERVAL_MS = 50
 
 /**
- * Waits for the schema registry to respond, and returns its URL. Returns null on timeout or if another process took the
- * port, neither of which stops the cluster.
+ * Waits for the schema registry to respond, and returns its URL. Returns null on timeout, or if another process has
+ * taken the port. The cluster then runs without a registry.
  */
 export async function registryAt(url: string, clusterId: string, timeoutMs = TIMEOUT_MS): Promise<string | null> {
   // The timeout also covers the response, because another process on the port may never send one.

@@ -10,8 +10,8 @@ export interface MigrateOptions extends ClusterOptions {
 }
 
 /**
- * The timeout for the source's first response, kept short so that commands fail fast if it is down. Later calls may
- * wait longer, for an election.
+ * The timeout for the first request to the source cluster. It is short, so that commands fail fast if the source is
+ * down. Later requests have a longer timeout, to outlast a leader election.
  */
 const FIRST_RESPONSE_MS = 5_000
 
@@ -25,14 +25,16 @@ export async function withClusters(
       'The source is missing.',
       'Specify a properties file with its bootstrap.servers: --from kafka.properties',
     )
-  // Connect to the source outside `withClient`, which would add a hint about the target cluster to the error.
+  // Connect to the source outside `withClient`. Inside it, a failure to reach the source would get a misleading hint
+  // about the target cluster.
   await using source = await openSource(from)
   await withClient(options, (target) => use(source, target))
 }
 
 /**
- * Connects to the source cluster using only the file, because environment variables configure the target. Throws
- * UNREACHABLE if the source does not respond, and REQUEST_REFUSED if it rejects the credentials.
+ * Connects to the source cluster with the settings in `file`. Environment variables are ignored, because they configure
+ * the target cluster. Throws UNREACHABLE if the source does not respond, and REQUEST_REFUSED if it rejects the
+ * credentials.
  */
 export async function openSource(file: string): Promise<Client> {
   const connection = await connectionOptions(file)

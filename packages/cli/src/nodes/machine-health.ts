@@ -15,8 +15,8 @@ export class MachineHealth {
   }
 
   async read(path: string, caller: HttpCaller | null): Promise<HttpResponse> {
-    // Always report alive. The supervisor restarts a node that exits, so one failed node must not cause a restart of
-    // all nodes.
+    // Always report the machine as alive. A failed liveness probe would restart all nodes, and the supervisor already
+    // restarts any single node that exits.
     if (path === '/livez') return json(200, { alive: true })
     if (path === '/readyz') return this.readiness()
     return (await this.checkAccess(caller)) ?? this.responseTo(path)

@@ -19,9 +19,11 @@ export interface MachineNode {
 }
 
 /**
- * Derives the settings of `count` nodes from one node's settings. The first node keeps its ID, ports and data, so that
- * an existing single node keeps working, and is the only controller. All nodes share a rack, so that a partition's
- * replicas go to different machines.
+ * Derives the settings of `count` nodes on this machine from one node's settings.
+ *
+ * The first node keeps the configured ID, ports and data, so that an existing single node keeps working. The added
+ * nodes are never controllers. All nodes get the same rack, so that a partition's replicas are placed on different
+ * machines.
  */
 export function machineNodes(config: NodeConfig, count: number): readonly MachineNode[] {
   const { nodeId, http } = config
@@ -93,8 +95,10 @@ function extraNodeOverrides(config: NodeConfig, at: number): readonly string[] {
 }
 
 /**
- * Resolves `--nodes` to a count. `auto` means one node per core, limited by memory, but at least the number of nodes
- * that have data here. An explicit count below that number is rejected, because records would go missing.
+ * Resolves `--nodes` to a count. `auto` means one node per core, or fewer if memory is short.
+ *
+ * Every node that already has data on this machine must run, or its records would go missing. `auto` therefore never
+ * chooses fewer nodes than that, and a lower explicit count is rejected.
  */
 export function nodeCount(
   wanted: string,

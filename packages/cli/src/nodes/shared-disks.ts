@@ -13,8 +13,8 @@ interface BrokerDirectory {
 }
 
 /**
- * Returns the other nodes that may still use this directory's disk. Nodes that are down are included, because their
- * replicas are unknown.
+ * Returns the other nodes on the same machine that may still have replicas on the drained directory's disk. Nodes that
+ * are down are included, because we cannot query their replicas.
  */
 export async function undrainedNodes({ admin }: Client, drained: BrokerDirectory): Promise<readonly number[]> {
   const { brokers } = await admin.describeCluster({ includeFenced: true })

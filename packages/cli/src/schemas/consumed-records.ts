@@ -12,7 +12,7 @@ export interface DecodeOptions extends RegistryOptions {
 }
 
 /**
- * Decodes the keys and values that have a schema. For those without one, the entry in `decoded` is null. Rejects only
+ * Decodes the keys and values of records. If a key or value has no schema, its entry in `decoded` is null. Rejects only
  * if the registry is unavailable.
  */
 export type Decode = (records: readonly ConsumedRecord[]) => Promise<readonly DecodedRecord[]>

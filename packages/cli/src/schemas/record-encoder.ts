@@ -12,7 +12,10 @@ export interface EncodeOptions extends RegistryOptions {
   readonly schema?: string
   /** The other schemas that the value schema references. */
   readonly reference?: readonly string[]
-  /** Whether `--registry` was given on the command line. It is an error if no other option needs the registry. */
+  /**
+   * Whether `--registry` was given on the command line. Giving it without an option that uses the registry is a usage
+   * error.
+   */
   readonly hasRegistry?: boolean
   /** Selects the message type if the Protobuf schema defines several. */
   readonly message?: string

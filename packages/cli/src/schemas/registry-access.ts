@@ -75,8 +75,9 @@ function isHttps(url: string): boolean {
 }
 
 /**
- * Drops the cluster's security settings that the registry does not use, so that unusable broker settings cannot break a
- * registry-only command. The `ssl.*` settings apply to HTTPS regardless of the brokers' protocol.
+ * Returns the client settings without the security settings that only a broker connection needs, so that an error in
+ * those cannot break a registry command. The `ssl.*` settings are kept for an HTTPS registry, even if the brokers do
+ * not use TLS.
  */
 function settingsFor(url: readonly string[], settings: Settings): Settings {
   const entries = Object.entries(settings)

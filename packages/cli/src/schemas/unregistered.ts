@@ -13,8 +13,8 @@ import type { DirectorySchema } from './schema-directory.ts'
 export type SchemaDirectory = ReadonlyMap<string, DirectorySchema>
 
 /**
- * Whether a schema references a file in its directory that is new or has changed since it was registered. The registry
- * cannot check such a schema.
+ * Whether a schema references another schema file whose current content is not registered yet. The registry cannot
+ * resolve such a reference, so it cannot check the schema.
  */
 export function usesUnregistered(
   { references }: DirectorySchema,
@@ -33,7 +33,8 @@ export function withUnregistered(
   const { references = [], ...rest } = toRegister(schema, known)
   const filled = references.map((reference) => {
     const used = reference.version === undefined ? dir.get(reference.subject ?? '') : undefined
-    // Do not inline a reference to the schema's own subject. With `--reference`, that names an earlier version.
+    // Do not inline a reference to the schema's own subject. Such a reference comes from `--reference`, and means an
+    // earlier version of the subject, not this file.
     if (used === undefined || used.subject === schema.subject) return reference
     const { schema: text, references: inner = [] } = withUnregistered(used, dir, known)
     return { ...reference, schema: text, references: inner }
@@ -42,8 +43,8 @@ export function withUnregistered(
 }
 
 /**
- * Checks a schema that has unregistered references against an existing version. It runs locally, with our registry's
- * rules.
+ * Checks the compatibility of a schema with an existing version, when the schema has unregistered references. The
+ * registry cannot resolve those, so the check runs locally, using the rules of Millrace's registry.
  */
 export async function compareUnregistered(
   admin: SchemaRegistry['admin'],

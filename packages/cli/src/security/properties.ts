@@ -73,8 +73,8 @@ export function nodeProperties({ layout, layouts, keys, ca, administrator }: Sec
 }
 
 /**
- * Copies the certificates from `fresh` into the `present` properties, keeping the operator's other settings. Returns
- * null if `present` stores its key in a separate file.
+ * Returns the existing properties text `present` with the certificates from the newly generated text `fresh`. All other
+ * settings are kept. Returns null if `present` stores its private key in a separate file.
  */
 export function withNewCertificates(present: string, fresh: string): string | null {
   if (KEYSTORE.some((key) => findSetting(present, key) === '')) return null
@@ -87,8 +87,8 @@ export function withNewCertificates(present: string, fresh: string): string | nu
 const KEYSTORE = ['ssl.keystore.certificate.chain', 'ssl.keystore.key']
 
 /**
- * Adds the CA from `fresh` to the truststore in `present`. Existing CAs are kept, because their certificates are still
- * in use.
+ * Adds the CA from `fresh` to the truststore in `present`. The existing CAs stay trusted, because certificates that
+ * they issued are still in use.
  */
 export function withCa(present: string, fresh: string): string {
   const [old, next] = [present, fresh].map((text) => findSetting(text, 'ssl.truststore.certificates')) as [

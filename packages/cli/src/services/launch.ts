@@ -25,8 +25,8 @@ export interface ServiceProcessOptions extends SharedMemory {
 }
 
 /**
- * Creates a supervisor that runs services in a child process. A worker thread would not isolate them: a large
- * allocation beyond a thread's heap limit aborts the whole process, and its buffer memory cannot be limited.
+ * Creates a supervisor that runs services in a child process. A worker thread would not protect the node: a large
+ * allocation beyond the thread's heap limit aborts the whole process, and a thread's buffer memory cannot be limited.
  */
 export function superviseServices(log: Logger, memory: SharedMemory): ServiceSupervisor {
   return new ServiceSupervisor({ ...basicWorld(), log }, launcher(memory))

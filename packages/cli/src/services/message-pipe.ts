@@ -1,5 +1,6 @@
-// Length-prefixed messages over a pipe. We avoid Node's IPC channel because only the garbage collector frees its
-// buffers, so relaying a console search would pause the node for a full GC every 20 MB.
+// Length-prefixed messages over a pipe. We avoid Node's IPC channel because its buffers are freed only by garbage
+// collection. Relaying the data of a console search through that channel would pause the node for a full GC every 20
+// MB.
 import type { Readable, Writable } from 'node:stream'
 import { deserialize, serialize } from 'node:v8'
 

@@ -12,8 +12,8 @@ const CLIENT_AUTH = 'ssl.client.auth'
 const OWN_KEYS = ['ssl.keystore.location', 'ssl.keystore.key', 'ssl.keystore.certificate.chain']
 
 /**
- * Returns a function that serves TLS, or null if the settings have no keystore. It takes the same settings as a node's
- * listener, and reloads changed files within a minute.
+ * Returns a function that serves over TLS, or null if no keystore is configured. The TLS settings are the same as for a
+ * node's listener. Changed key and certificate files are reloaded within a minute.
  */
 export async function secureServe(
   settings: ServerSettings,

@@ -2,8 +2,8 @@ import { MillraceError, parseProperties } from '@millrace/base'
 import { readText } from '../text-encoding.ts'
 
 /**
- * The settings of a standalone HTTP service. It uses the node's setting names and ignores those that do not apply, so a
- * copy of a node's properties file works.
+ * The settings of a standalone HTTP service. They have the same names as a node's settings, and irrelevant settings are
+ * ignored, so a copy of a node's properties file works.
  */
 export type ServerSettings = ReadonlyMap<string, string>
 

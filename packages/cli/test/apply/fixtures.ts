@@ -24,8 +24,8 @@ export function avro(name: string, ...fields: readonly object[]): string {
 type Config = Readonly<Record<string, string>>
 
 /**
- * An in-memory Connect worker. Like Kafka Connect, it reveals passwords in error messages and, unless `redact` is set,
- * in configurations.
+ * An in-memory Connect worker. Like Kafka Connect, it exposes passwords in error messages. It also exposes them in
+ * connector configurations, unless `redact` is set.
  */
 export class MemoryWorker {
   readonly configs = new Map<string, Record<string, string>>()

@@ -29,7 +29,7 @@ async function openCluster() {
   return cluster
 }
 
-/** Runs a command line. If `answer` is given, standard input acts as a terminal that types it. */
+/** Runs a command line. If `answer` is given, simulates a user who types that answer at a terminal. */
 function type(line = '', answer?: string) {
   const args = line
     .split(' ')

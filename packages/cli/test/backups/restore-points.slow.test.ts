@@ -70,8 +70,8 @@ function holdPacks(cluster: TestCluster, id: number, isHeld: (key: string) => bo
 }
 
 /**
- * Writes to `plain` twice, taking a restore point after each write. Returns the first point's time and the second
- * point's packs.
+ * Writes to the topic `plain` twice, and takes a restore point after each write. Returns the time of the first restore
+ * point, and the pack files that the second one added.
  */
 async function twoPoints(site: Site, cluster: TestCluster) {
   await send(cluster, 'plain', 'first'.padEnd(500_000))

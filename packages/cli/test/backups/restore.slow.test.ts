@@ -332,8 +332,8 @@ describe('millrace restore from a snapshot', { timeout: 120_000 }, () => {
 
   it('takes a snapshot after a change and at shutdown, and restores it into a local cluster', async () => {
     const site = new Site()
-    // Use a long lease. The snapshot at shutdown is attempted only once and needs a valid lease, even on a busy
-    // machine.
+    // Use a long bucket ownership lease, so that it does not expire on a busy machine. The snapshot at shutdown needs a
+    // valid lease and is not retried.
     const lost = await site.cluster({
       properties: { 'remote.log.snapshot.interval.ms': '3600000', 'remote.log.owner.lease.ms': '5000' },
     })

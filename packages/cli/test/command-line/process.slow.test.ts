@@ -154,7 +154,8 @@ describe('millrace consume', () => {
 
 describe('100 MB', () => {
   let topic: string
-  // An idle command needs 75 MB. With all records in memory it would need 100 MB more.
+  // The memory limit for the test. An idle command uses 75 MB, and buffering all records would add 100 MB and exceed
+  // the limit.
   const MAX_KB = 165_000
 
   it('can be written from a pipe with limited memory', async () => {

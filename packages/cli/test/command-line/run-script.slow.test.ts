@@ -62,8 +62,8 @@ function write(path: string, text: string): void {
 }
 
 /**
- * Overrides properties of the script's `process`. Node is run from `bin`, so that the script finds no real pnpm next to
- * it.
+ * Overrides properties of the script's `process`. Also points `execPath` at a wrapper in `bin`, so that the script does
+ * not find the real pnpm next to the Node executable.
  */
 function pretend(properties: object): void {
   write('bin/node', `#!/bin/sh\nexec '${process.execPath}' "$@"\n`)

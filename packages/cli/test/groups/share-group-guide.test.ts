@@ -32,8 +32,8 @@ test('the broker keeps a rejected and an exhausted job as dead letters, and both
   await client.admin.configs.alter([
     { type: 'group', name: QUEUE.group, changes: { 'share.delivery.count.limit': '2' } },
   ])
-  // Put the two partitions on different brokers, so that one of them does not share a leader with the dead letter
-  // topic.
+  // Put the two partitions on different brokers, so that the dead letters of at least one partition must be written to
+  // another broker.
   await client.admin.createTopic({ name: 'uploads', assignments: [[1], [2]] })
   const send = (partition: number, key: string) =>
     client.producer().send({ topic: 'uploads', partition, key, value: `${key}.jpg`, headers: { trace: key } })

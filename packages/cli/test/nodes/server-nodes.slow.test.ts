@@ -35,8 +35,8 @@ async function settingsFile(directory: string): Promise<{ file: string; kafka: n
 }
 
 /**
- * Returns a node's PID, or 0 if it is not running. Nodes are told apart by the ID in their arguments; the first node
- * takes its ID from the file.
+ * Returns a node's PID, or 0 if it is not running. The first node is recognized by having no `node.id` argument,
+ * because it reads its ID from the properties file.
  */
 function processOf(supervisor: number, isFirst: boolean): number {
   const all = execFileSync('ps', ['-A', '-o', 'pid=,ppid=,args='], { encoding: 'utf8' }).split('\n')

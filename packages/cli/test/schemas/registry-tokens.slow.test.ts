@@ -61,8 +61,8 @@ it.each(['azp', 'service'])(
     expect(await register('salaries-value', ada)).toBe(403)
     expect(await register('orders-value', token({ [claim]: 'bob', sub: 'ada' }))).toBe(403)
     expect(await register('orders-value', token({ sub: 'ada' }))).toBe(401)
-    // The registry cannot verify a user name with a comma against the brokers. It reads the name from the token claim
-    // that worked for earlier tokens.
+    // If a user name contains a comma, the registry cannot have the brokers confirm it. The registry then takes the
+    // name from the same claim that held the user name in earlier tokens.
     expect(await register('bills-value', token({ [claim]: 'CN=bob,O=shop' }))).toBe(200)
   },
 )

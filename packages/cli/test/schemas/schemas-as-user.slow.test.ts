@@ -17,8 +17,9 @@ let nodeRegistry: string
 let salaryId: number
 
 /**
- * User `ada` may use only topics that start with `orders`. She could reach the forbidden `salaries-value` schema in two
- * ways: through its alias `orders-key`, or through a record in `orders.odd` that uses it.
+ * User `ada` may use only topics that start with `orders`, so she must not see the `salaries-value` schema. The setup
+ * creates two possible leaks: the subject `orders-key` is an alias of that schema, and a record in `orders.odd` is
+ * encoded with it.
  */
 beforeAll(async () => {
   const [consolePort, registryPort] = await freePorts(2)

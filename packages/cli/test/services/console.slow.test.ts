@@ -67,7 +67,8 @@ it('lets users log in with their cluster credentials, and shows only what they m
     fetch(`${url}/login`, { method: 'POST', body: new URLSearchParams({ user, password }), redirect: 'manual' })
   expect(await topicsAt(url)).toBe(401)
   expect((await enter('ada', 'wrong')).status).toBe(401)
-  // This wrong user and password must be rejected, although their HTTP Basic encoding equals that of the valid login.
+  // These credentials are wrong and must be rejected. Joined with a colon, as in HTTP Basic authentication, they give
+  // the same string as the valid credentials.
   expect((await enter('ada:pass', 'word')).status).toBe(401)
   const cookie = (await enter('ada', users.ada)).headers.get('set-cookie')?.split(';')[0]
   await expect.poll(() => topicsAt(url, cookie)).toEqual(['orders'])

@@ -132,8 +132,8 @@ class BrokerNode implements Broker, BrokerInspection {
     const { schedule, pending, responses } = turn
     const partitionLogger = new PartitionLogger(host.log, schedule)
 
-    // Wrap the host's clock and disk. All components use the trusted clock. Log I/O (`logWorld`) waits for a stalled
-    // directory, while other disk calls (`world`) fail fast.
+    // Wrap the host's clock and disk. All components use the trusted clock. If a log directory stalls, log I/O (through
+    // `logWorld`) waits for it to recover, while other disk calls (through `world`) fail fast.
     const clock = (this.clock = new TrustedClock(host, config.nodeId))
     const logWorld = Object.create(host, { clock: { value: clock } }) as World
     const logEnv: BrokerEnv = { world: logWorld, config, counters, partitionLogger, schedule }

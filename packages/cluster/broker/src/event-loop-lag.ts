@@ -43,10 +43,12 @@ export class EventLoopLag {
   }
 
   /**
-   * Estimates how much of a wait for disks or followers was really event loop delay.
+   * Estimates how much of a wait for disks or followers was really caused by a busy event loop, which notices a
+   * completion only in its next turn.
    *
-   * Results are noticed only in the next turn. A write needs about two turns, and a timer is late by half a turn on
-   * average. A stall during the wait counts in full, even if no tick has detected it yet.
+   * A write takes about two turns, and a timer is late by half a turn on average, so the estimate is four times the
+   * average timer lag. If the event loop stalled for longer during the wait, the estimate is the length of that stall,
+   * even if no tick has detected it yet.
    */
   shareOf(fromUs: number, nowUs: number): number {
     const stalledUs = this.stallEndedUs - Math.max(fromUs, this.stallBeganUs)

@@ -13,7 +13,10 @@ export interface ReplicaInspection {
   readonly image: PartitionImage
   readonly log: PartitionLog
   readonly machine: Omit<PartitionMachine, 'step' | 'offsetsSent'>
-  /** A counter that increases with every state machine input. If it is unchanged, so is the replica. */
+  /**
+   * The number of inputs that the replica's state machine has processed. If this number has not changed, the replica
+   * has not changed either.
+   */
   readonly steps: number
   /** Throws `BrokenInvariant` if the replica's state is inconsistent. Call it only between events. */
   checkInvariants(): void

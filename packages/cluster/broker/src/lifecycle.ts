@@ -14,7 +14,10 @@ import type { ReplicaSet } from './replicas/replica-set.ts'
 import type { ReplicationStreams } from './replication/replication-streams.ts'
 import type { Turn } from './turn.ts'
 
-/** How long a controlled shutdown waits without a controller. A surviving quorum elects one well within this time. */
+/**
+ * How long a controlled shutdown waits while there is no active controller. If a majority of the controllers is still
+ * running, they elect a new leader well within this time.
+ */
 const WITHOUT_CONTROLLER_US = 4_000_000
 const CONTROLLER_CHECK_US = 250_000
 
@@ -110,8 +113,9 @@ export class Lifecycle {
     membership.pauseDetector.mayServe()
     this.checkStarted()
     disks.clockCheckpoints.tick()
-    // Do not advance the directory generations while fenced. That would clear the mark on a directory restored from a
-    // backup, which leader elections may still need.
+    // Do not advance the directory generations while fenced. If a directory was restored from a backup, a new
+    // generation would make the controller stop treating it as stale, and leader elections may still depend on that
+    // information.
     if (this.phase === 'running' && !membership.fenced) disks.generations.tick()
   }
 

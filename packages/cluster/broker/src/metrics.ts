@@ -4,7 +4,7 @@ import type { Isolation } from './controller-link/broker-failures.ts'
 import type { ShareStatus } from './share/share-partitions.ts'
 import type { TieringStatus } from './tiering/status.ts'
 
-/** Counters since the start of the broker. Bytes are those of record batches. */
+/** Counters since the broker started. The byte counters measure the size of record batches. */
 export interface BrokerCounters {
   producedBytes: number
   producedBatches: number

@@ -47,7 +47,8 @@ export class PeriodicTasks {
   private readonly leaderless = new LeaderlessReport()
   private readonly longTransactions: LongTransactions
   /**
-   * The clock for producer expiry. A producer's age must never jump, even when the broker accepts a wall clock change.
+   * The clock for expiring idle producers. It never jumps, so a producer does not suddenly age when the broker accepts
+   * a change of the wall clock.
    */
   private producerTime: SteadyTime | null = null
   private ticks = 0
@@ -151,8 +152,8 @@ export class PeriodicTasks {
   }
 
   /**
-   * Logs the leaderless partitions that have a replica here. On the active controller's node, the whole cluster's
-   * leaderless partitions are logged instead.
+   * Logs the leaderless partitions that have a replica on this broker. Does nothing on the active controller's node,
+   * which already logs the leaderless partitions of the whole cluster.
    */
   private *logLeaderless(): Steps {
     const { config, world } = this.env

@@ -32,7 +32,7 @@ export interface BrokerConfig {
   readonly listeners: readonly BrokerListenerConfig[]
   /** The address at which other nodes reach this broker. */
   readonly peerAddress: Address
-  /** The address of this node's HTTP endpoint, if it has one. Other nodes refer to it in their responses. */
+  /** The address of this node's HTTP endpoint, if any. Other nodes use it to direct HTTP clients to this node. */
   readonly httpAddress?: Address | null
   readonly httpProtocol?: SecurityProtocol
   /** All nodes that may lead the controller quorum. */
@@ -72,8 +72,8 @@ export interface ReadLimits {
   /** The leader epoch that the client expects; -1 skips the check. */
   readonly currentLeaderEpoch: number
   /**
-   * The leader epoch of the client's last record, or -1 if unknown. It is used to tell the client where it diverges
-   * from this log.
+   * The leader epoch of the last record that the client fetched, or -1 if unknown. It lets us detect that the client
+   * has read records that were since truncated, and report where its history diverges from this log.
    */
   readonly lastFetchedEpoch?: number
   /** The isolation level: 0 for `read_uncommitted`, 1 for `read_committed`. */
@@ -169,8 +169,8 @@ export interface Replica {
   readonly transactions: ReplicaTransactions
   readonly copied: CopiedLog & LoadedLog
   /**
-   * A version number that changes whenever `fetchState` may change for a caught-up reader. It is unique across the
-   * broker's replicas, and null if unknown.
+   * A version number that lets a reader at the end of the log skip `fetchState`: while the number is unchanged, so is
+   * the result. No two replicas on this broker have the same number. Null if the version is unknown.
    */
   readonly revision: number | null
   fetchState(offset: number, limits: ReadLimits): FetchState
@@ -230,8 +230,8 @@ export interface ProducedBatches {
    */
   append(batch: Uint8Array, acks: 0 | 1 | -1, callback: AppendCallback, origin?: BatchOrigin): void
   /**
-   * Returns true if batches are waiting for an overloaded disk, and then calls `done` once they are written or
-   * rejected. Use it to stop reading from an acks=0 client, which has no other backpressure.
+   * If batches are waiting for an overloaded disk, returns true and later calls `done`, once they are written or
+   * rejected. Otherwise returns false. Use it to pause reading from an acks=0 client, which has no other backpressure.
    */
   awaitDrain(done: () => void): boolean
 }
@@ -243,8 +243,8 @@ export interface CopiedLog {
   /** The log end offset, which may be above the high watermark. */
   readonly endOffset: number
   /**
-   * Whether the topic's cleanup policy includes compaction. A mirror topic is not compacted before its promotion, but
-   * its source is.
+   * Whether the topic's cleanup policy includes compaction. For a mirror topic, this means that the source cluster
+   * compacts the records. Local compaction starts only after promotion.
    */
   readonly isCompacted: boolean
   /** How long compaction keeps tombstones (`delete.retention.ms`). */
@@ -281,8 +281,8 @@ export interface LoadedLog {
   /** Whether the log has neither batches nor producer state. */
   readonly isBlank: boolean
   /**
-   * Installs the producer state of earlier records in an empty log and on its followers. Returns false unless this
-   * replica leads and is being restored.
+   * Initializes the producer state of an empty log and its followers. `state` describes the records before the log's
+   * start. Returns false unless this replica is the leader and its topic is being restored.
    */
   inheritProducers(state: Uint8Array): boolean
   /** Whether the inherited producer state is on disk and all in-sync followers have acknowledged it. */
@@ -324,7 +324,10 @@ export interface LogDirTarget {
   readonly path: string
 }
 
-/** The partial copy of a replica in the directory that it is moving to. Its lag is estimated from the two sizes. */
+/**
+ * The partial copy of a replica in the log directory that it is moving to. Its lag is estimated by comparing its size
+ * with that of the current log.
+ */
 export type FutureReplica = StoredReplica & LogDirTarget
 
 /** Moves of replicas between the log directories of this broker. */
@@ -340,14 +343,14 @@ export interface LogDirMoves {
 /** Requests to the active controller. */
 export interface ControllerLink {
   /**
-   * Sends the body of an admin request to the active controller, and calls `done` when this broker has applied the
-   * decision. The error is NOT_CONTROLLER if the controller has not seen the request in time, and REQUEST_TIMED_OUT if
-   * it may have executed it.
+   * Forwards an admin request to the active controller, and calls `done` once this broker has applied the resulting
+   * metadata. On timeout, the error is NOT_CONTROLLER if the request was definitely not executed, and REQUEST_TIMED_OUT
+   * if it may have been.
    */
   forward(request: ForwardRequest, done: (error: ErrorCode, body: Uint8Array | null) => void): void
   /**
-   * Requests a unique block of `count` producer IDs that starts at `first`. If no controller responds, the error is
-   * COORDINATOR_LOAD_IN_PROGRESS and the caller must retry.
+   * Requests a block of unused producer IDs. `done` receives the block's first ID and its size. If no controller
+   * responds, the error is COORDINATOR_LOAD_IN_PROGRESS and the caller must retry.
    */
   allocateProducerIds(done: (error: ErrorCode, first: number, count: number) => void): void
   /** The active controller's node id, or -1. */
@@ -374,8 +377,8 @@ export interface GroupCall<R> {
   /** Whether to wait a few seconds for a loading coordinator, instead of failing immediately. */
   readonly waitsForLoading?: boolean
   /**
-   * How many bytes of the request the coordinator retains. Clients get a retriable error while members use too much
-   * memory.
+   * How many bytes of the request the coordinator will keep in memory. If the memory limit for group members is
+   * reached, a large request fails with a retriable error.
    */
   readonly retainedBytes?: number
   request(reply: Reply<R>): GroupRequest
@@ -414,8 +417,8 @@ export interface Groups {
   /** Returns whether `__share_group_state` exists, and starts creating it if not. */
   prepareShareState(): boolean
   /**
-   * The groups of this broker with these states and types; COORDINATOR_LOAD_IN_PROGRESS while any partition is being
-   * loaded.
+   * Lists the groups that this broker coordinates, filtered by state and type. Returns COORDINATOR_LOAD_IN_PROGRESS
+   * while any of its `__consumer_offsets` partitions is loading.
    */
   list(states: readonly string[], types: readonly string[]): ListedGroups | ErrorCode
   /**

@@ -4,8 +4,8 @@ import { batchOf } from './cluster.ts'
 import { VirtualPartition } from './virtual-partition.ts'
 
 /**
- * Appends to broker 1. Returns the progress object, and the milliseconds until the batch was on disk and until the
- * response.
+ * Appends a batch on broker 1. Returns its `AppendProgress`, plus the time taken to reach the disk (`diskMs`) and to
+ * get the response (`totalMs`).
  */
 async function append({ cluster }: VirtualPartition) {
   const progress: AppendProgress = { verifiedUs: 0, unstored: 0, storedUs: 0, lastFollower: -1 }

@@ -44,8 +44,8 @@ function giveIdAway({ disk }: TestBroker): Promise<void> {
 describe('a partition whose brokers all restarted before one of them had created its log', () => {
   it('gets a leader when all brokers are back, one after another', async () => {
     await using cluster = await clusterWithoutLogs('blank-one-by-one')
-    // Broker 1 creates a log and follows a leader that is down. The other brokers find that they should have a log but
-    // do not.
+    // Each broker finds at startup that it is in the ISR but has no log. Broker 1 then creates an empty log and follows
+    // a leader that is still down.
     for (const id of [1, 2]) await cluster.broker(id).start()
     await sleep(100)
     const { leader, elr, directories } = cluster.controller.partition('t')

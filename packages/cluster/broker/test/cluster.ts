@@ -26,8 +26,8 @@ export const SETTINGS = {
 }
 
 /**
- * Settings with which a broker notices a one-second pause or controller silence. They are not the default in tests,
- * because any process can stall briefly on a busy machine.
+ * Settings with a short session timeout, so that a broker notices when it is paused, or the controller is silent, for
+ * one second. Tests do not use them by default, because any process can stall that long on a busy machine.
  */
 export const ATTENTIVE = { sessionTimeoutMs: SETTINGS.sessionTimeoutMs }
 
@@ -257,7 +257,10 @@ export class Cluster implements AsyncDisposable {
     return id
   }
 
-  /** Deletes and recreates a topic while broker 1's disk operations on its log are held, and then releases them. */
+  /**
+   * Waits until one of broker 1's disk operations is blocked in `held`. Then deletes and recreates the topic, and
+   * unblocks the operations.
+   */
   async createAgain(topic: string, held: (() => void)[]): Promise<void> {
     const { running, faults } = this.broker(1)
     await eventually(() => {
@@ -321,8 +324,8 @@ export function bigBatch(bytes: number): Uint8Array {
 export const sleep = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms))
 
 /**
- * Retries `attempt` until it stops throwing. The limit counts attempts rather than elapsed time, so that a busy machine
- * gets just as many.
+ * Retries `attempt` until it stops throwing. `withinMs` is converted to a number of attempts, so that a busy machine
+ * gets as many attempts as an idle one.
  */
 export async function eventually<T>(attempt: () => T | Promise<T>, withinMs = 8_000): Promise<T> {
   for (let left = withinMs / 5; ; left--) {

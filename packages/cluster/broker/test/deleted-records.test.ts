@@ -19,7 +19,7 @@ it.each([1, 2])(
       .replica('t')
       .deleteRecords(2, (...result) => results.push(result))
     await eventually(() => expect(logOf(cluster.broker(2), 't').logStart).toBe(2))
-    // Wait for the follower's next tick, at which it would acknowledge.
+    // Wait past the follower's next tick, so that a premature acknowledgement would have arrived by now.
     await sleep(250)
     expect(results).toEqual([])
     broker.faults.held = null

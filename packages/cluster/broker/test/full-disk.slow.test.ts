@@ -128,8 +128,8 @@ describe.concurrent.each(['fsync', 'pagecache'] as const)('a follower whose disk
   it.each([0, 1])("adopts the leader's log start and frees its space when it is %i records behind", async (behind) => {
     await using cluster = await small('adopts', 2, flushMode, [['log.retention.check.interval.ms', '100']])
     const [leader, follower] = [cluster.broker(1), cluster.broker(2)]
-    // Give the leader a larger disk. Records are stored in both the journal and the log until a checkpoint, which could
-    // fill the small one.
+    // Give the leader a larger disk. Until a checkpoint, records are stored in both the journal and the log, and the
+    // two copies could fill the small disk.
     await leader.stop()
     leader.disk = new MemoryDisk({ clock: leader.clock })
     await leader.start()

@@ -327,8 +327,8 @@ describe('the producers of a partition', () => {
     await eventually(async () =>
       expect(await send(leader, { seq: 4, values: ['again'] })).toMatchObject({ error: NONE, baseOffset: 4 }),
     )
-    // Heal the links only now. Before the followers knew the new leader, they would have accepted the old leader's
-    // delayed batches.
+    // Heal the links only now that the followers know the new leader. Any earlier, they would have accepted the old
+    // leader's delayed batches.
     for (const id of [2, 3]) cluster.network.heal('b1', `b${id}`)
     await cluster.isr('t', [1, 2, 3])
     await eventually(() => expect(producers(cluster.broker(1))).toEqual(producers(leader)))

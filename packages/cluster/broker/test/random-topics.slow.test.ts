@@ -89,7 +89,10 @@ class Model {
     return `delete ${name}`
   }
 
-  /** Recreates a topic in quick succession, so that it changes while its log is still being created. */
+  /**
+   * Deletes and recreates a topic up to three times in quick succession, so that a deletion can arrive while the log is
+   * still being created.
+   */
   private async again(name: string): Promise<string> {
     const times = this.pick([1, 2, 3])
     for (let time = 0; time < times; time++) {
@@ -124,8 +127,8 @@ class Model {
   }
 
   /**
-   * Makes a broker find a damaged log and copy it again. The other broker must stay up until the controller knows about
-   * the damage.
+   * Reports a replica's log as damaged, so that its broker copies the partition again. The broker with the intact
+   * replica must stay up until the controller has learned of the damage.
    */
   private async damage(name: string): Promise<string> {
     const topic = this.topics.get(name)
@@ -187,8 +190,8 @@ class Model {
   }
 
   /**
-   * Whether this is an empty directory that the broker reported as unrecognized. A kill right after `mkdir` leaves one
-   * behind.
+   * Whether this is an empty directory that the broker reported as unrecognized. Such a directory is expected if the
+   * broker was killed right after `mkdir`.
    */
   private async isLeftAlone(id: number, name: string): Promise<boolean> {
     const isNamed = this.cluster.log.lines.some(({ event }) =>

@@ -90,7 +90,8 @@ describe('a consumer that asks the leader', () => {
     broker.clock.jump(600)
     expect(replica.fetchState(2, LIMITS)).toMatchObject({ error: NONE, highWatermark: 1, availableBytes: 0 })
     const before = notifications
-    // Retry the check, because a confirmation is valid for only half a second, which can pass on a busy machine.
+    // Retry the check. The controller's confirmation of the leadership is valid for only half a second, so on a busy
+    // machine it can expire before we look.
     await eventually(() => expect([notifications > before, said(2)]).toEqual([true, OFFSET_OUT_OF_RANGE]))
     cluster.network.cut('b1', 'c0', 'silent')
     broker.clock.jump(600)

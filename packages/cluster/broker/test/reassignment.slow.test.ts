@@ -177,7 +177,8 @@ describe('a partition that is reassigned', () => {
       await eventually(async () => expect(await directories(cluster.broker(3))).not.toContain('t-0'))
       reassign(cluster, [1, 2, 3])
       cluster.network.heal('c0', 'b1')
-      // Broker 3 has an empty log, which the leader doesn't know yet. The leader must not add it to the ISR.
+      // Broker 3's log is now empty, but the leader has not heard from broker 3 since. The leader must not add it to
+      // the ISR.
       await sleep(400)
       expect(cluster.controller.partition('t').isr).toEqual([1, 2])
       cluster.network.heal('b1', 'b3')
@@ -271,7 +272,8 @@ describe('a throttle', () => {
     await using cluster = await copying('slow', topic, rates)
     await eventually(() => expect(copied(cluster)).toBeGreaterThan(0))
     await sleep(1_000)
-    // The throttle allows an initial one-second burst, then its rate, plus the overshoot of one read.
+    // The throttle lets through an initial burst worth one second, then copies at the configured rate, and may
+    // overshoot by one read. Together that is less than half of the batches.
     expect(copied(cluster)).toBeLessThan(BATCHES / 2)
     expect(throttled(cluster)).toBeGreaterThan(0)
     expect(isReassigning(cluster.controller.partition('t'))).toBe(true)

@@ -7,7 +7,10 @@ import { promised } from './promised.ts'
 const DIRECTORY = '/data/t-0'
 const LOG = `${DIRECTORY}/00000000000000000000.log`
 
-/** Long timeouts keep a briefly slow broker in the ISR on a busy machine. Otherwise only the damaged log could lead. */
+/**
+ * Long timeouts, so that a busy machine does not push a healthy broker out of the ISR. That could leave the damaged
+ * replica as the only eligible leader.
+ */
 const LONG_TIMEOUTS = { replicaLagTimeMaxMs: 60_000, controlledShutdownTimeoutMs: 30_000 }
 
 /** Writes the records a, b and c in separate batches, and then stops all brokers. */
@@ -20,7 +23,7 @@ async function written(seed: string, replicas: readonly number[]): Promise<Clust
   return cluster
 }
 
-/** Corrupts record b, as if the broker had detected the damage before it stopped. */
+/** Corrupts record `b` and marks the log as quarantined, as if the broker had detected the damage before it stopped. */
 async function damage({ disk }: TestBroker): Promise<void> {
   const file = await promised<File>((done) => disk.open(LOG, 'overwrite', done))
   await promised<void>((done) => file.writeAt(Math.floor(file.size / 2), [Uint8Array.of(0xff, 0xee, 0xdd)], done))

@@ -13,8 +13,8 @@ interface Backup {
 }
 
 /**
- * Simulates outages of all of a partition's brokers, after which some are restored from disk backups taken while they
- * ran.
+ * Simulates outages in which all brokers of a partition stop. Some of them then restart from disk backups that were
+ * taken while they were running.
  */
 class Outages {
   readonly partition: VirtualPartition
@@ -36,8 +36,9 @@ class Outages {
       backups.set(id, { disk: partition.cluster.backup(id), keys: this.keys })
     }
     await this.write()
-    // Never kill all brokers, because detecting a restored disk needs a clean stop. It relies either on that broker's
-    // final directory generation, or on an intact replica's high watermark.
+    // Kill either the intact brokers or those to be restored, but never both. Detecting a restored disk needs state
+    // that a clean shutdown saves: either the restored broker's final directory generation, or an intact replica's high
+    // watermark.
     const killed =
       restored.length === BROKERS.length ? 'none' : (['none', 'intact', 'restored'] as const)[this.below(3)]
     for (const id of this.shuffled()) await this.stop(id, killed === (backups.has(id) ? 'restored' : 'intact'))

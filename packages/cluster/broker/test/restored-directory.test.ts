@@ -23,7 +23,8 @@ async function restored(
   await write('c')
   await eventually(() => expect([2, 3].map((id) => logOf(cluster.broker(id), 't').highWatermark)).toEqual([3, 3]))
   for (const id of [2, 3, 1]) await cluster.broker(id).stop()
-  // Older releases write no generation file. A restored copy is then detected only when a follower compares logs.
+  // Remove the generation file to simulate a backup from an older release. The restored copy is then detected only when
+  // a follower compares logs.
   if (generation === 'bare') await new Promise((resolve) => copy.remove('/data/directory-stamp', resolve))
   cluster.broker(1).disk = copy
   return cluster

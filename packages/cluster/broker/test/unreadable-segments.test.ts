@@ -5,7 +5,8 @@ import { Cluster, eventually, type TestBroker } from './cluster.ts'
 const SEGMENT = '/data/t-0/00000000000000000000.log'
 
 /**
- * Writes two records and restarts the broker, so that they are not in memory. Their reads fail while `isBad` is set.
+ * Writes two records and restarts the broker, so that the records must be read from disk. Those reads fail while the
+ * returned object has `isBad` set.
  */
 async function withBadSector(broker: TestBroker): Promise<{ isBad: boolean }> {
   expect((await broker.produce('t', ['a', 'b'])).error).toBe(ErrorCode.NONE)

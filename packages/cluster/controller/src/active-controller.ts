@@ -154,10 +154,11 @@ export class ActiveController {
   }
 
   /**
-   * Completes a multi-entry change that the previous controller left unfinished.
+   * Completes a partition change that spans several log entries, if the previous controller left it unfinished. This
+   * can elect leaders.
    *
-   * Call it only after any unfinished fencing is complete. Otherwise dead brokers would be re-elected, and with
-   * repeated failovers a long fencing would never finish.
+   * Call it only after dead brokers have been fenced. If the unfinished change was a fencing, it would otherwise hand
+   * partitions back to the dead broker, and with repeated failovers that fencing would never finish.
    */
   private settlePartitions(): void {
     this.proposals.submit({ kind: 'settlePartitions' }, (partitions) => {
@@ -186,11 +187,14 @@ export class ActiveController {
   }
 }
 
-/** How often leaderless partitions are checked. Elections finish within this time unless no replica is eligible. */
+/**
+ * How often we check for leaderless partitions. A normal election takes less time than this, so a partition that stays
+ * leaderless has no eligible replica.
+ */
 const CHECK_INTERVAL_US = 5_000_000
 /**
- * The check interval grows with the number of leaderless partitions, so that visiting them all does not delay their
- * elections.
+ * How much the check interval grows per leaderless partition. A check visits all of them, so frequent checks would
+ * delay their elections.
  */
 const INTERVAL_PER_PARTITION_US = 50
 

@@ -26,7 +26,10 @@ export interface SessionHandler {
   ended(session: BrokerSession): void
 }
 
-/** One connection of a broker: decodes its messages, and sends responses and metadata. It decides nothing. */
+/**
+ * The controller's end of one broker connection. It decodes the broker's messages, and sends responses and metadata.
+ * Decisions are left to its handler.
+ */
 export class BrokerSession implements PeerHandler {
   readonly brokerId: number
   readonly incarnationId: string

@@ -135,8 +135,8 @@ export class BrokerSessions implements SessionHandler {
   }
 
   /**
-   * Makes this the broker's current session as soon as its registration is accepted, even before the commit, to lock
-   * out other incarnations.
+   * Makes this the broker's current session as soon as its registration is accepted. We do not wait for the commit, so
+   * that no other process can register with the same broker ID meanwhile.
    */
   private admit(session: BrokerSession): void {
     const { liveness, machine, world } = this.deps
@@ -273,8 +273,8 @@ export class BrokerSessions implements SessionHandler {
   }
 
   /**
-   * Refuses a broker that has metadata which the controllers have lost, so that it stops. A running broker's image
-   * cannot be rolled back, because leader epochs would decrease.
+   * Rejects a broker that has applied metadata which the controllers have lost. The rejection makes the broker stop. It
+   * cannot just roll back its metadata while running, because leader epochs would decrease.
    */
   private refuseDiverged(session: BrokerSession, { brokerId, appliedIndex }: Register): void {
     const { proposals, world } = this.deps
@@ -289,11 +289,11 @@ export class BrokerSessions implements SessionHandler {
   }
 
   /**
-   * Tells brokers which of their peers may be dead. A broker with no connection to such a peer would not notice by
-   * itself.
+   * Sends brokers the list of peers that may be dead, so that they do not direct clients to those peers. A broker with
+   * no connection to a dead peer would not notice by itself.
    *
-   * A peer stays listed until it registers again, because this notice can overtake the metadata that fences it, and
-   * clients must not be sent there in between.
+   * A peer stays on the list until it registers again. If we removed it when it was fenced, the shorter list could
+   * arrive before the metadata that fences it, and the peer would briefly look alive.
    */
   private sendLostBrokers(sessions: Iterable<BrokerSession>): void {
     for (const id of this.deps.liveness.lost) this.reportedLost.add(id)
@@ -316,8 +316,8 @@ export class BrokerSessions implements SessionHandler {
   }
 
   /**
-   * Lets a broker finish its shutdown once it leads nothing, is in no ISR, and all other brokers have been sent that
-   * change.
+   * Lets a broker finish its controlled shutdown once all other brokers have been sent the metadata that removes its
+   * leaderships and ISR memberships.
    */
   private finishShutdown(session: BrokerSession): void {
     const since = session.leavingSince
@@ -342,8 +342,8 @@ export class BrokerSessions implements SessionHandler {
     const clocks = this.deps.clocks.reportTo(session, this.deps.machine.image)
     const { quorum, machine } = this.deps
     const assignsDirectories = outdatedNodes({ quorum, image: machine.image }, 'directoryMoves').length === 0
-    // Send pending metadata first. After a pause, the broker takes this reply as proof that its epoch is valid, so any
-    // entry that ended the epoch must arrive before it.
+    // Send pending metadata before the reply. A broker that was paused takes the reply as proof that its epoch is still
+    // valid, so it must first see any entry that ended the epoch.
     session.feed.pump()
     session.send({
       kind: 'heartbeatReply',

@@ -34,8 +34,8 @@ export class ClockReadings {
   }
 
   /**
-   * Returns the clock report for a heartbeat response. If the session received one recently, returns an empty report
-   * marked `incomplete`, and the broker keeps its previous one.
+   * Returns the clock report for a heartbeat response. If this session was sent a report recently, returns an empty
+   * report marked `incomplete`, which tells the broker to keep its previous readings.
    */
   reportTo(session: object, image: Pick<ClusterImage, 'brokers'>): ClusterClocks {
     const nowUs = this.clock.monotonicUs()

@@ -74,11 +74,11 @@ export class CommittedMetadata {
   }
 
   /**
-   * Returns a snapshot to send to a broker. It reuses the one being sent to other brokers if the history still has all
-   * later entries.
+   * Returns a snapshot to send to a broker. If a snapshot is already being sent to other brokers, it is shared,
+   * provided that the history still has all entries after it.
    *
-   * An idle cached snapshot is reused only for a starting broker. A running broker may have a newer image, and would
-   * reject the snapshot repeatedly.
+   * A cached snapshot that no broker is reading is reused only for a starting broker. A running broker may already have
+   * newer metadata, and would reject that snapshot on every attempt.
    */
   joinSnapshot({ isStarting }: { readonly isStarting: boolean }): SharedSnapshot {
     if (!isStarting) this.sharedUntilUs = -Infinity
@@ -118,8 +118,8 @@ export class CommittedMetadata {
   }
 
   /**
-   * The size limit of the entry history. It doubles while a snapshot is being sent, so that its receivers do not need a
-   * second snapshot.
+   * The size limit of the entry history. The limit doubles while a snapshot is being sent, so that the history still
+   * has the entries after the snapshot when the transfer ends. Otherwise the broker would need another snapshot.
    */
   private get historyBytes(): number {
     const usual = Math.max(

@@ -52,7 +52,7 @@ export interface Controller {
   /** The committed metadata on this node. Read-only. */
   readonly image: ClusterImage
   readonly status: QuorumStatus
-  /** All intended voters according to the metadata log; empty if it does not list them yet. */
+  /** The controllers that the metadata log lists as intended voters. Empty if the log has no such list yet. */
   readonly controllers: readonly VoterAddress[]
   /** The state of this node's Raft machine, for checks; null before the node belongs to a cluster. */
   readonly raft: RaftView | null
@@ -95,7 +95,10 @@ class ControllerNode implements Controller, QuorumListener {
   private readonly state: CommittedMetadata
   private activeController: ActiveController | null = null
   private leadershipState: Leadership = { kind: 'other', term: 0, leader: null }
-  /** The most recent known leader. It is remembered because there is no current leader during an election. */
+  /**
+   * The most recent known Raft leader. Unlike the current leader, this stays set during an election, so the winner
+   * knows its predecessor.
+   */
   private previousLeader: number | null = null
   private reportedLevel: number | null = null
   private stopped = false
@@ -104,8 +107,8 @@ class ControllerNode implements Controller, QuorumListener {
     this.world = world
     this.config = config
     this.state = new CommittedMetadata(world)
-    // Use the uncommitted image, because an entry that raises the metadata level must never be sent to an older
-    // controller.
+    // Take the metadata level from the uncommitted image. An entry that raises the level is replicated before it is
+    // committed, and must never reach a controller whose release cannot read it.
     const oldestReader = (): number => metadataLevel(this.activeController?.image ?? this.state.image)
     this.quorum = makeQuorum(world, { ...config.quorum, oldestReader }, this)
   }
@@ -259,8 +262,9 @@ class ControllerNode implements Controller, QuorumListener {
   }
 
   /**
-   * Handles an entry that the quorum rejected, which usually means that this node is about to lose leadership. If it
-   * remains leader, it discards its uncommitted state and resumes once all of its proposed entries are committed.
+   * Handles an entry that the quorum rejected, which usually means that this node is about to lose leadership. The node
+   * resigns as active controller and discards its uncommitted state. If it is still the Raft leader once its earlier
+   * proposals are committed, it becomes active again.
    */
   private rejected(term: number, proposedIndex: number): void {
     this.resign(null)

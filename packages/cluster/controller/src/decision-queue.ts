@@ -29,7 +29,7 @@ export interface DecisionQueueDeps {
  * delayed. If the queue is empty, as is usual in a small cluster, a task runs immediately.
  *
  * Tasks of the same kind run in order. When broker and client tasks are both waiting, each kind gets half of the work.
- * Otherwise a topic creation could wait for a whole rack to shut down.
+ * In a single queue, a topic creation could be stuck behind the shutdown requests of a whole rack.
  */
 export class DecisionQueue {
   /** The bytes of the waiting tasks. */

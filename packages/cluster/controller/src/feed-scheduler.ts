@@ -1,8 +1,8 @@
 import { LIMITS, type Timer, TurnBudget, type World } from '@millrace/base'
 
 /**
- * How often a backed-up connection is polled. Its drain event fires only after it has filled up completely, which is
- * too slow.
+ * How often we poll a backed-up connection to see whether it can take more data. We cannot rely on the drain event,
+ * which fires only if the connection's buffer has been completely full.
  */
 const CHECK_INTERVAL_US = 2000
 /** How long a snapshot transfer keeps its slot while others are waiting. It is enough to send 150 MB at 125 Mbit/s. */
@@ -52,10 +52,10 @@ export class FeedScheduler {
   }
 
   /**
-   * Whether this sender may transfer a snapshot now. If not, it is resumed when a slot frees up.
+   * Whether this sender may transfer a snapshot now. If not, it is resumed when a transfer slot frees up.
    *
-   * Hundreds of concurrent transfers would delay Raft messages and cause a controller failover, which would restart
-   * them all.
+   * The slots are limited because hundreds of concurrent transfers would delay Raft messages. That would cause a
+   * controller failover, and all transfers would start over.
    */
   mayTransfer(sender: Sender): boolean {
     if (this.transfers.has(sender)) return true
@@ -85,8 +85,9 @@ export class FeedScheduler {
   }
 
   /**
-   * Pauses overdue transfers if others are waiting. They later resume where they stopped. No separate timer is needed,
-   * because a slow transfer has a full connection, which is already being polled.
+   * Pauses snapshot transfers that have passed their deadline, if other senders are waiting for a slot. A paused
+   * transfer later resumes where it stopped. The deadlines need no timer of their own, because a slow transfer has a
+   * backed-up connection, which we are already polling.
    */
   private pauseOverdueTransfers(): void {
     if (this.waiting.size === 0) return

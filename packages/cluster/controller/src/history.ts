@@ -11,7 +11,7 @@ export interface CommittedEntry {
 export class History {
   private maxBytes: number
   private entries: CommittedEntry[] = []
-  /** The compressed payloads of the entries that were sent, by index. They count against the limit. */
+  /** The compressed payloads of entries that have been sent, keyed by entry index. They count against `maxBytes`. */
   private readonly compressed = new Map<number, Uint8Array>()
   private bytes = 0
   /** The index of the entry before `entries[0]`. */

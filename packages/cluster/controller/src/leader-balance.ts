@@ -14,8 +14,9 @@ const INTERVAL = 'leader.imbalance.check.interval.seconds'
 const QUICK_CHECK_US = 5_000_000
 
 /**
- * Moves leadership back to the preferred leaders periodically. If the interval is left at its default, a broker that is
- * missing many leaderships, as after a restart, regains them as soon as its replicas catch up.
+ * Periodically moves leadership back to the preferred leaders. A broker that is missing many of its leaderships, as
+ * after a restart, is checked more often, so that it regains them soon after its replicas catch up. These extra checks
+ * are off if the operator has set the check interval.
  */
 export class LeaderBalance {
   private readonly deps: LeaderBalanceDeps

@@ -83,7 +83,10 @@ export class Liveness {
     return this.disconnectedBrokers
   }
 
-  /** Whether the broker is being watched. It is not watched from the moment it is found dead until it reconnects. */
+  /**
+   * Whether we are monitoring the broker's liveness. Monitoring stops when the broker is found dead, and resumes when
+   * it reconnects.
+   */
   isWatched(brokerId: number): boolean {
     return this.brokers.has(brokerId)
   }
@@ -149,8 +152,9 @@ export class Liveness {
   }
 
   /**
-   * Whether the registered incarnation may still be alive, so that a new one must wait. A disconnected incarnation is
-   * presumed dead only if the new one has the same address.
+   * Whether a broker's registered process may still be alive, in which case a new process with the same broker ID must
+   * wait. If the registered process is disconnected, we presume it dead only if it is fenced or the new process has
+   * taken over its address.
    */
   mayBeAlive(registered: BrokerImage, newAddress: Address | undefined): boolean {
     const broker = this.brokers.get(registered.id)

@@ -14,8 +14,8 @@ interface FedBroker {
 }
 
 /**
- * Sends the committed metadata to one broker: a snapshot if the entries that it needs were removed, and then entries in
- * order, as fast as the connection accepts them.
+ * Sends the committed metadata entries to one broker in order, as fast as the connection accepts them. If the broker
+ * needs entries that are no longer in the history, it gets a snapshot first.
  */
 export class MetadataFeed {
   private readonly stream: PeerStream
@@ -25,8 +25,8 @@ export class MetadataFeed {
   /** The index of the last sent entry; null before the broker registered, and -1 while it needs a snapshot. */
   private sent: number | null = null
   /**
-   * The snapshot being sent. It is held until the following entries are sent too, because the history retains extra
-   * entries while a snapshot has readers.
+   * The snapshot being sent. We stay registered as its reader until the entries after it have been sent too, because
+   * the history keeps more entries only while a snapshot has readers.
    */
   private snapshot: SharedSnapshot | null = null
   private sentChunks = 0
@@ -39,7 +39,10 @@ export class MetadataFeed {
     this.broker = broker
   }
 
-  /** The index up to which the broker was sent the metadata; -1 before that, and while a snapshot is being sent. */
+  /**
+   * The index of the last metadata entry sent to the broker. It is -1 until the feed starts, and while a snapshot is
+   * being sent.
+   */
   get sentIndex(): number {
     return this.sent ?? -1
   }
@@ -47,8 +50,9 @@ export class MetadataFeed {
   /** Starts sending metadata after the broker's `appliedIndex`, which is negative if it has none. */
   start({ appliedIndex, version }: Register): void {
     this.readsCompressed = supports(version, 'compressedMetadata')
-    // Send a snapshot if the broker has no metadata or is ahead of our image. It can be ahead if it loaded another
-    // controller's snapshot that ended at a later, empty entry.
+    // Send a snapshot if the broker has no metadata, or if its index is above that of our image. Entries without
+    // records do not advance our image's index, but the broker may have loaded another controller's snapshot that ends
+    // at such an entry.
     const known = appliedIndex >= 0 && appliedIndex <= this.committed.index
     this.sent = known ? appliedIndex : -1
     this.pump()
@@ -125,17 +129,18 @@ export class MetadataFeed {
 }
 
 /**
- * Whether a broker has applied an entry that this leader has not committed.
+ * Whether a broker has applied an entry that is not in this leader's committed log.
  *
- * This leader may simply be stale. But if a majority confirms its leadership, the controllers have lost that entry and
- * may have reused its index, even in the same term.
+ * That can simply mean that this leader has been replaced. But if a majority confirms its leadership, the controllers
+ * have lost the entry. They may have written a different entry with the same index and term, so we also compare
+ * checksums.
  */
 export function hasUnknownEntry(frame: Register, quorum: Quorum, history: History): boolean {
   const { appliedIndex, appliedTerm, appliedChecksum } = frame
   const { commitIndex, term } = quorum.status
   if (appliedIndex < 0) return false
-  // Compare with the commit index, not the image's index: another controller's snapshot may end at a later entry that
-  // has no records.
+  // Compare with the commit index, because our image's index does not count trailing entries without records. The
+  // broker may have loaded another controller's snapshot that ends at such an entry.
   if (appliedIndex > commitIndex) return true
   if (appliedTerm === null) return false
   const entry = history.at(appliedIndex)

@@ -12,10 +12,10 @@ import { DecisionQueue, type TaskKind } from './decision-queue.ts'
 import type { Quorum } from './quorum/types.ts'
 
 /**
- * Receives a response once it is committed. `index` is the last entry that it depends on.
+ * Receives a response once the log entries that it depends on are committed. `index` is the last of those entries.
  *
- * The response is null if another controller takes over. `index` is then the request's entry, which the next controller
- * may still commit, or {@link NOT_APPLIED}.
+ * If another controller takes over, the response is null. `index` is then {@link NOT_APPLIED} if the request had no
+ * effect. Otherwise it is the index of the request's entry, which the next controller may still commit.
  */
 export type ResponseCallback<R> = (response: R | null, index: number) => void
 
@@ -72,8 +72,9 @@ interface Submitted<K extends RequestKind> extends SubmitOptions {
 interface Waiting {
   readonly index: number
   /**
-   * Whether the response needs no further leadership confirmation. If no entry was proposed in the request's turn, this
-   * is false until a heartbeat round completes.
+   * Whether the response can be sent without a further check that this node is still the leader. If an entry was
+   * proposed in the request's turn, its commit serves as that check. Otherwise this stays false until a round of Raft
+   * heartbeats completes.
    */
   isConfirmed: boolean
   readonly run: (committed: boolean) => void
@@ -85,8 +86,9 @@ interface Waiting {
  *
  * A large decision is split into atomic parts, one per turn, while other requests wait in a {@link DecisionQueue}.
  *
- * Every response also waits for a majority to confirm this leadership after the request arrived, by a later commit or a
- * heartbeat round. Otherwise a controller that was replaced during a pause could respond with stale metadata.
+ * A controller that was replaced during a pause must not respond with stale metadata. Every response therefore also
+ * waits for proof that this node was still the leader after the request arrived. The proof is either the commit of a
+ * later entry or a round of Raft heartbeats.
  */
 export class Proposals {
   private readonly world: World
@@ -138,8 +140,8 @@ export class Proposals {
   }
 
   /**
-   * Calls `run` after the earlier requests of the same kind, so that it sees their effects in the image. Any requests
-   * that it submits run next, the first one immediately.
+   * Calls `run` after the earlier requests of the same kind, so that it sees their effects in the image. Requests that
+   * `run` submits go ahead of all queued work, and the first of them is processed synchronously.
    */
   enqueue(run: () => void, options: TurnOptions = {}): void {
     const task = {
@@ -174,8 +176,8 @@ export class Proposals {
   }
 
   /**
-   * Sends a response that changes nothing, bypassing the queue. Like any response, it waits for earlier proposals to
-   * commit.
+   * Responds to a request that changes no metadata, without waiting in the decision queue. The response still waits for
+   * earlier proposals to commit.
    */
   respondUnqueued<R>(response: R, callback: ResponseCallback<R>): void {
     if (this.ended) return this.world.timers.endOfTurn(() => callback(null, NOT_APPLIED))
@@ -210,15 +212,16 @@ export class Proposals {
     this.waiting = []
     this.undecided = []
     this.discard()
-    // NOT_APPLIED is only a default. Callbacks whose records were proposed report their own entry's index.
+    // Fail all pending callbacks. If a request's records were already proposed, its callback replaces NOT_APPLIED with
+    // the index of their entry.
     for (const run of lost) run(false, NOT_APPLIED)
     this.queue.end()
   }
 
   /**
-   * Processes the next part of a request in a later turn, where the submitter cannot catch errors. An error goes to the
-   * `failed` callback if there is one and nothing was written. Otherwise the controller resigns and restarts from the
-   * committed metadata.
+   * Processes the next part of a request in a later turn, when errors can no longer be thrown to the submitter. If the
+   * request has a `failed` callback and has written nothing, an error goes to that callback. Any other error makes the
+   * controller resign and restart from the committed metadata.
    */
   private decideOrResign<K extends RequestKind>(submitted: Submitted<K>): boolean {
     try {

@@ -3,7 +3,7 @@ import { type ClusterImage, describeLevelGap, metadataLevel } from '@millrace/me
 import type { ControllerFrame } from '@millrace/rpc'
 import { refusal } from './broker-session.ts'
 
-/** Returns a refusal for a broker that does not support the cluster's metadata level, or null if it does. */
+/** Returns a refusal if a broker does not support the cluster's metadata level, or else null. */
 export function unreadableRefusal(image: ClusterImage, supported: number): ControllerFrame | null {
   const level = metadataLevel(image)
   if (supported >= level) return null

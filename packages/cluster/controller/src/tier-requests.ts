@@ -12,8 +12,9 @@ interface TierDeps {
 }
 
 /**
- * Records a broker's remote storage location, unless the metadata already has it for both the broker and the cluster.
- * Every heartbeat retries this, because the cluster may be waiting for another node's upgrade or removal.
+ * Records a broker's remote storage location in the metadata, unless it is already recorded as both the broker's and
+ * the cluster's location. This runs on every heartbeat, because setting the cluster's location may have to wait until
+ * another node is upgraded or removed.
  */
 export function locateTier({ quorum, machine: { image }, proposals }: TierDeps, session: BrokerSession): void {
   const { brokerId, tierLocation: location } = session

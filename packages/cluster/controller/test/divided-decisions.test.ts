@@ -161,7 +161,7 @@ describe('while a long decision is made', () => {
     cluster.time.pass(3020)
     expect(started.frames).toMatchObject(Array.from({ length: 3 }, () => ({ kind: 'records', entries: [] })))
     // A controller that cannot confirm its leadership must stop sending keep-alives, so that the broker looks for
-    // another.
+    // another controller.
     cluster.quorum.confirms = false
     cluster.time.pass(2000)
     expect(started.frames).toHaveLength(3)

@@ -145,7 +145,8 @@ describe('a silent broker with an open connection', () => {
     }
     const usual = fencedAfter([])
     expect(usual).toBeLessThan(10_000)
-    // The session expires 10 ms before the fencing, so a heartbeat that arrives in between must still save the broker.
+    // The controller fences a broker 10 ms after its session expires. A heartbeat that arrives within those 10 ms must
+    // still prevent the fencing.
     expect(fencedAfter([usual - 5])).toBe(Number.POSITIVE_INFINITY)
   })
 })

@@ -4,8 +4,8 @@ import { VirtualMachine, type VirtualMachineDeps } from '@millrace/sim-world'
 const DIRECTORY = '/quorum'
 
 /**
- * A quorum member's machine, with the IDs from its `meta.properties`. The simulation must ensure that a majority keeps
- * its committed data.
+ * The simulated machine of a quorum member. It also holds the IDs that a real node stores in `meta.properties`. Callers
+ * that damage disks must leave the committed data intact on a majority of the machines.
  */
 export class SimMachine extends VirtualMachine {
   readonly directoryId: Uuid
@@ -34,7 +34,7 @@ export class SimMachine extends VirtualMachine {
     )
   }
 
-  /** Makes the log unreadable at the node's next start, but keeps its vote. */
+  /** Damages the Raft log so that the node cannot read it at the next start. The node's stored vote stays intact. */
   damageLog(): void {
     for (const { path } of this.storage.raftMirrors) this.storage.repairDirectory(path, 'empty')
   }
@@ -50,7 +50,7 @@ export class SimMachine extends VirtualMachine {
     return { term: store?.hardState?.term ?? 0, lastIndex: store?.lastIndex ?? 0 }
   }
 
-  /** The term of an entry of the newest store; -1 if the store does not have it. */
+  /** Returns the term of the entry at `index` in the machine's newest Raft store, or -1 if there is no such entry. */
   termAt(index: number): number {
     return this.storage.raftMirrors[0]?.entry(index)?.term ?? -1
   }

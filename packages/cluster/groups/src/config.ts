@@ -45,8 +45,8 @@ export interface ShareStateStore {
   /** Whether `__share_group_state` exists. False means that it is still being created. */
   isAvailable(): boolean
   /**
-   * Applies the changes and reports the result to `GroupShard.shareRoundEnded`. The coordinator calls it only after
-   * committing a record of the intended changes.
+   * Applies the changes and reports the result to `GroupShard.shareRoundEnded`. Before calling this method, the
+   * coordinator commits a record of the intended changes.
    */
   change(round: ShareStateRound): void
 }

@@ -21,7 +21,7 @@ export class GroupDecisionBuilder extends DecisionBuilder<GroupRecord> implement
     this.dateMs = dateMs
   }
 
-  /** Adds a record to the transaction of a producer. The caller keeps it as pending. */
+  /** Adds a record to a producer's transaction without applying it. The caller must track the record as pending. */
   recordInTransaction({ producerId, producerEpoch }: Omit<TransactionalRecords, 'records'>, record: GroupRecord): void {
     this.transactional ??= { producerId, producerEpoch, records: [] }
     this.transactional.records.push(encodeWithHeaders(record))

@@ -1,7 +1,7 @@
 /**
- * The maximum length of a group, member, instance, protocol or rack id, in characters. Record strings are limited to
- * 32,767 bytes, at up to three bytes per character. The rest leaves room for the suffix that turns an instance id into
- * a member id.
+ * The maximum length of a group, member, instance, protocol or rack id, in characters. A string in a record is limited
+ * to 32,767 bytes, and a character takes up to three bytes. The limit also leaves room for the suffix that turns an
+ * instance id into a member id.
  */
 export const MAX_ID_LENGTH = 10_000
 

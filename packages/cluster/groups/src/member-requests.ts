@@ -61,11 +61,15 @@ export class MemberRequests {
     if (group !== null && group.size > 0)
       return consumer.migrationPolicy === 'disabled' ? ErrorCode.INCONSISTENT_GROUP_PROTOCOL : ErrorCode.NONE
     if (memberId !== '') return ErrorCode.UNKNOWN_MEMBER_ID
-    // Reject an invalid join early, so that it does not convert an empty consumer group.
+    // Reject an invalid join at this point. Otherwise it would convert an empty consumer group into a classic group
+    // before it fails.
     return protocolType === '' || protocols.length === 0 ? ErrorCode.INCONSISTENT_GROUP_PROTOCOL : ErrorCode.NONE
   }
 
-  /** Returns the classic group. Creates it when there is none, and converts an empty consumer group. */
+  /**
+   * Returns the classic group with this id. Creates the group if it does not exist, and converts it if it is an empty
+   * consumer group.
+   */
   private classicToJoin(groupId: string, { out }: CallContext): ClassicGroup {
     const group = this.registry.offsetGroup(groupId)
     if (group?.type === 'classic') return group

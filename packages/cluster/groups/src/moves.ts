@@ -7,10 +7,7 @@ import type { PartitionMoves } from './shard-interface.ts'
  */
 const MAX_PARTITIONS = 100
 
-/**
- * Collects the partitions that changed their owner. Partitions of a topic with the same old and new owner are one
- * entry.
- */
+/** Collects the partitions that changed owner, grouped by topic, old owner and new owner. */
 export class Moves {
   /** The total number of moved partitions, including those that are not listed. */
   count = 0

@@ -1,7 +1,10 @@
 import { truncateText } from '@millrace/base'
 import type { Rebalance, RebalanceCause } from './shard-interface.ts'
 
-/** The maximum number of causes kept per rebalance, in case it never completes. */
+/**
+ * The maximum number of causes kept per rebalance. Without a limit, the list would grow forever in a rebalance that
+ * never completes.
+ */
 const MAX_CAUSES = 100
 const MAX_COMPLETED = 20
 /** Reasons are truncated to this length, because a client may send a reason of any length. */

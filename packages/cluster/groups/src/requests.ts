@@ -300,7 +300,10 @@ export interface DescribeConsumerGroupResponse {
   })[]
 }
 
-/** An internal request that restores a group's position in an undeleted topic, even if the group has members. */
+/**
+ * An internal request that restores a group's offsets after a deleted topic has been recovered. It is accepted even if
+ * the group has members.
+ */
 export interface RestorePositions {
   readonly kind: 'restorePositions'
   readonly groupId: string

@@ -4,7 +4,10 @@ import type { GroupRegistry } from './registry.ts'
 import type { RestorePositions } from './requests.ts'
 import { newTopicState } from './share/topic-states.ts'
 
-/** Handles {@link RestorePositions}. It never overwrites a different offset, so a repeated or late request is safe. */
+/**
+ * Handles {@link RestorePositions}. If the group has committed a different offset in the meantime, that offset is kept,
+ * so a repeated or late request is safe.
+ */
 export function restorePositions(registry: GroupRegistry, request: RestorePositions, call: CallContext): void {
   const { groupId, topicId, offsets, reply } = request
   const { out } = call

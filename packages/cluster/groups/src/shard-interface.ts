@@ -32,7 +32,10 @@ export interface PartitionMoves {
   /** The topic id for consumer groups, or else null. */
   readonly topicId: Uuid | null
   readonly partitions: readonly number[]
-  /** The previous owner's instance id if it is static, or else its member id. Null if there was no owner. */
+  /**
+   * The previous owner: the instance id for a static member, or the member id otherwise. Null if the partition had no
+   * owner.
+   */
   readonly from: string | null
   readonly to: string
 }

@@ -16,7 +16,10 @@ import { restorePositions } from './restored-positions.ts'
 
 /** A tick delayed by more than this means that the process was paused or the log was not accepting records. */
 const LATE_MS = 1000
-/** The longest grace period after a pause. It allows time to read the requests that arrived meanwhile. */
+/**
+ * The maximum time for which session expiry is suspended after a process pause. This grace period lets the coordinator
+ * read the heartbeats that arrived during the pause.
+ */
 const MAX_GRACE_MS = 5000
 
 /**
@@ -175,7 +178,7 @@ class Shard implements GroupShard {
     this.reschedule(groupId)
   }
 
-  /** Removes a group that is no longer needed, or records when it is due next. */
+  /** Removes the group if it is no longer needed. Otherwise schedules the group's next tick. */
   private reschedule(groupId: string): void {
     const group = this.registry.prune(groupId) ? this.registry.get(groupId) : null
     if (group === null) this.due.forget(groupId)
@@ -183,9 +186,9 @@ class Shard implements GroupShard {
   }
 
   /**
-   * Whether session expiry is suspended after a pause. All sessions then look expired, although their heartbeats may be
-   * waiting in the sockets. The first tick after a pause therefore only starts a grace period, and the next tick
-   * expires sessions, however late it is.
+   * Whether session expiry is suspended because the process was paused. After a pause, all sessions look expired,
+   * although their heartbeats may be waiting in the sockets. So the first tick after a pause only starts a grace
+   * period. The first tick after the grace period expires sessions, even if that tick is late too.
    */
   private isInGracePeriod(nowMs: number): boolean {
     if (this.graceUntilMs !== null) {

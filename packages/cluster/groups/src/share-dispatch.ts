@@ -10,12 +10,12 @@ import { handleHeartbeat } from './share/heartbeats.ts'
 import type { ShareRequest } from './share-requests.ts'
 
 /**
- * Handles share group requests. Groups are never converted to or from share groups, so a group must be deleted before
- * its ID can be used for the other kind.
+ * Handles share group requests. A group is never converted to or from a share group. To reuse a share group's ID for a
+ * classic or consumer group, or vice versa, the old group must be deleted first.
  */
 export function handleShareRequest(registry: GroupRegistry, request: ShareRequest, call: CallContext): void {
   const { groupId } = request
-  // Create the group on demand. It is pruned after the request if it has written no record.
+  // Create the group on demand. If the request writes no record, the new group is pruned again afterwards.
   const group = registry.get(groupId) ?? new ShareGroup(registry.context, groupId)
   if (group.type !== 'share') {
     const message = `group ${groupId.slice(0, 249)} is a ${group.type} group, not a share group`

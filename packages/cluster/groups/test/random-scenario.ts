@@ -46,8 +46,8 @@ export interface Step {
 }
 
 /**
- * How far a slow clock is behind until it is corrected. The error is constant, so that two different errors cannot add
- * up to a smaller one.
+ * How far a slow clock is behind until it is corrected. All slow clocks are behind by the same amount, because two
+ * different errors could partly cancel out.
  */
 const LATE_MS = -30 * DAY_MS
 
@@ -225,7 +225,8 @@ export class RandomScenario {
     const name = NAMES[amount % NAMES.length] as string
     const topicId = this.topics.byName(name)?.id as string
     this.topics.delete(name)
-    // The coordinator may learn of the deletion before the topic is created again, after it, or never.
+    // Cover three cases: the coordinator learns of the deletion before the topic is recreated, after it is recreated,
+    // or never.
     const gone = [{ topic: name, topicId, from: 0 }]
     if (amount % 3 === 0) this.took(this.shard.partitionsDeleted(gone))
     this.topics.set(name, PARTITIONS)
@@ -283,7 +284,7 @@ export class RandomScenario {
     })
   }
 
-  /** Sends SyncGroup. As the leader, it assigns partition N of every topic to the Nth member. */
+  /** Sends SyncGroup. If the client is the leader, it assigns partition N of every topic to the Nth member. */
   private sync(client: Client, { generation, members }: JoinGroupResponse): void {
     const assignments = members.map(({ memberId }, at) => ({
       memberId,
@@ -378,7 +379,8 @@ export class RandomScenario {
     for (const name of NAMES)
       for (let partition = 0; partition < PARTITIONS; partition++) this.checkOffset(name, partition)
     checkOwners([...(view?.describeMembers() ?? [])])
-    // A classic group's rebalance reaches the log only when it completes.
+    // A classic group's rebalance is written to the log only when it completes. Until then, only part of the live state
+    // can be compared with the replayed state.
     const isComplete = view?.type !== 'classic' || view.state === 'Stable'
     const shards = [this.shard, this.replayed(), this.replayed(compacted(this.log))]
     const [before, after, short] = shards.map((shard) => stateOf(shard, isComplete))

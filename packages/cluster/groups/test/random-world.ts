@@ -74,12 +74,15 @@ export class RandomWorld {
   private readonly owners = new Map<string, string>()
   /** The leaders, keyed by coordinator, group incarnation and generation. */
   private readonly leaders = new Map<string, string>()
-  /** `reported` holds the member ids that JoinGroup has returned. `left` holds the ids that left a stable group. */
+  /**
+   * `reported` holds the member ids that JoinGroup has returned. `left` holds the ids of members that have left a
+   * stable group.
+   */
   private readonly reported = new Set<string>()
   private readonly left = new Set<string>()
   /** The member ids that a new coordinator would know. */
   private membersInLog = new Set<string>()
-  /** If true, the next call's records fail to be written, and its responses are not sent. */
+  /** If true, the next call simulates a failed write: its records are lost and its responses are not sent. */
   private losing = false
   /** The last result of `stateInLog`. */
   private loaded: { records: number; nowMs: number; groups: Map<string, Durable> } | null = null
@@ -340,8 +343,9 @@ export class RandomWorld {
   }
 
   /**
-   * Checks that a new coordinator would neither fence a static member that knows its id nor wait for a member that has
-   * left, even in the middle of a rebalance.
+   * Checks that the log is ready for a coordinator failover, even in the middle of a rebalance. The log must contain
+   * every member id that was sent to a current static member, or the new coordinator would fence that member. It must
+   * not contain a member that has left, or the new coordinator would wait for that member.
    */
   private checkReported(): void {
     const live = memberIdsOf(this.harness.shard)
@@ -447,7 +451,10 @@ function same(a: unknown, b: unknown): boolean {
   return text(a) === text(b)
 }
 
-/** Sorts members and offsets, because their order does not matter. */
+/**
+ * Serializes a value for comparison. Arrays and maps are sorted, because the order of members and offsets does not
+ * matter.
+ */
 function text(value: unknown): string {
   if (value instanceof Map)
     return `[${[...value]

@@ -162,9 +162,9 @@ export interface ServedApi {
 }
 
 /**
- * All APIs that brokers serve, ordered by key, with the versions that ApiVersions lists and their authorization check.
- * `served` APIs have a handler in `apis/`. `forwarded` ones are handled by the active controller; their
- * function builds the error response for when no controller could handle the request.
+ * All APIs that brokers serve, ordered by key. Each entry has the versions that ApiVersions advertises, and an access
+ * rule. A `served` API has a handler in `apis/`. A `forwarded` API is handled by the active controller, so its entry
+ * instead has a function that builds the error response if no controller could handle the request.
  */
 export const API_TABLE: readonly ServedApi[] = [
   // Advertise Produce versions 0 to 2 although we reject them, because librdkafka up to 2.11.0 does not compress
@@ -189,7 +189,8 @@ export const API_TABLE: readonly ServedApi[] = [
   served(DeleteRecordsApi, [0, 2], deleteRecordsAccess, awaitingNewPartitions(indexedPartitions, deleteRecords)),
   served(InitProducerIdApi, [0, 5], initProducerIdAccess, initProducerId),
   served(OffsetForLeaderEpochApi, [2, 4], offsetForLeaderEpochAccess, offsetForLeaderEpoch),
-  // Later versions are broker-to-broker only, and brokers use their own connections for that.
+  // Versions 4 and later of AddPartitionsToTxn are sent only between brokers. They are not served here, because
+  // Millrace brokers talk to each other over their own connections.
   served(AddPartitionsToTxnApi, [0, 3], addPartitionsToTxnAccess, addPartitionsToTxn),
   served(AddOffsetsToTxnApi, [0, 4], addOffsetsToTxnAccess, addOffsetsToTxn),
   served(EndTxnApi, [0, 5], endTxnAccess, endTxn),

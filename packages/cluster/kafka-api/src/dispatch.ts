@@ -9,15 +9,19 @@ import { Exchange } from './connections/exchange.ts'
 import { errorResponse, hasError } from './error-response.ts'
 import type { HandlerDeps } from './handler-deps.ts'
 
-/** The size limit for all requests except Produce. They contain no records, so no client needs more. */
+/**
+ * The size limit for all requests except Produce. Only Produce requests carry records, so no other request needs to be
+ * larger.
+ */
 const MAX_LIST_BYTES = 8 * 1024 * 1024
 
 const APIS: ReadonlyMap<number, ServedApi> = new Map(TIERED_API_TABLE.map((served) => [served.api.key, served]))
 
 /**
- * Decodes a request and calls its handler. Throws `DecodeError` when the request is malformed, or its API or version is
- * not in the API table; the connection is then closed as in Kafka, because the client would not understand any
- * response. That also happens to a request with too many list elements if its response has no error field.
+ * Decodes a request and calls its handler. Throws `DecodeError` if the request is malformed, or if its API or version
+ * is not in the API table. The connection is then closed, as in Kafka, because the client would not understand any
+ * response. A request with too many list elements also closes the connection if its response has no field to report the
+ * error in.
  */
 export function dispatch(connection: Connection, frame: Uint8Array, deps: HandlerDeps): void {
   if (frame.length > MAX_LIST_BYTES && (frame[0] !== 0 || frame[1] !== ProduceApi.key))
@@ -37,8 +41,8 @@ export function dispatch(connection: Connection, frame: Uint8Array, deps: Handle
   const isCounted = exchange.usage?.begin() === true
   if (decoded.refusal !== null) exchange.respond(errorResponse(api, apiVersion, decoded.refusal.message))
   else if (supported) serve(served, exchange, decoded.value, deps)
-  // Only ApiVersions can get here. Clients send it in their newest version, and this response tells them which versions
-  // we support.
+  // The request is an ApiVersions request with an unsupported version. Clients start with the newest version that they
+  // know, and this response tells them which versions we support.
   else exchange.respondParts(encodeUnsupportedApiVersions(correlationId))
   if (isCounted) exchange.usage?.end()
 }
@@ -47,8 +51,8 @@ export function dispatch(connection: Connection, frame: Uint8Array, deps: Handle
 function serve(served: ServedApi, exchange: Exchange, request: unknown, deps: HandlerDeps): void {
   const { authorizer, audit } = deps
   const hasAuthorizer = authorizer !== null && served.access !== allowAll
-  // Close the connection until the metadata is current, so that stale ACLs are neither applied nor listed. The client
-  // reconnects, possibly to another node.
+  // Close the connection if this node's metadata has not caught up yet, so that stale ACLs are neither applied nor
+  // listed. The client reconnects, possibly to another node.
   if (hasAuthorizer && !deps.hasCaughtUp()) return exchange.connection.close()
   if (!hasAuthorizer || deps.isForNodes) {
     audit.accepted(exchange, request, false)

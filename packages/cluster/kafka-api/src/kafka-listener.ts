@@ -35,7 +35,10 @@ import { TimingWheel } from './timing-wheel.ts'
 /** The default of `socket.request.max.bytes`. */
 const DEFAULT_MAX_REQUEST_BYTES = 100 * 1024 * 1024
 const MAINTENANCE_INTERVAL_US = 1_000_000
-/** A request that has waited this long is no longer treated as part of a short burst that will clear by itself. */
+/**
+ * When waiting requests hold too much memory, only requests that have waited this long can get their connection closed.
+ * Younger requests may be a short burst that will clear by itself.
+ */
 const LONG_WAIT_US = 2_000_000
 /** Idle entries are removed in every tenth maintenance run. */
 const IDLE_INTERVAL = 10
@@ -190,7 +193,10 @@ export class ServingListener implements KafkaListener, ConnectionHost {
     connection.close()
   }
 
-  /** Counts the connection at once, so that a client cannot open many without ever completing the TLS handshake. */
+  /**
+   * Accepts a connection. It counts toward the connection limits even before the TLS handshake, so that a client cannot
+   * evade the limits by never completing its handshakes.
+   */
   private connect(stream: ByteStream): Connection {
     const connection = new Connection(stream, this)
     this.admit(connection)
@@ -261,8 +267,8 @@ export class ServingListener implements KafkaListener, ConnectionHost {
   }
 
   /**
-   * If long-waiting requests exceed the memory allowance for waiting, closes the connections that hold the most until a
-   * quarter of the allowance is free.
+   * Closes connections if their long-waiting requests together exceed the memory allowance for waiting requests. The
+   * connections that hold the most memory are closed first, until a quarter of the allowance is free.
    */
   private closeWaiting(sinceUs: number): void {
     const { waitingLimit } = this.requestBudget
@@ -298,8 +304,8 @@ export class ServingListener implements KafkaListener, ConnectionHost {
 function requestBudgetBytes({ config }: BrokerContext, settings: EffectiveSettings): number {
   const configured = Number(settings.broker('queued.max.request.bytes'))
   if (configured > 0) return configured
-  // A raised request size limit suggests that large requests are expected, so make room for two. A smaller budget would
-  // serve them one at a time.
+  // If the operator has raised the request size limit, large requests are expected. Make the budget fit two requests of
+  // the maximum size, so that they are not served strictly one at a time.
   const { maxRequestBytes } = config
   return Math.max(BUDGETS.requestBytes, maxRequestBytes > DEFAULT_MAX_REQUEST_BYTES ? 2 * maxRequestBytes : 0)
 }

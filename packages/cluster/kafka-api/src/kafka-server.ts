@@ -15,8 +15,9 @@ import { Traffic } from './traffic/traffic.ts'
 import type { Debug, FetchResources, Restores, SharedDeps } from './handler-deps.ts'
 
 /**
- * Serves Kafka's protocol for one node. It knows the broker only by `BrokerContext`, and the network by its `World`.
- * Until the broker has applied its own registration, requests get errors on which clients retry.
+ * Serves the Kafka protocol for one node. The server accesses the broker only through `BrokerContext`, and the network
+ * only through the broker's `World`. Requests fail with retriable errors until the broker has seen its own registration
+ * in the metadata log.
  */
 export class KafkaServer {
   readonly clientQuotas: ClientQuotas
@@ -68,8 +69,8 @@ export class KafkaServer {
   }
 
   /**
-   * Whether the broker has applied its own registration since it started. If so, it knows every credential and ACL that
-   * was committed before it started.
+   * Whether the broker has replayed the metadata log up to its own current registration. If so, it knows every
+   * credential and ACL that was committed before this process started.
    */
   get hasCaughtUp(): boolean {
     const { image, config } = this.broker
@@ -93,8 +94,8 @@ export class KafkaServer {
   }
 
   /**
-   * Creates the listener for internal clients, which, like nodes, are exempt from authorization and quotas. It
-   * advertises the addresses for other nodes.
+   * Creates the listener for internal clients, which are exempt from authorization and quotas. This listener advertises
+   * the brokers' inter-node addresses.
    */
   createNodeListener(streams: Pick<ByteStreams, 'listen'>): KafkaListener {
     const { config, security } = this.nodeListener(streams)
@@ -102,8 +103,8 @@ export class KafkaServer {
   }
 
   /**
-   * Creates the listener for clients that nodes run on behalf of their users, with those users' ACLs and quotas. The
-   * connecting node has authenticated the user, and passes the principal as a certificate would.
+   * Creates the listener for clients that a node runs on behalf of a user. That user's ACLs and quotas apply. The
+   * connecting node has already authenticated the user, and passes the user's name in place of a certificate subject.
    */
   createUserListener(streams: Pick<ByteStreams, 'listen'>): KafkaListener {
     const { config, security } = this.nodeListener(streams)

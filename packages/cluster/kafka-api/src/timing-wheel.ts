@@ -2,7 +2,10 @@ import type { Clock, Timer, Timers } from '@millrace/base'
 
 /** The resolution of deadlines. */
 const TICK_US = 10_000
-/** One revolution takes 10.24 s. A later deadline stays in its slot for several revolutions. */
+/**
+ * The number of slots in the wheel. One revolution takes 10.24 s. A deadline further away than that stays in its slot
+ * for several revolutions.
+ */
 const SLOTS = 1024
 /**
  * The number of empty slots that the timer may skip at once. Most slots are empty, because most deadlines are cancelled
@@ -11,7 +14,8 @@ const SLOTS = 1024
 const MAX_SKIPPED_TICKS = 10
 
 /**
- * Something with a timeout. Extend this class: the object is its own entry in the wheel, so waiting allocates nothing.
+ * The base class for objects with a timeout. The object itself is the entry in the timing wheel, so waiting allocates
+ * nothing.
  */
 export abstract class Deadline {
   /** @internal */ dueTick = 0
@@ -32,8 +36,8 @@ export abstract class Deadline {
 }
 
 /**
- * The timeouts of all requests of a listener, with a single timer. Adding and cancelling a deadline is a few
- * assignments, and the timer runs only while there are deadlines.
+ * Tracks the timeouts of all requests of a listener with a single timer. Adding or cancelling a deadline takes constant
+ * time, and the timer runs only while there are deadlines.
  */
 export class TimingWheel {
   private readonly clock: Clock

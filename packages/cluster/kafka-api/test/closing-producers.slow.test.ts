@@ -1,4 +1,4 @@
-// Producers with acks=0 that close their real sockets as soon as they have sent everything.
+// Tests, over real sockets, producers with acks=0 that disconnect as soon as they have sent everything.
 import { createHash } from 'node:crypto'
 import { once } from 'node:events'
 import { connect } from 'node:net'

@@ -112,10 +112,16 @@ export class FakeReplica implements Replica {
     },
   }
 
-  /** True because this fake keeps views of the batches, so their request buffers must not be recycled. */
+  /**
+   * Always true, to stop the produce handler from recycling request buffers. This fake stores views into those buffers
+   * instead of copies.
+   */
   hasStaged = true
 
-  /** Detects changes by comparing the fields, because tests set them directly. */
+  /**
+   * A number that changes whenever the replica's state does. Tests assign the fields directly, so changes are detected
+   * by comparing the fields with their previous values.
+   */
   get revision(): number {
     const { error, leaderEpoch, logStart, highWatermark, endOffset, firstOpenOffset, diverging } = this
     const state = JSON.stringify([error, leaderEpoch, logStart, highWatermark, endOffset, firstOpenOffset, diverging])

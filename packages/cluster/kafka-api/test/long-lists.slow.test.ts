@@ -1,5 +1,5 @@
-// Tests requests that are cheap to send but expensive to serve. A few megabytes can name a group a million times, or
-// produce a response a thousand times as large.
+// Tests requests that are cheap to send but expensive to serve. A request of a few megabytes can name a group a million
+// times, or produce a response a thousand times its own size.
 import { ErrorCode, ZERO_UUID } from '@millrace/base'
 import {
   ConsumerGroupDescribeApi,
@@ -172,7 +172,8 @@ describe('responses have a size limit, and clients request the rest again', () =
         node.broker.image.set({ kind: 'topic', name: `topic-${at}` }, 'leader.replication.throttled.replicas', long)
       }
       const errors = describeTopics(node, 1100)
-      // Each result contains the text twice: as the value and as its synonym.
+      // Each result takes about 70,000 bytes of the 64 MiB limit, because it contains the long value twice: as the
+      // setting's value and in its synonym.
       expect(errors.lastIndexOf(ErrorCode.NONE)).toBeCloseTo((64 * MIB) / 70_000, -2)
       expect(new Set(errors.slice(1050))).toEqual(new Set([ErrorCode.INVALID_REQUEST]))
     })

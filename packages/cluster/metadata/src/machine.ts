@@ -47,8 +47,8 @@ export interface ControllerMachine {
   /** Decides a request. `nowMs` is the wall-clock time, which no decision uses yet. */
   handle<K extends RequestKind>(request: RequestOf<K>, nowMs: number): Decision<ResponseOf<K>>
   /**
-   * Like `handle`, but in a large cluster it splits the decision into parts of bounded work. It does not split while
-   * there are older nodes, which could not finish an interrupted decision.
+   * Like `handle`, but in a large cluster it splits the decision into parts of bounded work. Decisions are not split
+   * while any node runs an older release, because such a node could not finish an interrupted decision.
    */
   decide<K extends RequestKind>(
     request: RequestOf<K>,
@@ -107,7 +107,7 @@ const HANDLERS: Handlers = {
 
 const PRODUCER_ID_BLOCK = 1000
 
-/** Creates a machine with the state of `from`, which it does not change, or with an empty state. */
+/** Creates a machine that starts with a copy of the image `from`, or with an empty state. */
 export function createControllerMachine(config: MachineConfig, from?: ClusterImage): ControllerMachine {
   const state = from instanceof ImageState ? from.clone() : new ImageState()
   const number = (name: string): number => parseInteger(brokerConfigValue(config.properties, name))
@@ -137,8 +137,8 @@ export function createControllerMachine(config: MachineConfig, from?: ClusterIma
       const decision = yield* dispatch({ ...context, hasOlderNodes }, request)
       // Never enable splitting during a registration, because the registering broker may run an older release.
       if (splits || !shouldSplit(state) || hasOlderNodes || request.kind === 'registerBroker') return decision
-      // Append the record that enables splitting to this decision. Writing it as a separate part would delay the
-      // decision, and invalidate checks that callers have just made.
+      // Enable split decisions by appending a record to the current decision. Writing that record first, as a separate
+      // part, would delay the decision, and the checks that the caller has just made could be stale by then.
       return { ...decision, records: [...decision.records, SPLIT_DECISIONS] }
     },
     get visited() {
@@ -151,13 +151,14 @@ export function createControllerMachine(config: MachineConfig, from?: ClusterIma
 }
 
 /**
- * Whether the cluster should start using split decisions. They prevent a rollback to a release without them, so an
- * upgraded cluster waits until it is finalized or has more partitions than that release supports.
+ * Whether the cluster should start using split decisions. Once it does, it cannot be rolled back to a release that
+ * lacks them. An upgraded cluster therefore waits until the upgrade is finalized, or until it has more partitions than
+ * the old release supports anyway.
  */
 function shouldSplit(state: ImageState): boolean {
   if (state.partitionCount <= LIMITS.undividedPartitions) return false
-  // A cluster created by a release with restore points can still roll back, because those releases all support split
-  // decisions.
+  // Every release with restore points also supports split decisions. So if such a release created the cluster,
+  // splitting does not prevent a rollback.
   const keepsRollback = supports(metadataLevel(state), 'splitDecisions') || wasCreatedWithBackups(state)
   return keepsRollback || state.partitionCount > MAX_UNSPLIT_PARTITIONS
 }
@@ -178,8 +179,8 @@ function* partsToWrite<R>(image: ClusterImage, parts: SplitDecision<R>): SplitDe
 }
 
 /**
- * Writes the cluster id and the state that all nodes must share from the first entry on. Clusters created by older
- * releases get the SCRAM salt secret later.
+ * Initializes a new cluster by writing its id and the state that all nodes must share from the start. For an existing
+ * cluster, only adds the SCRAM salt secret, which is missing if an older release created the cluster.
  */
 function formCluster(
   { state, config }: MachineContext,

@@ -91,8 +91,8 @@ export interface ReplicaName {
 
 export interface QuarantineReport extends ReplicaName {
   /**
-   * The partition epoch at the time of the report. The controller ignores the report if the epoch has changed, and the
-   * broker resends it if it still applies.
+   * The partition epoch at the time of the report. If the epoch has changed since, the controller ignores the report.
+   * The broker then reports the replica again if necessary.
    */
   readonly partitionEpoch: number
   /**
@@ -102,7 +102,7 @@ export interface QuarantineReport extends ReplicaName {
   readonly blank: boolean
   /** True if the replica was quarantined before the current leader epoch began, and so has not led in it. */
   readonly hasNotLed: boolean
-  /** Requests a new leader epoch, to invalidate any acknowledgements that the replica sent in the current one. */
+  /** Requests a new leader epoch, to invalidate any acknowledgements that the replica sent in the current epoch. */
   readonly revokesAcks?: boolean
 }
 
@@ -141,8 +141,8 @@ export interface IsrProposal extends ReplicaName {
   readonly partitionEpoch: number
   readonly isr: readonly { readonly brokerId: number; readonly brokerEpoch: number }[]
   /**
-   * Followers that the leader cannot reach, and to which it offers leadership. If this is set, `isr` is the current
-   * ISR.
+   * Set when the leader offers to resign in favor of these followers, because it cannot reach them. In that case, `isr`
+   * repeats the current ISR.
    */
   readonly resignsTo?: readonly number[]
 }
@@ -220,8 +220,8 @@ export interface Requests {
     response: readonly (Outcome & ConfigTarget)[]
   }
   /**
-   * Registers a broker. Its broker epoch is the index of the resulting log entry, so the response has a `brokerEpoch`
-   * only if this incarnation was already registered.
+   * Registers a broker. For a new registration, `brokerEpoch` is null, because the epoch will be the index of the log
+   * entry that has yet to be written. If this incarnation is already registered, the response has its existing epoch.
    */
   registerBroker: { request: RegisterBroker; response: Outcome & { readonly brokerEpoch: number | null } }
   heartbeat: {
@@ -319,8 +319,8 @@ export interface Requests {
     response: readonly ElectionResult[]
   }
   /**
-   * Returns leadership to in-sync preferred replicas, on the given brokers or on all. The response is the number of
-   * leaders changed.
+   * Moves leadership back to preferred replicas that are in sync. `brokers` limits this to preferred replicas on those
+   * brokers. The response is the number of leaders changed.
    */
   balanceLeaders: { request: { readonly brokers?: readonly number[] }; response: number }
   /** One step of automatic balancing. */
@@ -343,15 +343,15 @@ export interface Requests {
   updateFeatures: {
     request: {
       readonly updates: readonly FeatureUpdate[]
-      /** The level that each of the other controllers supports, by node ID. It is null if it is unknown. */
+      /** The metadata level that each of the other controllers supports, by node ID. An unknown level is null. */
       readonly controllerLevels: ReadonlyMap<number, number | null>
       readonly validateOnly: boolean
     }
     response: Outcome
   }
   /**
-   * Reports a broker's bucket and prefix, or an empty string if it has none. The cluster adopts no location while there
-   * are `outdatedNodes`.
+   * Reports a broker's tiered storage location (bucket and prefix), or an empty string if it has none. `outdatedNodes`
+   * lists the nodes that do not support tiered storage. The cluster adopts a location only when that list is empty.
    */
   locateTier: {
     request: { readonly brokerId: number; readonly location: string; readonly outdatedNodes: readonly number[] }

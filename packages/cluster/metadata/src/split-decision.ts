@@ -2,22 +2,29 @@ import type { MetadataRecord } from './records/records.ts'
 import type { Decision } from './requests.ts'
 
 /**
- * A decision that is made in parts. The generator yields each part's records, and returns the last part together with
- * the response. Each part is replayed before the next is computed, and no other decision runs in between.
+ * A controller decision that is written in several parts. The generator yields each part's records, and returns the
+ * last part together with the response. Each part is replayed before the next is computed, and no other decision runs
+ * in between.
  *
- * The controller may fail after any part, so every prefix must be a legal state:
+ * The controller may fail after any part, so the state must be valid after each one. The record order ensures this:
  *
- * - A change that takes something away (a broker leaves, `min.insync.replicas` falls) is written after its effects on
- *   partitions. Until then the request has not taken effect, and its sender retries it.
- * - A change that allows something (a broker returns, unclean elections are enabled) is written before its effects. The
- *   next controller runs the missing elections with `settlePartitions`.
+ * - If a broker leaves or `min.insync.replicas` is lowered, the partitions are updated first and the change itself is
+ *   written last. After a failure, the request has not taken effect, so its sender retries it.
+ * - If a broker returns or unclean elections are enabled, the change is written first and the elections follow. After a
+ *   failure, the next controller runs the missing elections with `settlePartitions`.
  */
 export type SplitDecision<R> = Generator<readonly MetadataRecord[], Decision<R>, void>
 
-/** A stage of a split decision. It yields completed parts, and returns the records of the part that is still open. */
+/**
+ * One stage of a split decision. The generator yields each full part. It returns the remaining records, to which the
+ * next stage can add more.
+ */
 export type PartSteps = Generator<readonly MetadataRecord[], MetadataRecord[], void>
 
-/** Counts the work of decisions, and ends a part when it is full. */
+/**
+ * Divides a decision into parts. It counts the partitions visited, and ends the current part when the count reaches the
+ * limit.
+ */
 export class DecisionSplitter {
   /** The total number of partitions that decisions have visited. */
   visited = 0
@@ -45,7 +52,8 @@ export class DecisionSplitter {
   *each<T>(items: Iterable<T>, decide: (item: T) => MetadataRecord | null, open: MetadataRecord[] = []): PartSteps {
     let records = open
     for (const item of items) {
-      // It is safe to end the part after reading this item, because the records of other items never change it.
+      // Ending the part applies its records, although `item` has already been read. This is safe, because the records
+      // for one item never change another item.
       if (this.isFull) records = yield* this.endPart(records)
       this.visited++
       const record = decide(item)
@@ -62,8 +70,8 @@ export class DecisionSplitter {
 }
 
 /**
- * Runs a decision to completion. The decision must have been started as atomic, because no parts are replayed in
- * between.
+ * Runs a decision to completion in one step. Splitting must be disabled for the decision, because this function cannot
+ * replay intermediate parts.
  */
 export function runAtomically<R>(parts: SplitDecision<R>): Decision<R> {
   const step = parts.next()

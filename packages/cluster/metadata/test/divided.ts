@@ -11,7 +11,10 @@ import { SeededRandom } from '../../runtime/src/random.ts'
 
 type Request = RequestOf<RequestKind>
 
-/** The requests that reach the same state if they are interrupted after any part and then repeated. */
+/**
+ * The requests that can be interrupted after any part of a split decision. Repeating such a request leads to the same
+ * state as an uninterrupted run.
+ */
 const REPEATABLE: ReadonlySet<RequestKind> = new Set([
   'registerBroker',
   'unregisterBroker',
@@ -34,10 +37,16 @@ const DIVIDED: ReadonlySet<RequestKind> = new Set([
   'replaceLeaders',
 ] as const)
 
-/** Counts the cases that the comparisons have covered, so that a test can check that they were not trivial. */
+/**
+ * Counts how often `compareDivided` has encountered each interesting case, so that a test can assert that all of them
+ * were exercised.
+ */
 export const met = { divided: 0, byRule: 0, exceptions: 0, settled: 0 }
 
-/** A controller that has taken over, and a node that follows its log from a snapshot. */
+/**
+ * An independent copy of the cluster state. It consists of a controller that has just taken over, and a follower that
+ * starts from a snapshot and applies that controller's records.
+ */
 export class Fork {
   readonly follower: FollowedImage = createImage()
   readonly machine: ControllerMachine
@@ -72,9 +81,9 @@ export class Fork {
 }
 
 /**
- * Runs a decision twice on copies of the state: atomically, and split into parts of `size` partitions. Checks that both
- * give the same state and response, and that the state is legal after every part. A controller that takes over after
- * any part must reach the same leaders and replicas.
+ * Runs a decision twice on copies of the state: once atomically, and once split into parts of `size` partitions. Checks
+ * that both runs give the same state and response, and that the state is valid after every part. Also checks that a
+ * controller failover after any part leads to the same leaders and replicas.
  */
 // oxlint-disable-next-line max-params -- a request and its circumstances.
 export function compareDivided(from: FollowedImage, properties: Properties, request: Request, size: number): void {
@@ -114,8 +123,8 @@ export function compareDivided(from: FollowedImage, properties: Properties, requ
 }
 
 /**
- * Returns the partitions in which any new controller would elect another leader. These allow unclean elections, and an
- * earlier election skipped a quarantined replica.
+ * Returns the partitions whose leader would change on any controller failover, even without an interrupted decision.
+ * This happens if a partition allows unclean elections and an earlier election skipped a quarantined replica.
  */
 function unsettled(image: FollowedImage, properties: Properties): readonly string[] {
   const fork = new Fork(image, properties)
@@ -153,8 +162,8 @@ function checkTakeover(
   const expected = partitionsOf(due)
   const essence = (partition: PartitionImage, at: number): unknown => {
     if (exempt.has(partitionIdKey(partition))) return null
-    // Skip a partition that had an unclean election during a reassignment. Any later decision completes that
-    // reassignment, so the two states can differ.
+    // Skip a partition that had an unclean election during a reassignment. Any further decision completes that
+    // reassignment, so the run with a failover may have completed it while the atomic run has not.
     const { removingReplicas = [], leaderRecovery: dueRecovery } = expected[at] ?? {}
     if (removingReplicas.length > 0 && dueRecovery === 'recovering') return null
     const { leader, isr, elr, replicas, lastKnownElr, leaderRecovery, lostToEpoch, staleLeaderEpoch } = partition

@@ -40,7 +40,8 @@ function describeLocation(partition: PartitionImage, brokerId: number): string {
 }
 
 /**
- * Drives a machine with random actions of brokers and operators and with random failures, next to a model of the data.
+ * Drives a controller machine with random broker actions, operator actions and failures, and keeps a model of the data
+ * that each replica holds.
  */
 class World {
   readonly harness: Harness
@@ -54,7 +55,7 @@ class World {
   moves = 0
   /** The replicas that joined the ISR in this step by a proposal. */
   joined: readonly number[] = []
-  /** The broker that has reported in this step that its replica never had a record; -1 for none. */
+  /** The broker that reported in this step that its replica never had records, or -1 if no broker did. */
   reportedBlank = -1
   readonly restarts: (() => void)[] = []
 
@@ -335,7 +336,10 @@ class World {
     if (this.harness.image.brokers.has(brokerId)) this.log(partition).held.set(describeLocation(partition, brokerId), 0)
   }
 
-  /** Restarts all brokers of an empty partition before they have created its log, one action per call. */
+  /**
+   * Plays a scenario in which all brokers of an empty partition restart before they have created the partition's log.
+   * Each call performs the next action of the scenario.
+   */
   blank(): void {
     const next = this.restarts.shift()
     if (next !== undefined) return next()
@@ -451,8 +455,8 @@ function checkPartition(world: World, partition: PartitionImage): void {
 }
 
 /**
- * Checks that two leaders never share a leader epoch, that epochs never fall, and that a clean leader has all
- * acknowledged records.
+ * Checks that two leaders never share a leader epoch, that epochs never decrease, and that a cleanly elected leader has
+ * all acknowledged records.
  */
 function checkHistory(world: World, partition: PartitionImage): void {
   const key = nameOf(partition)
@@ -479,8 +483,9 @@ function checkHistory(world: World, partition: PartitionImage): void {
   }
   const assigned = old.directories.filter((id) => id !== UNASSIGNED)
   const blank = log.acked === 0 && assigned.length < 2
-  // Determine whether the partition was empty before this election. A single replica is never marked as recovering, so
-  // check instead that it has no directory or was just reported blank.
+  // Determine whether the controller treated the partition as empty, in which case it did not mark the leader as
+  // recovering. A partition with one replica is never marked, so there check whether the replica has no directory or
+  // was just reported blank.
   const isNew =
     old.replicas.length === 1
       ? assigned.length === 0 || world.reportedBlank === leader
@@ -516,7 +521,7 @@ function mayLeadUncleanly(world: World, old: PartitionImage, leader: number, sam
   return old.lastKnownElr.includes(leader) || (own ?? image.configs({ kind: 'broker', name: '' }).get(name)) === 'true'
 }
 
-/** Checks that the reported changes of an entry are exactly those that it made. */
+/** Checks that the changes which the image reports for a log entry are exactly the changes that the entry made. */
 class Follower {
   readonly partitions = new Map<string, PartitionImage>()
 

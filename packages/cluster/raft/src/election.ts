@@ -7,8 +7,8 @@ import { sameVoter, tally, voterKey } from './voters.ts'
 type Message<K extends RaftMessage['kind']> = Extract<RaftMessage, { kind: K }>
 
 /**
- * The number of extra election timeouts that a voter with a stalled disk waits. It must still campaign eventually,
- * because it may be the only voter that can win.
+ * The number of extra election timeouts that a voter with a stalled disk waits before it starts an election. It cannot
+ * wait forever, because it may be the only voter that can win.
  */
 const STALLED_TIMEOUTS = 5
 /** The maximum number of election timeouts for which a candidate waits for slow disks. */
@@ -23,9 +23,9 @@ export function tickElection(node: RaftNode): void {
 }
 
 /**
- * Handles a tick while the term or vote is still being written. The node cannot send yet, so its election timer is
- * paused. A candidate also extends its deadline by twice its own write time, so that voters with equally slow disks can
- * elect it.
+ * Handles a tick while the node's term or vote is still being written to disk. The node cannot send messages yet, so
+ * its election timer is paused. A candidate also extends its election deadline by twice the duration of the write. This
+ * gives voters with equally slow disks enough time to persist their votes.
  */
 export function tickUnwritten(node: RaftNode): void {
   if (node.role !== 'candidate') return
@@ -93,19 +93,20 @@ export function handlePreVote(node: RaftNode, from: VoterId, message: Message<'p
     !node.hasLiveLeader &&
     isUpToDate(node, message.lastIndex, message.lastTerm) &&
     !hasPriority
-  // A node that would vote for another one abandons its own pre-vote. Otherwise both would campaign and split the
-  // votes.
+  // After granting a pre-vote to another node, abandon our own pre-vote. Otherwise both nodes would campaign and split
+  // the votes.
   if (granted && node.role === 'precandidate') node.becomeFollower(node.term, null)
   node.outbox.send(from, { kind: 'preVoteReply', term: granted ? message.term : node.term, granted })
-  // The sender rejected our pre-vote earlier, when it could still hear the leader. Ask it again, or both nodes would
-  // wait for an election timeout.
+  // The sender rejected our pre-vote earlier, while it could still hear the leader. Now that it has lost the leader
+  // too, request its pre-vote again. Otherwise both nodes would wait for an election timeout.
   if (hasPriority && node.votes.delete(voterKey(from)))
     requestVote(node, from, { kind: 'preVote', term: checkSafeInteger(node.term + 1), transfer: false })
 }
 
 /**
- * Breaks the tie between simultaneous pre-votes: with equal logs, the node with the lower id continues. This applies
- * only shortly after a pre-vote starts, so that a node that cannot reach the others does not block them.
+ * Breaks the tie when two nodes with equal logs start a pre-vote at the same time: the node with the lower id
+ * continues. Its priority lasts only one heartbeat interval, so that it cannot block the other node if it is unable to
+ * win.
  */
 function hasPriorityOver(node: RaftNode, other: VoterId, { lastIndex, lastTerm }: Message<'preVote'>): boolean {
   const { config, log } = node
@@ -125,8 +126,8 @@ export function handleVote(node: RaftNode, from: VoterId, message: Message<'vote
 }
 
 /**
- * Whether to ignore a vote request. A voter that still hears from a leader ignores them, except in a leadership
- * transfer.
+ * Whether to ignore a vote request. A voter ignores the request while it still hears from a leader, unless the election
+ * is part of a leadership transfer.
  */
 export function ignoresVote(node: RaftNode, message: Message<'vote'>): boolean {
   return message.term > node.term && !message.transfer && node.hasLiveLeader
@@ -171,8 +172,8 @@ function countVote(node: RaftNode, from: VoterId, granted: boolean): void {
 }
 
 /**
- * Whether a log is at least as up to date as this one: its last term is later, or equal and the log is not shorter
- * (section 5.4.1).
+ * Whether a candidate's log is at least as up to date as this node's log. The higher last term wins, and with equal
+ * terms the longer log wins (Raft paper, section 5.4.1).
  */
 function isUpToDate(node: RaftNode, lastIndex: number, lastTerm: number): boolean {
   const own = node.log.lastTerm

@@ -1,8 +1,8 @@
 import { assert, DETACHED_OVERHEAD_BYTES, detachedBytes, type Entry, LIMITS, trackRetained } from '@millrace/base'
 
 /**
- * An in-memory cache of the newest log entries, measured by memory use. `push` and `truncateFrom` change its end, and
- * `shrinkTo` evicts the oldest entries.
+ * An in-memory cache of the newest log entries, which tracks its size in bytes. `push` and `truncateFrom` change its
+ * end, and `shrinkTo` evicts the oldest entries.
  */
 export class EntryTail {
   #entries: (Entry | null)[] = []
@@ -77,7 +77,7 @@ export class EntryTail {
     if (this.length === 0) this.clear()
   }
 
-  /** Removes the oldest entries until at most `maxBytes` remain, but none above `index`. */
+  /** Evicts the oldest entries until at most `maxBytes` remain. Entries after `index` are never evicted. */
   shrinkTo(maxBytes: number, index: number): void {
     this.#neededAbove = index
     while (this.length > 0 && this.#bytes > maxBytes && this.firstIndex <= index) {

@@ -12,7 +12,8 @@ export function handleAppend(node: RaftNode, from: VoterId, message: Append): vo
   recordLeaderContact(node, from)
   const { prevIndex, prevTerm, entries } = message
   if (contradictsCommitted(node, [{ index: prevIndex, term: prevTerm }, ...entries])) return
-  // Skip the term check below the commit index, where the logs always match and this log may have been trimmed.
+  // Check the previous entry's term only from the commit index onwards. Earlier entries always match the leader's, and
+  // may already have been trimmed from this log.
   if (prevIndex >= node.knownCommit && node.log.term(prevIndex) !== prevTerm) {
     rejectAppend(node, from, message)
     return
@@ -22,8 +23,8 @@ export function handleAppend(node: RaftNode, from: VoterId, message: Append): vo
   const last = Math.max(prevIndex + entries.length, node.knownCommit)
   node.knownCommit = Math.max(node.knownCommit, Math.min(message.commitIndex, last))
   node.advanceCommit()
-  // A response to new entries waits until they are on disk. Other responses are sent at once with the current durable
-  // index, so that a node with a slow disk does not look dead.
+  // If the append had new entries, respond only once they are on disk. Otherwise respond at once with the current
+  // durable index, so that a node with a slow disk does not look dead.
   const index = isNews ? last : Math.min(last, node.log.durableIndex)
   node.outbox.send(from, reply(node, message.round, { success: true, index }), index)
 }
@@ -86,7 +87,8 @@ function recordLeaderContact(node: RaftNode, from: VoterId): void {
 
 /**
  * Whether the leader's entries conflict with entries that this node has committed. That is possible only if a voter was
- * restored from a backup. Following that leader would mix two histories, so this node ignores it for its whole term.
+ * restored from a backup. Accepting the entries would mix two histories, so this node ignores that leader for the rest
+ * of the term.
  */
 function contradictsCommitted(node: RaftNode, positions: readonly LogPosition[]): boolean {
   if (node.conflict?.term === node.term) return true

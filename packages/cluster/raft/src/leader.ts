@@ -12,8 +12,8 @@ type Reply = Extract<RaftMessage, { kind: 'appendReply' }>
 const NO_PAYLOAD = new Uint8Array(0)
 
 /**
- * Makes the node the leader and appends a no-op entry. That entry is needed because a leader may commit by counting
- * replicas only for entries of its own term (Raft paper, sections 5.4.2 and 8).
+ * Makes the node the leader and appends a no-op entry. A leader can commit entries from earlier terms only by
+ * committing an entry of its own term, and the no-op provides such an entry (Raft paper, sections 5.4.2 and 8).
  */
 export function becomeLeader(node: RaftNode): void {
   assert(node.role === 'candidate', `a ${node.role} cannot win an election`)
@@ -82,8 +82,8 @@ export function startRound(node: RaftNode): void {
 }
 
 /**
- * Whether a majority of `voters` has responded within the election timeout. Without it the leader steps down. A leader
- * that is being removed does not count itself.
+ * Whether a majority of `voters` has responded within the election timeout. A leader that loses this majority steps
+ * down. The leader counts itself only if it is in `voters`, which is not the case while it is being removed.
  */
 function hasQuorum(node: RaftNode, leadership: Leadership, voters: readonly VoterId[]): boolean {
   let active = 0
@@ -123,9 +123,9 @@ export function propose(node: RaftNode, payload: Uint8Array): LogPosition | Raft
 }
 
 /**
- * Changes the voter set by one voter. Only one change may be in flight, and only after an entry of this term is
- * committed. Otherwise two leaders could have uncommitted voter sets whose majorities do not overlap, a flaw in
- * single-server changes that was found after the Raft thesis.
+ * Changes the voter set by one voter. Only one change may be in flight, and the leader must first have committed an
+ * entry in its own term. Without the second rule, two leaders could each have an uncommitted voter set, with majorities
+ * that do not overlap. This flaw in single-server changes was found after the Raft thesis was published.
  */
 export function changeVoters(
   node: RaftNode,
@@ -153,11 +153,13 @@ function nextVoters(node: RaftNode, leadership: Leadership, change: VoterChange)
   }
   if (!includesVoter(voters, change.remove) || voters.length === 1) return 'no-change'
   const left = voters.filter((voter) => !sameVoter(voter, change.remove))
-  // After a broken connection, count a voter only once it has responded again, because it may have lost its disk.
+  // Check that the remaining voters can form a quorum. A voter whose connection broke counts only once it has responded
+  // again, because it may have lost its disk in the meantime.
   const hasResponded = (voter: VoterId): boolean => (leadership.progress.get(voterKey(voter))?.match ?? 0) > 0
   const responded = left.filter((voter) => node.isSelf(voter) || hasResponded(voter))
   if (responded.length < majority(left.length) || !hasQuorum(node, leadership, left)) return 'quorum-would-be-lost'
-  // The removed peer stays a learner until its connection closes, so that it receives the entry of its removal.
+  // Keep the removed voter as a learner until its connection closes, so that it still receives the entry that removes
+  // it.
   if (!node.isSelf(change.remove)) node.learners.set(voterKey(change.remove), change.remove)
   return left
 }

@@ -16,7 +16,8 @@ export interface Leadership {
   uncommittedBytes: number
   transfer: Transfer | null
   /**
-   * The number of ticks for which this leader's disk has been stalled while the other voters had a healthy majority.
+   * The number of consecutive ticks in which this leader's disk was stalled and the other voters could have formed a
+   * healthy majority. When it gets high enough, the leader transfers leadership.
    */
   replaceableTicks: number
 }

@@ -3,13 +3,13 @@ import { EntryTail } from './entry-tail.ts'
 import type { RaftStart, TermStart } from './types.ts'
 
 /**
- * What the machine knows of the log: the first entry of each term (so the term at any index is known without a read),
- * the newest entries, and what is on disk. Every entry passes through three states:
+ * The state machine's view of the log. It holds the newest entries, tracks what is on disk, and remembers where each
+ * term starts, so that any entry's term is known without a disk read. Every entry passes through three states:
  *
- *   in the log (`lastIndex`)  →  given to the store (`#writtenTo`)  →  on disk (`durableIndex`)
+ * in the log (`lastIndex`) → given to the store (`#writtenTo`) → on disk (`durableIndex`)
  *
- * A truncation lowers all three, also for writes in progress: when such a write completes, the entries that were
- * truncated do not become durable.
+ * A truncation lowers all three indexes. It also applies to writes in progress, so that their completion does not mark
+ * truncated entries as durable.
  */
 export class RaftLog {
   firstIndex: number
@@ -21,7 +21,10 @@ export class RaftLog {
   readonly #maxTailBytes: number
   readonly #tail = new EntryTail()
   #terms: TermStart[]
-  /** The term at `firstIndex - 1`; null if it is unknown, which is possible only below a snapshot. */
+  /**
+   * The term of the entry at `firstIndex - 1`, or null if unknown. It can be unknown only if that index is below the
+   * snapshot's index.
+   */
   #baseTerm: number | null
   #writtenTo: number
   #truncateFrom: number | null = null
@@ -121,7 +124,7 @@ export class RaftLog {
     this.#trimTo = trim
   }
 
-  /** Replaces the whole log by a snapshot that does not match it. */
+  /** Discards all entries and restarts the log after a snapshot. Used when the log does not match the snapshot. */
   restart(index: number, term: number): void {
     this.#tail.clear()
     this.#terms = []

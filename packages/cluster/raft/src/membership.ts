@@ -8,8 +8,9 @@ interface LoggedSet extends VoterSet {
 }
 
 /**
- * The voter sets in the log, oldest first. The newest one is in effect as soon as its entry is appended, committed or
- * not; a truncation restores the one before it. Neighbouring sets differ by one voter, so their majorities overlap.
+ * The voter sets in the log, oldest first. The newest set takes effect as soon as its entry is appended, even before it
+ * is committed. If that entry is truncated, the previous set applies again. Consecutive sets differ by one voter, so
+ * their majorities overlap.
  */
 export class Membership {
   readonly #codec: VotersCodec

@@ -72,9 +72,9 @@ export class RaftNode {
   }
 
   /**
-   * Whether this node may start an election. A removed voter still may until its removal is committed, though its own
-   * vote does not count. It might be the only node with that entry, in which case no other node could be elected (Raft
-   * thesis, section 4.2.2).
+   * Whether this node may start an election. A removed voter may still campaign until its removal is committed,
+   * although its own vote does not count. It might be the only node that has the removal entry, in which case no other
+   * node could be elected (Raft thesis, section 4.2.2).
    */
   get electable(): boolean {
     return this.mayVote && this.membership.mayHave(this.config.self)

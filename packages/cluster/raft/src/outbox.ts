@@ -10,8 +10,9 @@ interface Queued {
 }
 
 /**
- * Collects messages and reads until the next `ready`. Every message waits until its term's hard state is on disk. A
- * message that acknowledges entries or reports the log's length also waits for those entries.
+ * Collects outgoing messages and read requests until the next `ready`. A message may be sent only once the node's term
+ * and vote are on disk. A message that acknowledges entries or reports the log's length must also wait until those
+ * entries are on disk.
  */
 export class Outbox {
   #queued: Queued[] = []

@@ -25,7 +25,7 @@ export class Progress {
   /** The last commit index sent to the peer. */
   sentCommit = 0
   heartbeatDue = true
-  /** Whether a probe is in flight. The next probe waits for its response or for a heartbeat. */
+  /** Whether a probe is in flight. No further probe is sent until the peer responds or the next heartbeat is due. */
   probed = false
   /** The id of the store read in progress for this peer, or 0 if there is none. */
   reading = 0

@@ -27,8 +27,8 @@ function handleRejection(node: RaftNode, progress: Progress, reply: Reply): void
   const next = Math.min(hint.index + 1, reply.refusedIndex)
   const isSameProbe = progress.state === 'probe' && Math.max(next, progress.match + 1) === progress.next
   progress.becomeProbe(next)
-  // If the peer rejects an entry that it acknowledged before, the next probe waits for a heartbeat. Otherwise the two
-  // would exchange messages endlessly.
+  // If the peer rejects an entry that it has acknowledged before, delay the next probe until a heartbeat is due.
+  // Otherwise the leader and the peer would repeat the same probe and rejection in a tight loop.
   progress.probed = isSameProbe
 }
 
@@ -61,8 +61,8 @@ function replicateTo(node: RaftNode, leadership: Leadership, progress: Progress)
 
 function wantsEntries(node: RaftNode, progress: Progress): boolean {
   if (progress.state === 'snapshot' || progress.reading !== 0 || progress.next > node.log.lastIndex) return false
-  // A sole voter must persist a voter change before sending it. This way, a peer can have a change that the voter lacks
-  // only if the voter has lost data.
+  // If this leader was the only voter, it must persist a change of the voter set before replicating it. Then, if a peer
+  // ever has a voter change that this node lacks, we know that this node has lost data.
   if (node.membership.followsSoleVoter && node.membership.index > node.log.durableIndex) return false
   return progress.state === 'probe' ? !progress.probed : progress.inflight.length < node.config.maxInflightAppends
 }

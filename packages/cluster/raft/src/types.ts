@@ -78,8 +78,8 @@ export interface VoterSet {
    */
   readonly addresses: readonly VoterAddress[]
   /**
-   * True if no operator has changed the voters, so the configuration can still add voters. A set without addresses is
-   * always static.
+   * True if no operator has ever changed the voters. In that case, voters can still be added by listing them in the
+   * configuration. A set without addresses is always static.
    */
   readonly isStatic?: boolean
 }
@@ -108,7 +108,10 @@ export interface RaftConfig {
   /** The maximum payload bytes in one append. A larger entry is sent alone. */
   readonly maxBytesPerAppend: number
   readonly maxInflightAppends: number
-  /** The maximum payload bytes that may wait for their commit. A larger proposal is accepted if nothing else waits. */
+  /**
+   * The maximum total payload size of uncommitted entries. A single larger proposal is accepted if no other entry is
+   * uncommitted.
+   */
   readonly maxUncommittedBytes: number
   /** The maximum payload bytes of durable entries that stay in memory; older entries are requested with `read`. */
   readonly maxTailBytes: number
@@ -143,10 +146,10 @@ export interface RaftStart {
   readonly voterEntries: readonly Entry[]
   /**
    * False if this voter has lost durable state, such as votes or acknowledged entries. It then still replicates the
-   * log, but never again votes, campaigns or counts toward a commit or quorum. Recopying the log is not enough, because
-   * that cannot recover what it acknowledged to a newer leader.
+   * log, but never again votes, campaigns or counts toward a commit or quorum. Copying the log again does not make it
+   * safe, because it may have acknowledged entries to a newer leader than the one that it copies from.
    *
-   * To count again, it must rejoin under a new identity, which has acknowledged nothing and so may vote.
+   * To count again, the node must rejoin under a new identity, which has no earlier acknowledgements to honor.
    */
   readonly mayVote: boolean
 }
@@ -159,7 +162,8 @@ export type RaftInput =
   | { readonly kind: 'tick' }
   | { readonly kind: 'message'; readonly from: VoterId; readonly message: RaftMessage }
   /**
-   * A node outside the voter set connected or disconnected. While it is connected a leader replicates the log to it.
+   * A node outside the voter set has connected or disconnected. The leader replicates its log to such a learner for as
+   * long as the learner is connected.
    */
   | { readonly kind: 'learner'; readonly learner: VoterId; readonly present: boolean }
   /** All writes up to this token are on disk. */
@@ -174,7 +178,10 @@ export type RaftInput =
   | { readonly kind: 'entries'; readonly request: number; readonly entries: readonly Entry[] }
   /** The node has written a snapshot of its state at this committed index. Entries up to `trimTo` may be removed. */
   | { readonly kind: 'snapshotReady'; readonly index: number; readonly term: number; readonly trimTo: number }
-  /** The follower has the leader's snapshot on disk. Unless its log matches the snapshot, the log restarts after it. */
+  /**
+   * The follower has stored the leader's snapshot on disk. If the follower's log does not match the snapshot, the log
+   * is discarded and restarts after the snapshot.
+   */
   | {
       readonly kind: 'snapshotInstalled'
       readonly index: number
@@ -192,7 +199,10 @@ export type RaftInput =
    */
   | { readonly kind: 'startRound' }
 
-/** The position of a proposal. It is committed if the committed entry at `index` has this `term`. */
+/**
+ * The log position at which a proposal was appended. A new leader may overwrite the entry. To learn whether the
+ * proposal survived, wait until `index` is committed, and check that the entry there still has this `term`.
+ */
 export interface LogPosition {
   readonly index: number
   readonly term: number
@@ -233,8 +243,8 @@ export interface RaftOutput {
   /** The snapshot that this follower must fetch from the leader; null if none is needed. */
   readonly fetchSnapshot: { readonly from: VoterId; readonly index: number; readonly term: number } | null
   /**
-   * Set if this node has ignored a leader whose log lacks the committed entry at `index`. `term` is the term of the
-   * last leader that it ignored.
+   * Set if this node has refused to follow a leader because the leader's log conflicts with a committed entry. `index`
+   * is that entry's index, and `term` is the term of the most recently refused leader.
    */
   readonly conflict: LogPosition | null
   readonly voters: readonly VoterId[]
@@ -269,7 +279,10 @@ export interface RaftStatus {
   readonly voters: readonly VoterId[]
   readonly addresses: VoterSet['addresses']
   readonly isStatic: boolean
-  /** The index of the log entry that set `voters`. If there is none, it is the snapshot's index, or 0. */
+  /**
+   * The index of the log entry that set `voters`. If the log has no such entry, this is the snapshot's index, or 0
+   * without a snapshot.
+   */
   readonly votersIndex: number
   /** The replication state of each peer. Empty if this node is not the leader. */
   readonly peers: readonly PeerProgress[]
@@ -308,23 +321,25 @@ export interface RaftView {
 }
 
 /**
- * The Raft algorithm without I/O: inputs change the state, and `ready` returns what to write, send and read. After any
- * number of inputs, one `ready` returns it all as one write and one batch of messages.
+ * The Raft algorithm without I/O. Inputs change the state, and `ready` returns what to write, send and read. One call
+ * to `ready` combines the effects of any number of inputs into one write and one batch of messages.
  */
 export interface RaftMachine {
   step(input: RaftInput): void
   /**
-   * Appends an entry to the leader's log. It is committed when the committed entry at the returned index has the
-   * returned term.
+   * Appends an entry to the leader's log and returns its position. A new leader may still overwrite the entry. To learn
+   * whether it survived, wait until the returned index is committed, and compare the term of the committed entry with
+   * the returned term.
    */
   propose(payload: Uint8Array): LogPosition | RaftRejection
   /**
-   * Adds or removes one voter. The new set is in effect as soon as its entry is in the log, and until a truncation
-   * removes the entry. Omitted arguments keep their values.
+   * Adds or removes one voter. The new voter set takes effect as soon as its entry is appended, and is reverted if that
+   * entry is truncated. `addresses` and `isStatic` default to their current values.
    */
   changeVoters(change: VoterChange, addresses?: VoterSet['addresses'], isStatic?: boolean): LogPosition | RaftRejection
   /**
-   * What the node must do since the last call. Writes must be done in order; each token is one higher than the last.
+   * Returns the work that has accumulated since the last call. The node must perform writes in order. Each write has a
+   * token that is one higher than the previous write's.
    */
   ready(): RaftOutput
   status(): RaftStatus

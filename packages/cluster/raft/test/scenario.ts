@@ -8,8 +8,8 @@ import { voterName, parseVoter } from '../src/model/voters-codec.ts'
 type Command = (...words: readonly string[]) => readonly string[]
 
 /**
- * The commands of the scenarios. `deliver` delivers messages until none is left and prints each of them; `quietly …`
- * prints only the changes of roles.
+ * Executes the commands in a scenario file. `deliver` delivers and prints messages until none is left. A command
+ * prefixed with `quietly` prints only role changes.
  */
 export class Scenario {
   #group = new Group({ random: () => 0 })

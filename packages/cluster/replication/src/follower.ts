@@ -43,8 +43,8 @@ export class Follower {
   private ackedLogStart = -1
   private ackedAtUs = 0
   /**
-   * The log end offset when an append last failed to continue the log. If that recurs at the same offset, the follower
-   * backs off before its next Follow.
+   * The log end offset when this follower last received an append that did not start at its log end. If that happens
+   * again at the same offset, the follower backs off before sending its next Follow request.
    */
   private gapAt = -1
 
@@ -55,8 +55,8 @@ export class Follower {
     this.state = state
     const { log, out } = replica
     if (log.lastBegunEpoch() > log.lastEpoch()) {
-      // As a leader, this replica began an epoch but wrote no record in it. Remove that epoch, because the new leader's
-      // next records may belong to an earlier one.
+      // When this replica was the leader, it began an epoch but wrote no records. Remove the empty epoch from its
+      // history, because the records that it copies next may have a lower epoch.
       this.phase = 'truncating'
       out.truncateTo = log.endOffset
     } else this.follow()
@@ -64,8 +64,8 @@ export class Follower {
 
   metadata(state: PartitionState): void {
     this.state = state
-    // Retry now, because the last Follow may have been rejected only because the leader or this follower lacked this
-    // metadata.
+    // New metadata has arrived, so retry without waiting for the backoff. The last Follow request may have been
+    // rejected only because one side's metadata was out of date.
     if (this.phase === 'waiting') this.follow()
   }
 
@@ -104,8 +104,9 @@ export class Follower {
   }
 
   /**
-   * Handles a closed stream by sending a new Follow after the backoff, or sooner if a stream opens. The backoff is
-   * needed because two brokers share two streams: if the other one closed, this follower's stream may never reopen.
+   * Handles a closed stream to the leader by sending a new Follow request after the backoff, or sooner if a stream
+   * opens. Just waiting for a stream to open is not enough. Two brokers share two streams, and the stream that this
+   * follower uses may have stayed open, in which case no open event would come.
    */
   peerClosed(): void {
     if (this.phase !== 'stopped') this.retryLater()
@@ -157,10 +158,12 @@ export class Follower {
   }
 
   /**
-   * Whether this compacted log may lack keys and must be copied again. That happens if compaction removed a key's older
-   * records, and an election then discarded the newer ones. The leader may still have the older records.
+   * Whether this compacted log may be missing keys and must be copied again. A key goes missing if compaction removes
+   * its old records in favor of a newer record, and an election then discards that newer record. The leader may still
+   * have the old records.
    *
-   * A log with records of a later epoch is exempt, because it was itself elected and defines which keys exist.
+   * The log is kept if it has records from a later epoch than the discarded records. That means that it was elected
+   * after the loss, so its set of keys is now the authoritative one.
    */
   private mayMissKeys(): boolean {
     const epoch = this.replica.log.incompleteEpoch()
@@ -169,11 +172,12 @@ export class Follower {
   }
 
   /**
-   * Whether this log is empty and starts after the leader's, while the leader may have lost records. Such a leader may
-   * have reused offsets that have expired here, and an empty log has no epoch to reveal that.
+   * Whether this empty log must be restarted because it begins after the leader's log start. This matters only if the
+   * leader may have lost records. Such a leader may have written new records at offsets that this replica has already
+   * deleted, and an empty log has no epoch that would reveal the divergence.
    *
-   * A replica that is electable or may be proposed for the ISR is exempt, because it has already been compared with the
-   * leader.
+   * A replica that is electable or may be proposed for the ISR is exempt, because its log has already been compared
+   * with the leader's.
    */
   private beginsTooLate(leaderLogStart: number): boolean {
     const { uncleanlyElected, staleLeaderEpoch = 0 } = this.state
@@ -182,11 +186,12 @@ export class Follower {
   }
 
   /**
-   * Whether this log must be discarded because it ends exactly at the leader's log start, and so cannot be compared.
-   * Its last batches may have diverged and left bad producer state, such as a transaction that never gets a marker.
+   * Whether this log must be discarded because it ends exactly where the leader's log starts. The two logs then have no
+   * records to compare. The last local batches may have diverged and left bad producer state, such as a transaction
+   * that never gets a marker.
    *
-   * An electable replica keeps its log. In a tiered partition, the replica must also know that its batches are
-   * committed, because its metadata may be stale.
+   * A replica in the ISR or ELR keeps its log. In a tiered partition, it does so only if all its records are below its
+   * high watermark, because the metadata that lists it as a member may be stale.
    */
   private endsTooEarly(leaderLogStart: number): boolean {
     const { logStart, endOffset, highWatermark } = this.replica.log
@@ -214,9 +219,12 @@ export class Follower {
   }
 
   /**
-   * Returns the offset below which records may have been acknowledged to producers. This is normally the high
-   * watermark. If the leader may be an outdated copy, it is the log end instead, because a crash can leave the high
-   * watermark too low. That does not apply if a later leader with a complete log has superseded this log's tail.
+   * Returns the offset below which this replica's records may have been acknowledged to producers. Normally that is the
+   * high watermark.
+   *
+   * If the leader may have a stale log, the log end is returned to be safe, because a crash can leave the local high
+   * watermark too low. The high watermark is still used if a leader with a complete log has since replaced this log's
+   * last records.
    */
   private possiblyCommittedEnd(nextEpoch: number | null): number {
     const { log } = this.replica
@@ -227,20 +235,21 @@ export class Follower {
   }
 
   /**
-   * Handles a leader that lacks the acknowledged records [from, to). Returns true if they may be truncated, which only
-   * an unclean election allows.
+   * Handles a leader that lacks the acknowledged records [from, to). Returns true if this follower may truncate them,
+   * which is allowed only after an unclean election.
    *
-   * Otherwise one of the two logs is outdated or damaged. The leader is at fault if this replica is in the ISR or ELR,
-   * or if the missing records are older than `lastNonIsrElectionEpoch`. This log is then kept, and the controller is
-   * asked for another leader. In all other cases this replica is quarantined. It is also quarantined if the leader has
-   * later records that the last non-ISR election kept. For example:
+   * Without an unclean election, one of the two logs must be stale or damaged. We blame the leader if this replica is
+   * in the ISR or ELR, or if the missing records are older than `lastNonIsrElectionEpoch`. This replica then keeps its
+   * log and asks the controller for another leader. In all other cases, this replica is quarantined. It is also
+   * quarantined if the leader has newer records that an election has already decided to keep (step 5). For example:
    *
    * 1. A leads in epoch 1 and commits up to offset 100. B is restored from a backup that ends at 80.
    * 2. A crashes, and B is elected from the ELR in epoch 2, which sets `lastNonIsrElectionEpoch` to 2.
    * 3. A returns and is told to truncate to 80. Its records predate epoch 2, so it keeps them and reports B.
-   * 4. The controller elects A in epoch 3 and marks epoch 2 as lost. If B committed records in it, B is quarantined.
-   * 5. C returns with records of epoch 0 where A has records of epoch 1. They also predate the last non-ISR election,
-   *    but step 4 kept epoch 1, so C is quarantined. Otherwise it would replace A, and the newer records would be lost.
+   * 4. The controller elects A in epoch 3 and marks epoch 2 as lost. B is quarantined if it has committed records.
+   * 5. C returns with records of epoch 0 where A has records of epoch 1. Step 4 kept epoch 1, so C is quarantined.
+   *
+   * C's records also predate the last non-ISR election. But letting C replace A would lose A's newer records.
    */
   private resolveConflict(from: number, to: number, nextEpoch: number | null): boolean {
     const { log, out } = this.replica
@@ -283,9 +292,12 @@ export class Follower {
   }
 
   /**
-   * Empties the log because it has missed tombstones that the leader has since purged. An electable replica must never
-   * become empty, so it is quarantined instead and leaves the ISR and ELR first. That happens only if it was restored
-   * from an older copy without being detected.
+   * Empties the log so that it is copied again, because this follower has missed tombstones that the leader has since
+   * purged.
+   *
+   * A replica must never be empty while it could be elected. An ISR or ELR member is therefore quarantined instead,
+   * which removes it from those sets first. Such a member can have missed tombstones only after an undetected restore
+   * from a backup.
    */
   private restartLog(from: number): void {
     const { log, out } = this.replica
@@ -329,8 +341,8 @@ export class Follower {
       else this.follow()
       return
     }
-    // Reset the backoff only on a successful append, because an accepted session does not prove that its appends fit
-    // the log.
+    // Reset the backoff only after a successful append. It would be too early to reset it when the leader accepts the
+    // session, because the session's appends may still fail to line up with this log.
     this.backoff.succeeded()
     log.extend(header.endOffset)
     this.lastEpoch = header.lastEpoch

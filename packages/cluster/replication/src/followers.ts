@@ -22,8 +22,8 @@ export class Followers {
   }
 
   /**
-   * Applies the replicas of new metadata. ISR members get the full lag time from now on; other replicas are treated as
-   * never caught up.
+   * Updates the set of followers from new metadata. A newly tracked follower in the ISR counts as caught up now, so it
+   * gets the full `replica.lag.time.max.ms`. Other new followers count as never caught up.
    */
   update(replicas: readonly number[], isr: InSyncSet): void {
     const others = new Set([...replicas, ...isr.maximal])
@@ -59,9 +59,9 @@ export class Followers {
   }
 
   /**
-   * The offset from which compaction must keep tombstones for followers that are catching up. Purging a tombstone that
-   * a follower has not copied yet forces it to start over, so it might never finish. Followers that are disconnected or
-   * have made no progress for `replica.lag.time.max.ms` are ignored.
+   * The offset from which compaction must keep tombstones for followers that are catching up. A follower that misses a
+   * tombstone must copy the whole log again, so without this limit it might never finish. Followers that are
+   * disconnected or have made no progress for `replica.lag.time.max.ms` are ignored.
    */
   get purgeLimit(): number {
     const { clock, lagTimeMaxUs } = this.replica

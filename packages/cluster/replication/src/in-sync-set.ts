@@ -23,20 +23,20 @@ interface PendingProposal {
 export type ReplyEffect = 'none' | 'committed' | 'reverted' | 'resend'
 
 /**
- * The ISR from the leader's point of view (KIP-497). The controller may apply a proposal, and elect a leader from the
- * new ISR, before the current leader learns of it. Until the outcome is known the leader therefore counts the maximal
- * ISR: the confirmed members and the proposed ones. Otherwise:
+ * The ISR from the leader's point of view (KIP-497). The controller may apply an ISR proposal, and elect a leader from
+ * the new ISR, before the current leader hears back. So until the outcome is known, the high watermark waits for the
+ * maximal ISR: the confirmed members plus the proposed members. Otherwise this could happen:
  *
  * 1. Leader A proposes to add C, which has caught up at offset 100. The controller applies that, but its reply is slow.
- * 2. A and B reach offset 110, and A acknowledges the records without C.
- * 3. A fails, and the controller elects C from the ISR. B's acknowledged records are missing at the leader.
+ * 2. A and B reach offset 110, and A acknowledges the records without waiting for C.
+ * 3. A fails, and the controller elects C from the ISR. The new leader lacks acknowledged records.
  *
- * One proposal is in flight at a time. It ends with a reply that proves its outcome, or with metadata of a later
- * partition epoch, after which the controller would reject it. After any other reply it is resent.
+ * Only one proposal is in flight at a time, and it is resent until a reply gives a definite outcome. Metadata with a
+ * later partition epoch also ends the proposal, because the controller would no longer accept it.
  *
- * A reply can arrive before the metadata of the same change, which may also change min.insync.replicas or the ELR. So
- * the next proposal is based on the reply, but the high watermark waits for the confirmed members until that metadata
- * has arrived.
+ * A reply can arrive before the corresponding metadata, which may also change min.insync.replicas or the ELR. The reply
+ * is therefore used only as the basis for the next proposal. The high watermark keeps waiting for the old members until
+ * the metadata arrives.
  */
 export class InSyncSet {
   /** The ISR according to the latest metadata or reply. */
@@ -133,8 +133,8 @@ export class InSyncSet {
   }
 
   /**
-   * Returns a retry of the proposal whose outcome is unknown, with a new request id. The partition epoch is unchanged,
-   * so the controller applies it at most once.
+   * If the outcome of the pending proposal is unknown and the backoff has ended, returns the proposal with a new
+   * request id. The retry has the same partition epoch, so the controller applies the change at most once.
    */
   retryUnconfirmed(nowUs: number): AlterPartition | null {
     if (this.pending === null || this.pending.state !== 'inDoubt' || nowUs < this.backoff.retryAtUs) return null
@@ -149,8 +149,9 @@ export class InSyncSet {
 }
 
 /**
- * Errors after which the proposal is certainly not applied: its partition epoch was current and the change was
- * rejected. After any other error the request, or an earlier copy of it whose response was lost, may have been applied.
+ * The errors that prove that an ISR proposal was not applied. The controller returns them only if the proposal's
+ * partition epoch is still current. After any other error, the proposal may have been applied, possibly by an earlier
+ * attempt whose response was lost.
  */
 const NOT_APPLIED: ReadonlySet<number> = new Set([
   ErrorCode.INELIGIBLE_REPLICA,

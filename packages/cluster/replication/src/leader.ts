@@ -99,8 +99,9 @@ export class Leader {
     follower.durableEnd = -1
     const { from: to, session, endOffset, lastEpoch } = input
     const diverging = findDivergence(log, input.endOffset, input.lastEpoch)
-    // A follower that missed purged tombstones or transaction markers would keep the affected records forever. It would
-    // also keep a transaction open, even if all of that transaction's records lie before this log's start.
+    // A follower must copy the log again if it has missed tombstones or transaction markers that have since been
+    // purged. Otherwise it would keep deleted records forever, or never close a transaction. The latter can happen even
+    // if all the follower's records lie before this log's start.
     const hasHistory = endOffset > Math.min(log.logStart, input.logStart)
     const missedPurge =
       hasHistory && !follower.isFreshCopy && (endOffset < log.purgedEnd || this.mayHaveLostKeys(follower, lastEpoch))
@@ -114,8 +115,8 @@ export class Leader {
   }
 
   /**
-   * Whether the follower may have keys that this leader has lost. That is possible if the leader was elected with an
-   * incomplete compacted log, and the follower has no records from after that election.
+   * Whether the follower may have keys that this leader has lost. That is possible if the leader's compacted log was
+   * missing keys when it was elected (see `incompleteEpoch`), and the follower has no records from after that election.
    */
   private mayHaveLostKeys({ brokerId, inMaximalIsr }: FollowerState, lastEpoch: number): boolean {
     const epoch = this.replica.log.incompleteEpoch()
@@ -186,8 +187,8 @@ export class Leader {
   peerClosed(peer: number): void {
     const follower = this.followers.get(peer)
     if (follower === undefined || !follower.connected) return
-    // Two brokers share two streams, so the follower may still be connected on the other. Ending its session makes it
-    // send a new Follow.
+    // End the session, which makes the follower send a new Follow request. The follower might not do so by itself,
+    // because two brokers share two streams and the stream that it uses may still be open.
     this.followers.endSession(follower)
     this.reevaluate()
   }
@@ -266,9 +267,9 @@ export class Leader {
   }
 
   /**
-   * Advances the high watermark as far as the replicas allow; it never decreases. It does not move while the ISR is
-   * smaller than min.insync.replicas or the ELR has members: that is why a replica of the ELR has every committed
-   * record (KIP-966).
+   * Advances the high watermark to the offset that all required replicas have reached. The high watermark never
+   * decreases. It stays put while the ISR is smaller than min.insync.replicas or the ELR has members, which guarantees
+   * that ELR members have every committed record (KIP-966).
    */
   advanceHighWatermark(): void {
     if (this.replica.isHighWatermarkFrozen?.() === true) return
@@ -279,8 +280,8 @@ export class Leader {
   }
 
   /**
-   * The offset below which every member of the maximal ISR holds the records; -1 while one of them has not sent an ack
-   * in this leader epoch. Followers that are about to join count as well.
+   * Returns the offset up to which all members of the maximal ISR, and all followers about to join it, have the
+   * records. Returns -1 if any of them has not sent an ack in this leader epoch.
    */
   private replicatedEnd(): number {
     let end = this.replica.log.ackableEnd
@@ -297,8 +298,8 @@ export class Leader {
   }
 
   /**
-   * Proposes caught-up followers for the ISR. A previously rejected follower is proposed on its own, so that it cannot
-   * keep other followers out.
+   * Proposes adding caught-up followers to the ISR. A follower that the controller has rejected before gets a proposal
+   * of its own, so that another rejection does not also keep out the other followers.
    */
   private maybeExpandIsr(): void {
     if (!this.mayPropose()) return

@@ -17,8 +17,8 @@ export class LocalLog {
     this.durableEnd = checkSafeInteger(state.durableEnd)
     this.generation = state.generation
     assert(this.logStart <= this.endOffset, `log start ${this.logStart} is above the end ${this.endOffset}`)
-    // Clamp the checkpointed high watermark to the log. It may predate a DeleteRecords, or exceed what survived a
-    // crash.
+    // Clamp the checkpointed high watermark to the log's range. The checkpoint can be below the log start after a
+    // DeleteRecords, or beyond the log end after a crash.
     this.highWatermark = Math.max(this.logStart, Math.min(checkSafeInteger(state.highWatermark), this.endOffset))
     this.history = history
     this.flushMode = flushMode
@@ -32,7 +32,10 @@ export class LocalLog {
     return this.flushMode === 'fsync' ? this.durableEnd : this.endOffset
   }
 
-  /** The log start that this replica may acknowledge: the node has applied it to the log, and it is on disk. */
+  /**
+   * The log start offset that this replica may acknowledge. A new log start counts only once the node has applied it to
+   * the log and it is on disk.
+   */
   get ackableStart(): number {
     return Math.min(this.logStart, this.history.logStart ?? Infinity, this.history.formerStart ?? Infinity)
   }
@@ -42,8 +45,9 @@ export class LocalLog {
   }
 
   /**
-   * Detects a compacted log that may lack keys: compaction removed their old records, and the newer records were
-   * truncated or never copied. Returns the leader epoch whose log has the newer records, or null if none are missing.
+   * Detects a compacted log that may be missing keys. Compaction removes a key's old records because a newer record
+   * exists. If that newer record is then truncated, or was never copied, the key is gone. Returns the epoch of the
+   * leader whose log had the newer records, or null if this log has them all.
    */
   incompleteEpoch(): number | null {
     const { epoch = 0, endOffset = 0 } = this.history.compactionMark ?? {}
@@ -100,10 +104,11 @@ export class LocalLog {
   }
 
   /**
-   * Returns whether the durable end advanced. A sync that began before a truncation does not count. Otherwise:
+   * Records a completed sync, and returns whether the durable end advanced. A sync that began before a truncation is
+   * ignored. Otherwise this could happen:
    *
    * 1. A sync up to offset 10 begins.
-   * 2. A new leader makes this follower truncate to 5, and sends other records up to 10.
+   * 2. A new leader makes this follower truncate to 5, and sends different records up to 10.
    * 3. The sync completes, and the follower acknowledges 10. A power failure then loses acknowledged records.
    */
   durable(endOffset: number, generation: number): boolean {

@@ -341,8 +341,9 @@ function computeRole(brokerId: number, state: PartitionState): 'leader' | 'follo
 }
 
 /**
- * Whether the same leader continues in the very next epoch, as when a follower was reassigned. No other broker can have
- * led in between, so no record is lost, and produce requests that wait for the high watermark keep waiting.
+ * Whether the new leader epoch directly continues this broker's leadership, for example after a follower was
+ * reassigned. If no epoch was skipped, no other broker can have led in between and no record is lost. Produce requests
+ * that are waiting for the high watermark can then keep waiting.
  */
 function isSameLeadership(leader: Leader, state: PartitionState): boolean {
   return state.leaderEpoch === leader.epoch + 1 && !state.uncleanlyElected

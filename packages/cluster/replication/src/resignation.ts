@@ -1,11 +1,14 @@
 import type { ReplicaContext } from './replica-context.ts'
 import type { FollowerState } from './session.ts'
 
-/** The time within which a follower reconnects if it can reach its leader. */
+/**
+ * How long a leader waits for followers to reconnect before it offers to resign. A follower that can reach the leader
+ * reconnects within this time.
+ */
 const RECONNECT_US = 2_000_000
 /**
- * The maximum time that one tick can add. A process pause must not count as silence from followers, whose messages are
- * still unread.
+ * The most that one tick can add to the time spent waiting for followers. After a process pause their messages are
+ * still unread, so the pause must not count as silence.
  */
 const MAX_TICK_US = RECONNECT_US / 4
 
@@ -14,9 +17,11 @@ const MAX_TICK_US = RECONNECT_US / 4
  * partitions between brokers. Without this offer, the partition would reject acks=all writes although enough healthy
  * replicas can reach each other.
  *
- * A leader makes one offer each time it shrinks the ISR below the minimum. Its successor starts alone in the ISR, so
- * leadership cannot cycle. The offer is dropped if acks=0 or acks=1 records arrive while it waits for live followers,
- * because those records would be lost.
+ * A leader makes one offer each time it shrinks the ISR below the minimum. Its successor starts alone in the ISR and so
+ * has nothing to shrink, which keeps leadership from bouncing back and forth.
+ *
+ * The offer is postponed while too few followers are alive to take over. It is cancelled if the leader accepts acks=0
+ * or acks=1 records during that time, because resigning would lose them.
  */
 export class Resignation {
   private readonly replica: ReplicaContext

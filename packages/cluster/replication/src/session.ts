@@ -11,8 +11,9 @@ export function newSession(random: Random): number {
 }
 
 /**
- * The leader's view of one follower in the current leader epoch. It survives a broken stream, which alone does not
- * remove the follower from the ISR. The follower's acks stay valid until its process restarts.
+ * The leader's view of one follower in the current leader epoch. This state is kept when the stream to the follower
+ * breaks, because a broken stream alone does not remove a follower from the ISR. The follower's acks stay valid until
+ * its process restarts.
  */
 export class FollowerState implements FollowerProgress {
   readonly brokerId: number
@@ -32,13 +33,14 @@ export class FollowerState implements FollowerProgress {
    */
   leaving = false
   /**
-   * True if the follower is about to join the ISR. The high watermark then waits for it, because on a busy log its acks
-   * would otherwise never catch up.
+   * True if the follower is about to join the ISR. The high watermark then waits for this follower too. Otherwise, on a
+   * busy log, the follower's acks would always trail the high watermark, and it could never join.
    */
   joining = false
   /**
-   * True if the follower copied its whole log from this leader, and compaction purged nothing before it was copied.
-   * Such a follower has missed no tombstone or transaction marker, even if its log ends in the purged range.
+   * True if the follower has copied its whole log from this leader, and every purge since it started has affected only
+   * offsets that it had already copied. Such a follower has missed no tombstone or transaction marker, even if its log
+   * ends below `purgedEnd`.
    */
   isFreshCopy = false
   /** When the follower's log last grew. */

@@ -10,14 +10,15 @@ export interface PartitionState {
   readonly leaderEpoch: number
   readonly partitionEpoch: number
   /**
-   * True if a leader was elected from outside the ISR and ELR. Followers may then truncate below their high watermark
-   * and adopt the leader's. It stays true through later elections, until every replica has rejoined the ISR.
+   * True if a leader was elected from outside the ISR and ELR. Followers may then truncate below their own high
+   * watermark, and adopt the leader's high watermark. The flag stays set through later elections, until every replica
+   * has rejoined the ISR.
    */
   readonly uncleanlyElected: boolean
   /**
    * The epoch of the last leader that was elected from outside the ISR. Every later leader was in sync with its
-   * predecessor, and so has all records acknowledged since that epoch. They may all lack older records if that first
-   * leader's log was outdated.
+   * predecessor, so the current leader has all records acknowledged since that epoch. Records from before that epoch
+   * may be missing, if the replica elected then had a stale log.
    */
   readonly lastNonIsrElectionEpoch: number
   /** The leader epochs whose records may be lost, because an unclean election accepted their loss. */
@@ -25,11 +26,14 @@ export interface PartitionState {
   /** The epochs within `lostEpochs` whose records were kept. */
   readonly keptEpochs?: readonly EpochRange[]
   /**
-   * The leader epoch in which an older copy of the log became the leader, or 0 if none did. From then on, other
-   * replicas may have more records than the leader.
+   * The leader epoch in which a replica with a stale log (such as a restored backup) became the leader, or 0 if that
+   * has not happened. From that epoch on, followers may have records that the leader lacks.
    */
   readonly staleLeaderEpoch?: number
-  /** The end of the remote tier, and the leader epoch of its last record. Every leader's log agrees with it. */
+  /**
+   * The end offset of the remote tier, and the leader epoch of the last uploaded record. Every leader's log is
+   * consistent with the uploaded records.
+   */
   readonly uploaded?: { readonly endOffset: number; readonly lastEpoch: number } | null
   /** `min.insync.replicas`, already capped at the number of replicas. */
   readonly minInsyncReplicas: number
@@ -93,8 +97,8 @@ export interface PartitionConfig {
   /** Generates the session numbers: 53 random bits, so that sessions of all partitions of a node differ. */
   readonly random: Random
   /**
-   * While this returns true, a leader does not advance its high watermark. The node must send the `released` input
-   * afterwards.
+   * While this function returns true, a leader does not advance its high watermark. When the freeze ends, the node must
+   * send the `released` input.
    */
   readonly isHighWatermarkFrozen?: () => boolean
 }
@@ -105,8 +109,8 @@ export interface AlterPartition {
   readonly partitionEpoch: number
   readonly isr: readonly { readonly brokerId: number; readonly brokerEpoch: number }[]
   /**
-   * Followers that the leader cannot reach, and to which it offers leadership. If this is set, `isr` is the current
-   * ISR.
+   * Set when the leader offers to resign in favor of these followers, because it cannot reach them. In that case, `isr`
+   * repeats the current ISR.
    */
   readonly resignsTo?: readonly number[]
 }
@@ -152,8 +156,9 @@ type FromFollower =
 export type RefusalCode = 'retry' | 'fenced' | 'notLeader' | 'outOfRange'
 
 /**
- * The header of an Append. The node calls `mayWrite` first, and writes the batches or drops them. In both cases it
- * then calls `step` with the header: after dropped batches the state machine begins a new session.
+ * The header of an Append message. The node first calls `mayWrite` to learn whether to write or drop the batches. In
+ * either case, it then passes the header to `step`. If the batches were dropped, the state machine starts a new
+ * session.
  */
 export interface AppendHeader {
   readonly kind: 'append'
@@ -182,7 +187,10 @@ export type FromLeader =
       readonly session: number
       readonly epoch: number
       readonly endOffset: number
-      /** The leader's first epoch after the follower's last one. Earlier releases do not send it. */
+      /**
+       * The first epoch in the leader's log that is higher than the follower's last epoch. Earlier releases do not send
+       * this field.
+       */
       readonly nextEpoch?: number | null
     }
   | {
@@ -190,8 +198,8 @@ export type FromLeader =
       readonly session: number
       readonly code: RefusalCode
       /**
-       * The offset from which a follower that missed a purge must copy the log again. Earlier releases ignore it and
-       * quarantine their log.
+       * The offset from which the follower must copy the log again, because it has missed purged tombstones. A follower
+       * of an earlier release ignores this field, and quarantines its log instead.
        */
       readonly restartAt?: number | null
     }
@@ -251,12 +259,13 @@ export type PartitionInput =
   | { readonly kind: 'peerLost'; readonly peer: number }
   | { readonly kind: 'alterReply'; readonly requestId: number; readonly result: AlterResult }
   /**
-   * This replica's disk has become unwritable, or writable again. While it is unwritable, a follower stays out of the
-   * ISR, and the controller replaces a leader.
+   * This replica's disk has become unwritable, or writable again. A follower with an unwritable disk stays out of the
+   * ISR. A leader with an unwritable disk is replaced by the controller.
    */
   | { readonly kind: 'writabilityChanged'; readonly unwritable: boolean }
   /**
-   * A follower whose disk is full compares its log with the leader's and adopts its log start, which may free space.
+   * Makes a follower with a full disk compare logs with the leader and adopt the leader's log start offset, which may
+   * free disk space.
    */
   | { readonly kind: 'probe' }
   /** `PartitionConfig.isHighWatermarkFrozen` is no longer true. */
@@ -264,9 +273,11 @@ export type PartitionInput =
   | { readonly kind: 'tick'; readonly nowUs: number }
 
 /**
- * What the node must do after a step, in this order: truncate, change the log's state, send, complete waiting requests.
- * Each state machine has one such object and overwrites it in the next step. `send`, its messages and `alter` never
- * change, so they may be kept.
+ * What the node must do after a step, in this order: truncate the log, update the log's state, send messages, complete
+ * waiting requests.
+ *
+ * The state machine reuses this object, so it is valid only until the next step. The values of `send` and `alter`,
+ * including the messages, are never modified and may be kept.
  */
 export interface PartitionOutput {
   /** Truncate the log to this offset, then call `step` with `truncated` before any other input. */
@@ -276,8 +287,8 @@ export interface PartitionOutput {
   /** Leader: add (leaderEpoch, endOffset) to the epoch history before anything is appended. */
   readonly beginEpoch: number | null
   /**
-   * Follower: mark the log as purged below this offset, like the leader's. The mark must be on disk before the next
-   * append.
+   * Tells a follower to record that its log, like the leader's, lacks purged tombstones below this offset. The offset
+   * must be on disk before the next append.
    */
   readonly adoptPurge: number | null
   readonly highWatermark: number
@@ -292,8 +303,8 @@ export interface PartitionOutput {
    */
   readonly quarantine: string | null
   /**
-   * The leader's log is an outdated copy: report it to the controller, which elects another leader.
-   * Repeated until the metadata has another leader. This replica keeps its log.
+   * Set if the leader lacks acknowledged records that this follower has. The node must report them to the controller,
+   * which elects another leader. The follower keeps its log, and repeats this output until the leader changes.
    */
   readonly missingAtLeader: MissingRecords | null
 }
@@ -302,8 +313,8 @@ export interface EpochHistory {
   /** Below this offset the log may lack tombstones and transaction markers, because compaction has removed them. */
   readonly purgedEnd?: number
   /**
-   * Identifies the records that compaction relied on when it removed older values: those below `endOffset` in the log
-   * of the leader of `epoch`.
+   * Compaction removes a record only because a newer record has the same key. This mark says where those newer records
+   * are: below `endOffset`, in the log of the broker that led in `epoch`.
    */
   readonly compactionMark?: { readonly epoch: number; readonly endOffset: number }
   /**
@@ -324,9 +335,12 @@ export interface PartitionView {
   readonly leaderEpoch: number
   readonly highWatermark: number
   /**
-   * The high watermark to checkpoint, capped at what is on disk. A follower's high watermark can be ahead of its disk,
-   * and checkpointing it could declare truncated records committed if a power failure brings them back. This value
-   * drops below an earlier checkpoint only after an unclean election, and must then be on disk before the next append.
+   * The high watermark to write to the checkpoint, capped at the durable end of the log. A follower's real high
+   * watermark can be ahead of its disk. If a power failure then undid a truncation, an uncapped checkpoint would mark
+   * the resurrected records as committed.
+   *
+   * This value falls below an earlier checkpoint only after an unclean election. The lower checkpoint must then be on
+   * disk before the next append.
    */
   readonly durableHighWatermark: number
   readonly logStart: number
@@ -346,8 +360,8 @@ export interface PartitionView {
   /** Leader: whether the outcome of an ISR change is unknown. */
   readonly isrPending: boolean
   /**
-   * Leader: the accepted followers, to which the node sends records. The array is replaced when a follower is added or
-   * removed, but its elements, including `session`, are updated in place.
+   * On a leader, the accepted followers, to which the node sends records. The array is replaced when a follower is
+   * added or removed. The fields of its elements, including `session`, change in place.
    */
   readonly followers: readonly FollowerProgress[]
 }
@@ -385,13 +399,16 @@ export interface PartitionInspection {
   /** Leader: the ISR according to the latest metadata; empty in other roles. */
   readonly confirmedIsr: readonly number[]
   /**
-   * Leader: all replicas that are or may already be in the ISR, for whose acks the high watermark waits; empty in other
-   * roles.
+   * On a leader, the ISR members plus any replicas proposed for the ISR. The high watermark waits for the acks of all
+   * of them. Empty in other roles.
    */
   readonly maximalIsr: readonly number[]
   /** Leader: what each other replica acknowledged, connected or not; empty in other roles. */
   readonly followerAcks: readonly FollowerAck[]
-  /** Follower: the highest offset that it acknowledged in this leader epoch; -1 for none, and in other roles. */
+  /**
+   * On a follower, the highest offset acknowledged in this leader epoch. It is -1 before the first ack, and in other
+   * roles.
+   */
   readonly acknowledged: number
   /** Leader: min.insync.replicas, capped to the number of replicas; 0 in other roles. */
   readonly minInsyncReplicas: number

@@ -20,7 +20,10 @@ const STATE: PartitionState = {
   minInsyncReplicas: 1,
 }
 
-/** A log whose values are `+key` or the tombstone `-key`. Compaction leaves them in place, and marks them as gone. */
+/**
+ * A model of a compacted log. The value `+key` writes a key, and `-key` is its tombstone. Compaction does not actually
+ * remove records, but adds their offsets to `gone`.
+ */
 class CompactedLog extends ModelLog {
   purgedEnd = 0
   private readonly gone = new Set<number>()
@@ -29,7 +32,10 @@ class CompactedLog extends ModelLog {
     return super.slice(from, to).map((record, at) => (this.gone.has(from + at) ? { ...record, value: '' } : record))
   }
 
-  /** Removes the first tombstone below `limit`, and its value. Returns the offset after it, or null. */
+  /**
+   * Purges the first tombstone below `limit`, together with the record that it deletes. Returns the offset after the
+   * tombstone, or null if there is none.
+   */
   purge(limit: number): number | null {
     const values = this.records.map(({ value }) => value)
     const at = values.findIndex((value) => value.startsWith('-'))
@@ -221,8 +227,8 @@ function logOf(epochs: readonly number[]): ModelLog {
 }
 
 /**
- * Returns the record epochs of a random older copy of `history`. The copy may end with a record that the next leader
- * overwrote.
+ * Simulates a backup of a log, taken at a random time. Both `history` and the result list the leader epoch of each
+ * record. The backup may end with a record that the next leader later overwrote.
  */
 function copyOf(history: readonly number[], draw: Draw): readonly number[] {
   const copy = history.slice(0, draw.between(1, history.length))

@@ -481,7 +481,8 @@ function leaderWith(log: ModelLog, state: Partial<PartitionState> = {}): Partiti
 }
 
 /**
- * Returns how broker 2 reacts to the response to its first Follow. It is outside the ISR unless `state` says otherwise.
+ * Starts broker 2 as a follower, gives it `response` to its first Follow request, and returns its output. Broker 2 is
+ * outside the ISR unless `state` says otherwise.
  */
 function respond(
   log: ModelLog,

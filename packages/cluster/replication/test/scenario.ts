@@ -206,7 +206,8 @@ export class Scenario {
   }
 
   /**
-   * Moves replicas from the ISR to the ELR while the ISR is below the minimum. The leader stays the same until `elect`.
+   * Fences brokers and removes them from the ISR. They join the ELR if the remaining ISR is below the minimum. The
+   * leader does not change until `elect` is called.
    */
   private fence(who: readonly number[], to: string | undefined): void {
     const state = this.known()

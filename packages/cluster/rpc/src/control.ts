@@ -41,8 +41,8 @@ export const QuarantinedPartition = proto('QuarantinedPartition', {
   partition: field(2, uint32),
   reason: field(3, string),
   /**
-   * The partition epoch at the time of the report. The controller ignores the report if the epoch has changed, and the
-   * broker resends it if it still applies.
+   * The partition epoch at the time of the report. If the epoch has changed since, the controller ignores the report.
+   * The broker then reports the replica again if necessary.
    */
   partitionEpoch: field(4, sint32),
   /**
@@ -50,14 +50,20 @@ export const QuarantinedPartition = proto('QuarantinedPartition', {
    * trusted as complete.
    */
   blank: field(5, bool),
-  /** The replica was quarantined before the current leader epoch began, so it has not led in it. */
+  /**
+   * True if the replica was quarantined before the current leader epoch began, and so has never acted as leader in this
+   * epoch.
+   */
   hasNotLed: field(6, bool),
   /** Requests a new leader epoch, to invalidate any acks that the replica sent in the current one. */
   revokesAcks: field(7, bool),
 })
 export type QuarantinedPartition = TypeOf<typeof QuarantinedPartition>
 
-/** A directory generation: a counter that a broker increments and writes into a log directory before reporting it. */
+/**
+ * A counter that reveals a log directory restored from a backup. The broker increments the counter, writes it to the
+ * directory, and then reports it to the controller.
+ */
 export const DirectoryGeneration = proto('DirectoryGeneration', {
   directoryId: field(1, string),
   generation: field(2, uint64),
@@ -73,8 +79,8 @@ export const LogDirReport = proto('LogDirReport', {
 })
 
 /**
- * Asks the controller to record a replica's log directory and to start a new leader epoch. It is resent until the epoch
- * changes.
+ * Asks the controller to record a replica's log directory and to start a new leader epoch. The broker repeats the
+ * request until the epoch changes.
  */
 export const DirectoryAssignment = proto('DirectoryAssignment', {
   topicId: field(1, string),
@@ -113,8 +119,8 @@ export const Register = proto('Register', {
   /** The paths of `offlineDirectories`, in the same order. */
   offlinePaths: repeated(12, string),
   /**
-   * The generations of the directories that have one. A smaller generation than the controller knows means that the
-   * directory was restored from an older copy.
+   * The generation of each log directory that has one. If a generation is lower than the value that the controller has
+   * stored, the directory was restored from an older copy.
    */
   generations: repeated(13, DirectoryGeneration),
   /** The term of the entry at `appliedIndex`. Older releases do not send it. */
@@ -158,7 +164,10 @@ export type ClockReading = TypeOf<typeof ClockReading>
 /** The clocks of the brokers and the active controller. */
 export const ClusterClocks = proto('ClusterClocks', {
   readings: repeated(1, ClockReading),
-  /** True while the controller is still waiting for readings, so a majority of those listed is not conclusive. */
+  /**
+   * True while the controller is still waiting for some clock readings. A majority of `readings` then need not be a
+   * majority of the cluster.
+   */
   incomplete: field(2, bool),
 })
 export type ClusterClocks = TypeOf<typeof ClusterClocks>
@@ -171,7 +180,10 @@ export const Heartbeat = proto('Heartbeat', {
   /** The broker asks to stay fenced, because its disk is full or it is still opening its logs. */
   wantFence: field(4, bool),
   offlineDirectories: repeated(5, string),
-  /** Acknowledged records that this broker has and its leaders lack. Resent until the leader changes. */
+  /**
+   * Acknowledged records that this broker has as a follower, but that the partition's leader lacks. Each report is
+   * repeated until the partition has a new leader.
+   */
   missingAtLeaders: repeated(6, MissingRecords),
   /** The paths of `offlineDirectories`, in the same order. Older brokers do not send them. */
   offlinePaths: repeated(7, string),
@@ -193,8 +205,8 @@ export const AlterPartitionItem = proto('AlterPartitionItem', {
   partitionEpoch: field(5, sint32),
   isr: repeated(6, IsrMember),
   /**
-   * Followers that the leader cannot reach, and to which it offers leadership. `isr` is then the current ISR, so older
-   * controllers treat the proposal as a no-op.
+   * Set when the leader offers to resign in favor of these followers, because it cannot reach them. `isr` then repeats
+   * the current ISR, so an older controller that ignores this field changes nothing.
    */
   resignsTo: repeated(7, sint32),
 })
@@ -218,7 +230,7 @@ const TierCommit = proto('TierCommit', {
   leaderEpoch: field(3, sint32),
   /** Raises the log start offset; a lower value has no effect. */
   startOffset: field(4, sint64),
-  /** The new manifest. It is accepted only if its version is one above the tier head's. */
+  /** The new manifest. It is accepted only if its version is the tier head's version plus one. */
   next: optional(
     5,
     /** A manifest in remote storage, and what it covers. */
@@ -322,12 +334,12 @@ export const ControllerFrame = frame('ControllerFrame', {
   forwardReply: [
     6,
     /**
-     * The response to a forwarded request. The broker relays it once it has applied `index`. There is no body if
-     * `error` is not 0.
+     * The response to a forwarded request. The broker relays it to the client after applying the metadata log up to
+     * `index`. There is no body if `error` is not 0.
      *
-     * REQUEST_TIMED_OUT means that a new controller may still execute the request. NOT_CONTROLLER means that it was not
-     * executed and can be retried. If NOT_CONTROLLER has the index -1, it comes from an older release and may mean
-     * either.
+     * REQUEST_TIMED_OUT means that a new controller may still execute the request. NOT_CONTROLLER means that the
+     * request was not executed and can be retried. Older releases send NOT_CONTROLLER in both cases, and can be
+     * recognized by an `index` of -1.
      */
     proto('ForwardReply', {
       requestId: field(1, uint64),

@@ -15,8 +15,9 @@ import {
 } from './proto-message.ts'
 
 /**
- * The version of the protocol between nodes. Both sides use the lower one. It is also the newest metadata level that
- * this release supports: `levels.ts` of the metadata package lists what each one adds.
+ * The version of the inter-node protocol. A connection uses the lower of its two nodes' versions. This number is also
+ * the newest metadata level that this release supports. See `levels.ts` in the metadata package for what each level
+ * adds.
  */
 export const PROTOCOL_VERSION = 9
 export const OLDEST_PROTOCOL_VERSION = 1
@@ -30,11 +31,14 @@ export const Purpose = enumeration('Purpose', [
   'offsets',
   'requests',
   'kafka',
-  /** Like `kafka`, but limited to a user's permissions. Releases that cannot enforce that reject this purpose. */
+  /**
+   * Like `kafka`, but limited to a user's permissions. An older release that cannot enforce the permissions rejects the
+   * connection.
+   */
   'kafkaUser',
   /** An HTTP byte stream. */
   'http',
-  /** An HTTP byte stream that forwards a browser's console request to the node that holds its session. */
+  /** An HTTP byte stream that forwards a web console request to the node that holds the browser's session. */
   'console',
 ])
 export type Purpose = TypeOf<typeof Purpose>
@@ -80,8 +84,9 @@ export const Hello = proto('Hello', {
   /** On `raft` connections: the voters that this node knows. Empty if `blank` is set. */
   voters: repeated(8, HelloVoter),
   /**
-   * On `raft` and `broker` connections: the Raft leader and term that this node knows. Between brokers, it is the
-   * sender's controller or -1, and older releases do not send it.
+   * On `raft` and `broker` connections, `leaderId` and `term` are the Raft leader and term known to the sender. On
+   * connections between brokers, `leaderId` is the controller that the sender uses, or -1. Older releases omit it on
+   * those connections.
    */
   leaderId: optional(9, sint32),
   term: field(10, sint64),
@@ -99,8 +104,9 @@ export const Hello = proto('Hello', {
    */
   votersAt: optional(15, HelloPosition),
   /**
-   * On `requests` connections: the broker to which the stream should be relayed. A relay confirms by echoing this
-   * field, which older releases do not. The two ends then exchange their own Hello as their first frames.
+   * On `requests` connections: asks the receiver to relay the stream to this broker. The receiver confirms by echoing
+   * the field. Older releases do not echo it. The sender and the target broker then exchange Hello messages of their
+   * own as the first relayed frames.
    */
   relayTo: optional(16, sint32),
 })

@@ -28,7 +28,8 @@ export const LogBounds = proto('LogBounds', {
 })
 
 /**
- * Leader → broker: the offsets of the requested partitions that the sender leads and has a known high watermark for.
+ * Leader → broker: the requested offsets. A partition is omitted if the sender does not lead it, or does not know its
+ * high watermark yet.
  */
 export const OffsetsResponse = proto('OffsetsResponse', { partitions: repeated(1, LogBounds) })
 export type OffsetsResponse = TypeOf<typeof OffsetsResponse>

@@ -26,7 +26,10 @@ export interface Field<T> {
 export type Fields = Readonly<Record<string, Field<unknown>>>
 export type ValueOf<F extends Fields> = { readonly [K in keyof F]: F[K] extends Field<infer T> ? T : never }
 
-/** A message of `proto/millrace`: typed objects are encoded as protobuf bytes and back. Unknown fields are skipped. */
+/**
+ * The codec for one message of `proto/millrace`. It converts between typed objects and protobuf bytes, and skips
+ * unknown fields.
+ */
 export interface ProtoMessage<T> extends WireType<T> {
   readonly fields: Fields
   encode(value: T): Uint8Array
@@ -245,8 +248,8 @@ export type OneOf<C extends Cases> = {
 }[keyof C & string]
 
 /**
- * A frame with exactly one of several messages, which `kind` names. In the .proto file it is a message with one
- * `oneof`.
+ * The codec for a frame that holds exactly one of several message types. The value's `kind` field says which. In the
+ * .proto file, a frame is a message with a single `oneof`.
  */
 export interface ProtoFrame<T> {
   readonly name: string

@@ -103,8 +103,8 @@ export const RaftFrame = frame('RaftFrame', {
       /** True if the sender has lost durable state. It still replicates, but does not count toward the quorum. */
       forgetful: field(7, bool),
       /**
-       * True if the sender's disk is stalled, slow or full, so that a leader with a failing disk should not transfer
-       * leadership to it.
+       * True if the sender's disk is stalled, slow or full, which makes the sender a poor target for a leadership
+       * transfer.
        */
       stalled: field(8, bool),
     }),

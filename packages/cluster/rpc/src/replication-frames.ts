@@ -17,8 +17,8 @@ const numberKey = (tag: number): number => tag << 3
 const MORE_TAG = 6
 
 /**
- * Encodes a frame in pieces without copying the batches. Joined, the pieces can be decoded by `LeaderFrame.decode`, and
- * the batches of an append arrive as one byte field.
+ * Encodes a frame as a list of buffers, without copying the batches. `LeaderFrame.decode` can decode the concatenated
+ * buffers, and returns all batches of an append as a single byte array.
  */
 export function encodeLeaderFrame({ refused, diverging, accepted, append, progress }: LeaderFrame): Uint8Array[] {
   const pieces: Uint8Array[] = []
@@ -83,8 +83,8 @@ function appendHead({ session, baseOffset, highWatermark, logStart, more, batche
 }
 
 /**
- * Encodes acks or progress messages. Both have a session, an offset and the log start, and their length fits into one
- * byte.
+ * Encodes a list of ack or progress messages. The two types have the same layout: a session, an offset and the log
+ * start. Each message is short enough for a one-byte length prefix.
  */
 function encodeAll<M extends { readonly session: number; readonly logStart: number }>(
   key: number,

@@ -23,7 +23,7 @@ export const RefusedCode = enumeration('RefusedCode', [
   'fenced',
   /** This broker is not the leader of the partition: the follower waits for new metadata. */
   'notLeader',
-  /** The follower's log cannot be continued: it is replaced by a copy of the leader's. */
+  /** The follower's log cannot be continued, so the follower must discard it and copy the leader's log. */
   'outOfRange',
 ])
 
@@ -39,16 +39,21 @@ export const Follow = proto('Follow', {
   lastEpoch: field(6, sint32),
   logStart: field(7, uint64),
   /**
-   * True if the follower wants only to compare logs. Leaders of earlier releases still send records until an Unfollow
-   * arrives.
+   * True if the follower wants only to compare logs, and not to receive records. Leaders of earlier releases ignore
+   * this flag, and send records until an Unfollow arrives.
    */
   isProbe: field(8, bool),
 })
 export const Unfollow = proto('Unfollow', { session: field(1, uint64) })
-/** Acknowledges the records below `durableEnd`: they are on the follower's disk, or in page-cache mode in its log. */
+/**
+ * Acknowledges that the records below `durableEnd` are on the follower's disk. In page-cache mode, they have been
+ * appended but need not be synced.
+ */
 export const Ack = proto('Ack', { session: field(1, uint64), durableEnd: field(2, uint64), logStart: field(3, uint64) })
 
-/** Follower → leader: all messages of one event loop turn. They are ordered as the fields are listed. */
+/**
+ * Follower → leader: all messages of one event loop turn. The messages take effect in the order of the fields below.
+ */
 export const FollowerFrame = proto('FollowerFrame', {
   unfollow: repeated(1, Unfollow),
   follow: repeated(2, Follow),
@@ -73,8 +78,8 @@ export const AcceptedMessage = proto('AcceptedMessage', {
   producers: optional(6, bytes),
 })
 /**
- * The follower's log diverges from the leader's. The message has the leader's largest epoch that is not later than the
- * follower's, and the end offset of that epoch.
+ * Tells a follower that its log diverges from the leader's. `epoch` is the highest epoch in the leader's log that does
+ * not exceed the follower's last epoch, and `endOffset` is where that epoch ends.
  */
 export const DivergingMessage = proto('DivergingMessage', {
   session: field(1, uint64),
@@ -100,7 +105,7 @@ export const ProgressMessage = proto('ProgressMessage', {
 })
 /**
  * Sends record batches to a follower, concatenated in one or more `batches` fields. A batch that is too large for one
- * frame is sent alone, in pieces. `more` then means that the session's next Append continues it.
+ * frame is split across several Appends that carry nothing else. All but the last of those have `more` set.
  */
 export const AppendMessage = proto('AppendMessage', {
   session: field(1, uint64),
@@ -113,8 +118,8 @@ export const AppendMessage = proto('AppendMessage', {
 })
 
 /**
- * Leader → follower: the messages of one event loop turn for all partitions, with up to about 1 MiB of batches. They
- * are ordered as the fields are listed.
+ * Leader → follower: the messages of one event loop turn for all partitions, with up to about 1 MiB of batches. The
+ * messages take effect in the order of the fields below.
  */
 export const LeaderFrame = proto('LeaderFrame', {
   refused: repeated(1, RefusedMessage),

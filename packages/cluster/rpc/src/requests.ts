@@ -11,8 +11,8 @@ export const BrokerRequest = proto('BrokerRequest', {
   /** The request without its header. */
   body: field(4, bytes),
   /**
-   * The sender's view of the topics named in the body. A broker that knows a different topic under one of these names
-   * cannot respond.
+   * The topics named in the body, with the IDs that the sender knows for them. If the receiver has a different topic
+   * under one of these names, it returns an empty response.
    */
   topics: repeated(5, NamedTopic),
 })

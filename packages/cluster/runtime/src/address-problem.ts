@@ -1,8 +1,8 @@
 import type { Address } from '@millrace/base'
 
 /**
- * Returns why an address is invalid, or null. Addresses from other nodes and from metadata must be checked, because
- * Node throws on some invalid ones and treats an empty host as localhost.
+ * Returns the reason why an address is invalid, or null if it is valid. Addresses from other nodes and from metadata
+ * must be checked before use, because Node.js throws on some invalid addresses and treats an empty host as localhost.
  */
 export function addressProblem({ host, port }: Address): string | null {
   if (host === '' || host.includes('\0')) return `${JSON.stringify(host)} is not a host name`

@@ -2,8 +2,8 @@ import type { Done } from '@millrace/base'
 import { ioError } from './io-error.ts'
 
 /**
- * Calls `done` with the outcome of a promise, but outside of the promise: an error thrown by `done` must crash the
- * process as an uncaught exception, not reject the promise.
+ * Calls `done` with the outcome of a promise. The call is made outside the promise chain, so that an error thrown by
+ * `done` crashes the process as an uncaught exception instead of becoming a rejection.
  */
 export function callbackify<T>(work: Promise<T>, path: string, done: Done<T>): void {
   work.then(

@@ -1,5 +1,6 @@
-// Node reports only the limits of the process's own cgroup, and not in every layout. The limits of a pod or systemd
-// slice are set on ancestor cgroups, so this file reads them directly.
+// Reads resource limits directly from the cgroup file system. Node.js reports only the limits of the process's own
+// cgroup, and misses even those in some cgroup layouts. The limits of a pod or systemd slice are set on ancestor
+// cgroups.
 import { readFileSync } from 'node:fs'
 import { availableParallelism, totalmem } from 'node:os'
 
@@ -18,7 +19,7 @@ export interface Resources {
   readonly cores: number
 }
 
-/** Returns the text of a file, which is empty if it cannot be read. */
+/** Returns the text of a file, or an empty string if the file cannot be read. */
 type Read = (path: string) => string
 
 /** The resources available to this process. Only Linux has cgroups. */

@@ -4,15 +4,15 @@ import { errorMessage, IoError } from '@millrace/base'
 import type { Codec, Compute, Done } from '@millrace/base'
 
 /**
- * The limit on concurrent calls, equal to the default size of Node's thread pool. More would only hold more
- * half-finished output in memory.
+ * The limit on concurrent calls, equal to the default size of Node's thread pool. A higher limit would not be faster,
+ * and would keep more partial output in memory.
  */
 const MAX_CONCURRENT = 4
 
 /**
- * Compression and decompression. gzip and zstd run on the thread pool. snappy and LZ4 run on this thread, in a later
- * turn of the event loop, because moving the bytes to another thread costs more than the work. No codec produces more
- * than `limit` bytes, whatever size the input states.
+ * Compresses and decompresses data. gzip and zstd run on the thread pool. Snappy and LZ4 run on this thread in a later
+ * event loop turn, because they take less time than moving the bytes to another thread. Decompression never produces
+ * more than `limit` bytes, whatever size the input claims to have.
  */
 export class NodeCompute implements Compute {
   private running = 0

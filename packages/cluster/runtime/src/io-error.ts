@@ -21,8 +21,9 @@ const CODES: ReadonlyMap<string, IoErrorCode> = new Map<string, IoErrorCode>([
   ['EBUSY', 'EBUSY'],
   ['EADDRINUSE', 'EADDRINUSE'],
   ['EIO', 'EIO'],
-  // These errors count as damage: a directory where a file was expected, and a checksum mismatch detected by the file
-  // system. libuv has no names for the last two entries.
+  // Report these errors as damaged data (EIO). EISDIR means that a directory was found where a file was expected. The
+  // others mean that the file system detected corruption. The last two are EBADMSG and EUCLEAN as libuv reports them,
+  // because it has no names for them.
   ['EISDIR', 'EIO'],
   ['EILSEQ', 'EIO'],
   ['EBADMSG', 'EIO'],

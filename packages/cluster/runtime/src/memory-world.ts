@@ -22,7 +22,10 @@ import { SeededRandom } from './random.ts'
 import { TcpStreams } from './streams/tcp-streams.ts'
 import { SystemTimers } from './timers.ts'
 
-/** Parts of a node's world that it shares with other nodes or keeps when it restarts. Missing parts are created. */
+/**
+ * Options for `memoryWorld`. Pass the parts that the node should share with other nodes or keep across a restart. Any
+ * omitted part is created.
+ */
 export interface MemoryWorldOptions {
   /** The node's name on the network. It is combined with `seed` to seed the node's random numbers. */
   readonly name: string

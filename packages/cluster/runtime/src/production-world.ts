@@ -36,7 +36,10 @@ export interface ProductionOptions {
   readonly exit?: (code: number) => never
 }
 
-/** The world of a node with its own process: the machine's files, sockets, clocks and random numbers. */
+/**
+ * Creates the `World` for a node that runs in its own process, using the machine's real files, sockets, clocks and
+ * random numbers.
+ */
 export function productionWorld(options: ProductionOptions = {}): World {
   const clock = new SystemClock()
   const timers = new SystemTimers(clock)

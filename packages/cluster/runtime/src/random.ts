@@ -32,9 +32,9 @@ export class CryptoRandom implements Random {
 }
 
 /**
- * Random numbers that depend only on the seed. A fork depends on the seed, the label and the number of earlier forks
- * with that label, but not on the numbers drawn so far. So an additional draw in one place does not change the numbers
- * in another.
+ * A deterministic random number generator. A forked generator depends only on the seed, its label and the number of
+ * earlier forks with that label. It does not depend on the numbers drawn so far, so adding a draw in one component does
+ * not change the numbers in another.
  */
 export class SeededRandom implements Random {
   private readonly seed: string

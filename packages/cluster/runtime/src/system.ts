@@ -1,5 +1,5 @@
-// All differences between operating systems, as Node and libuv expose them. Other code tests for a capability, never
-// for the name of a system.
+// Describes how operating systems differ, as seen through Node and libuv. Other code checks these capabilities, never
+// the name of the system.
 import type { IoErrorCode } from '@millrace/base'
 
 /** The capabilities of an operating system. */
@@ -23,8 +23,8 @@ export interface System {
    */
   readonly openFilesBlockRenames: boolean
   /**
-   * Whether the default file system is case-insensitive. Nodes always assume that it is, because any operating system
-   * can mount such a file system.
+   * Whether the default file system is case-insensitive. Regardless of this flag, nodes always allow for
+   * case-insensitive file names, because any operating system can mount such a file system.
    */
   readonly ignoresCase: boolean
   /**
@@ -40,9 +40,9 @@ export interface System {
    */
   readonly hasSignals: boolean
   /**
-   * The `spawn` options for a background process that only its parent can stop, and Ctrl-C cannot. On Windows,
-   * `detached` detaches the console, so each child of the process opens a window. Without `detached`, the process is
-   * killed when its parent exits.
+   * The `spawn` options for a background process, which its parent can stop but Ctrl-C cannot. Windows needs different
+   * options. A `detached` process has no console there, so each of its children opens a window. A process that is not
+   * detached is killed when its parent exits.
    */
   readonly background: { readonly detached: boolean; readonly windowsHide: boolean }
 }

@@ -4,20 +4,20 @@ import { clearImmediate, clearTimeout, setImmediate, setTimeout } from 'node:tim
 import { type Clock, MAX_TIMER_MS, type Timer, type Timers } from '@millrace/base'
 
 /**
- * How many times end-of-turn callbacks can extend a turn by registering more callbacks, before the event loop reads
- * input again.
+ * The maximum number of rounds of end-of-turn callbacks in one event loop turn. Callbacks can register further
+ * callbacks, so without a limit they could keep the event loop from reading input.
  */
 const ROUNDS_PER_TURN = 16
 
 /**
- * Timers of Node's event loop.
+ * Timers on Node's event loop.
  *
- * `after` has the resolution of `setTimeout`, 1 ms, and never runs early by the monotonic clock. With a delay of 0 it
- * runs when the current input is processed.
+ * `after` has the 1 ms resolution of `setTimeout`, and never fires early according to the monotonic clock. With a delay
+ * of 0, it fires once the current input has been processed.
  *
- * `endOfTurn` uses `setImmediate`: Node runs it after the poll phase, when the data of all sockets and the results of
- * all disk calls that were ready have been handled. `process.nextTick` or a microtask would run between two sockets, so
- * nothing would be batched. Callbacks that are registered by such a callback run in the same turn, up to a limit.
+ * `endOfTurn` uses `setImmediate`, which fires after the poll phase has handled all ready sockets and completed disk
+ * calls. `process.nextTick` or a microtask would run after each socket, so nothing would be batched. If an end-of-turn
+ * callback registers more callbacks, they run in the same turn, up to a limit.
  */
 export class SystemTimers implements Timers {
   private readonly clock: Clock

@@ -11,7 +11,7 @@ async function grpcEnv(): Promise<PeersEnv> {
 }
 
 /**
- * Swaps the control and replication lanes. Most contract cases use the control lane, so this runs them over the
+ * Swaps the control and replication lanes. Most contract tests use the control lane. The swap makes them exercise the
  * replication lane, whose messages bypass grpc-js.
  */
 function withSwappedLanes(peers: Peers): Peers {

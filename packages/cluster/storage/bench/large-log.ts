@@ -1,5 +1,7 @@
-// Uses a log with many segments, offsets above 2^32 and many leader epochs, and prints how long each operation blocks
-// the event loop. node packages/cluster/storage/bench/large-log.ts [SEGMENTS] [retain|truncate|compact|delete]
+// Measures how long each operation blocks the event loop on a log with many segments, many leader epochs and offsets
+// above 2^32.
+//
+// Usage: node packages/cluster/storage/bench/large-log.ts [SEGMENTS] [retain|truncate|compact|delete]
 import { existsSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { encodeBatch } from '@millrace/records'

@@ -4,7 +4,8 @@ import type { TimestampHit } from '@millrace/records'
 export type { BatchVerdict, TimestampHit } from '@millrace/records'
 
 /**
- * A counter that increases with every truncation. Results of operations that began in an older generation are ignored.
+ * A counter that increases with every truncation. If the generation changes while an operation is in progress, the
+ * operation's result is ignored.
  */
 export type Generation = number
 
@@ -32,7 +33,9 @@ export interface LogConfig {
   readonly minCleanableDirtyRatio: number
   /** If true, segments that await compaction do not count toward `retentionBytes`. Defaults to false, as in Kafka. */
   readonly compactsFirst?: boolean
-  /** The local retention of a tiered log, which replaces `retentionMs` and `retentionBytes`. Other logs have none. */
+  /**
+   * The local retention settings, which apply instead of `retentionMs` and `retentionBytes`. Set only for tiered logs.
+   */
   readonly local?: LocalRetention
 }
 
@@ -65,13 +68,13 @@ export interface LogEvents {
    */
   purgeLimit?(): number
   /**
-   * Returns the offset at which a restore point ends. A new compaction does not let records at or above it supersede
-   * earlier ones.
+   * Returns the end offset of a restore point that is being taken. New compaction passes must preserve the log's state
+   * as of that offset, so records at or above it do not supersede earlier records.
    */
   compactionLimit?(): number
   /**
-   * Returns the offset from which deleted segments must be kept for `readPinned`, unless the disk is full. A later
-   * `advanceLogStart` drops them.
+   * Returns the lowest offset that `readPinned` still needs. Segments from that offset on are kept even below the log
+   * start, unless the disk is full. Once they are no longer needed, a later `advanceLogStart` drops them.
    */
   pinnedStart?(): number
   /**
@@ -85,13 +88,13 @@ export interface LogEvents {
    */
   quarantined?(reason: string): void
   /**
-   * Whether this is the only in-sync replica. If so, an unreadable part only fails its own reads, and does not
-   * quarantine the log.
+   * Whether this is the only in-sync replica. If so, an unreadable range does not quarantine the log. Only the reads of
+   * that range fail.
    */
   isLastCopy?(): boolean
 }
 
-/** Memory for the results of reads. Do not use it for anything else until the read completes. */
+/** An allocator for read results. The caller must not reuse its memory until the read completes. */
 export interface ReadMemory {
   /** Returns `bytes` bytes that nothing else uses. */
   take(bytes: number): Uint8Array
@@ -126,8 +129,8 @@ export interface BatchObserver {
   truncated(endOffset: number): boolean
   snapshot(): Uint8Array
   /**
-   * Encodes the state that comes from batches below `offset`, in the format of `load`. A tiered log stores it before
-   * deleting those batches.
+   * Encodes the state as derived from the batches below `offset`, in the format that `load` accepts. A tiered log saves
+   * this state before it deletes those batches locally.
    */
   snapshotBelow?(offset: number): Uint8Array
   /** Support for large states. If present, the log uses it for snapshot files instead of `load` and `snapshot`. */
@@ -181,8 +184,8 @@ export interface PartitionLog extends CompactedLog {
   /** The first offset that may be read. */
   readonly logStart: number
   /**
-   * The log start that a crash would restore, or null once the last `advanceLogStart` is journaled. `LogEvents.durable`
-   * is called whenever this changes.
+   * The previous log start offset, which a crash would restore because the latest `advanceLogStart` is not journaled
+   * yet. Null if no such change is pending. `LogEvents.durable` is called whenever this value changes.
    */
   readonly formerStart?: number | null
   /** The offset after the last batch. */
@@ -198,8 +201,8 @@ export interface PartitionLog extends CompactedLog {
   /** The reason if the log is damaged; else null. A quarantined log must not be served or treated as a replica. */
   readonly quarantined: string | null
   /**
-   * Whether a repair has replaced damaged parts of the log with gaps. Call `acceptRepair` before using such a log, and
-   * only if no other replica may have the lost records.
+   * Whether a repair has replaced damaged parts of the log with gaps. Such a log cannot be used until `acceptRepair` is
+   * called. Do not accept the repair if another replica may still have the lost records.
    */
   readonly repaired: boolean
   /** The observer that `LogDirectoryOptions.observe` created for this log; null if there is none. */
@@ -222,12 +225,12 @@ export interface PartitionLog extends CompactedLog {
   /** Sets the receiver of the log's events. A log returned by `open` has no receiver until this is called. */
   attach(events: LogEvents): void
   /**
-   * Applies backpressure: returns how many bytes a writer should append now. `firstBytes` is the size of its first
-   * batch, and `totalBytes` the size of all its batches.
+   * Applies backpressure by returning how many bytes a writer should append now. `firstBytes` is the size of the
+   * writer's first batch, and `totalBytes` is the size of all its batches.
    *
-   * The result is at least `firstBytes`, or 0 if the disk cannot keep up with this log. After 0, wait for
-   * `LogDirectoryOptions.caughtUp` and ask again. `append` does accept more, but that costs memory and slows other
-   * logs.
+   * The result is at least `firstBytes`, or 0 if the disk cannot keep up with this log. If it is 0, wait for
+   * `LogDirectoryOptions.caughtUp` and try again. `append` does not enforce the limit, but exceeding it costs memory
+   * and slows other logs.
    */
   admit(firstBytes: number, totalBytes: number): number
   /**
@@ -246,22 +249,24 @@ export interface PartitionLog extends CompactedLog {
   /** Begins a leader epoch at the log's end. A new leader calls this before its first append. */
   beginEpoch(epoch: number): void
   /**
-   * Reads whole batches, from the one that contains `from` up to the last that begins before `below`. A gap batch is
-   * trimmed to start at `from`. Reads at most `maxBytes`, but always the first batch. Fails with ENOENT below the log
-   * start.
+   * Reads whole batches, starting with the batch that contains offset `from`. Batches that begin at or after offset
+   * `below` are excluded. A gap batch is trimmed to start at `from`. The first batch is returned even if it exceeds
+   * `maxBytes`. Fails with ENOENT if `from` is below the log start.
    *
-   * Returns the result directly if it is in the tail cache. Otherwise returns null and calls `done` later. A disk read
-   * stops at the end of its segment or after 8 MiB. The result is empty only at `below` or at the log end.
+   * If the data is in the tail cache, it is returned directly. Otherwise the method returns null and calls `done`
+   * later. A disk read stops at the end of its segment or after 8 MiB. The result is empty only if `from` has reached
+   * `below` or the log end.
    *
-   * The result is allocated from `memory` and is valid as long as that is. By default, new memory is allocated.
+   * The result is allocated from `memory`, and stays valid until that memory is reused. By default, new memory is
+   * allocated.
    */
   read(from: number, maxBytes: number, below: number, done: Done<LogSlice>, memory?: ReadMemory): LogSlice | null
   /**
-   * Like `read`, but checks the CRCs of batches read from disk, for readers that store them, such as followers. A wrong
-   * CRC fails the read and quarantines the log.
+   * Like `read`, but verifies the CRCs of batches that come from disk. Use it when the batches will be stored
+   * elsewhere, as in replication. A CRC mismatch fails the read and quarantines the log.
    */
   readVerified(from: number, maxBytes: number, below: number, done: Done<LogSlice>): LogSlice | null
-  /** Like `readVerified`, but also below the log start, as long as the log has those segments. */
+  /** Like `readVerified`, but can also read below the log start offset, as long as those segments still exist. */
   readPinned(from: number, maxBytes: number, below: number, done: Done<LogSlice>, memory: ReadMemory): LogSlice | null
   /**
    * Reads only from the tail cache, without a copy. The parts are valid until the next append to any log of the
@@ -275,7 +280,8 @@ export interface PartitionLog extends CompactedLog {
    */
   truncate(offset: number): void
   /**
-   * Removes all records and continues at `offset`. A follower does this if its leader's log start is above its own end.
+   * Empties the log and restarts it at `offset`. A follower does this if its log ends below the leader's log start
+   * offset.
    */
   truncateFullyAt(offset: number): void
   /**
@@ -333,7 +339,7 @@ export interface OpenedLogs {
   readonly clean: boolean
   /** Partitions that are quarantined, or that lost records below the high watermark. */
   readonly damaged: readonly DamagedLog[]
-  /** Partitions that lost an incomplete write at their end. No acknowledged record is missing. */
+  /** The partitions from which recovery removed a torn write at the log end. No acknowledged record is missing. */
   readonly torn: readonly TornLog[]
   /**
    * `<topic>-<partition>` of unknown partition directories that cannot be read. They may have been moved here from
@@ -384,9 +390,10 @@ export interface LogDirectory {
   /** Moves the directory of a quarantined or diverged log to `stray/`, and creates an empty log at `offset`. */
   replace(log: PartitionLog, offset: number, done: Done<PartitionLog>): void
   /**
-   * Compacts the logs that need it, one after another in the background, the dirtiest first. Does nothing while a
-   * compaction runs. Compacts only below the high watermark, in synced segments that get no more appends. Offsets do
-   * not change. A gap (`isGap`) replaces removed batches, so that the batches of a log are always contiguous.
+   * Starts compacting the logs that need it, one at a time in the background, dirtiest first. If compaction is already
+   * running, it continues with the new rate limit. Only sealed, synced segments below the high watermark are compacted.
+   * Offsets do not change. Removed batches are replaced by gap batches (`isGap`), so that a log's batches stay
+   * contiguous.
    */
   compact(settings: CompactionSettings): void
   readonly compaction: CompactionCounts
@@ -414,8 +421,8 @@ export interface LogDirectory {
    */
   readonly stalled: boolean
   /**
-   * The disk to use for other files in this directory. A hanging call on it sets `stalled`, and its calls fail when
-   * `open` or `close` times out.
+   * The `Disk` to use for non-log files in this directory. It is covered by stall detection: a hanging call sets
+   * `stalled`, and all calls fail once `open` or `close` has timed out.
    */
   readonly disk: Disk
   /**
@@ -500,15 +507,17 @@ export interface StoredMarks {
 }
 
 /**
- * What replication must know about records removed by compaction, whether on this replica or on the leader that it
- * copied from.
+ * Tells replication what compaction has removed from a log. This includes what the leader removed before this replica
+ * copied the log.
  */
 export interface CompactedLog {
-  /** Below this offset the log may lack tombstones and transaction markers; 0 if it lacks none. */
+  /**
+   * The offset below which compaction may have removed tombstones and transaction markers, or 0 if it has removed none.
+   */
   readonly purgedEnd: number
   /**
-   * The position below which compaction found the newer values of the records that it removed. If the log loses records
-   * below this mark, it may lack the latest value of a key.
+   * How far the log has been compacted. Every removed record was superseded by a newer record below this mark. If the
+   * log is truncated below the mark, a key may therefore lose both its old and its new value.
    */
   readonly compactionMark: Mark
   /**
@@ -530,11 +539,12 @@ export interface LargeState {
   /** Whether an increment can follow the snapshot that was taken at `offset`. */
   knowsChangesSince(offset: number): boolean
   /**
-   * Encodes the state as of the first step, either in full or as the changes since the snapshot at `since`. The log may
-   * append between steps. Before a truncation, it aborts the generator with `return`.
+   * Encodes the state in steps, either in full or as the changes since the snapshot at offset `since`. The result must
+   * reflect the state at the first step, even if batches are appended between steps. Before a truncation, the log
+   * aborts the generator by calling `return`.
    */
   snapshotInSteps(since: number | null): Steps<Uint8Array[]>
-  /** Like `load`. An increment is added to the snapshots that were loaded before it. */
+  /** Like `load`, but works in steps. An incremental snapshot is applied on top of the previously loaded snapshots. */
   loadInSteps(snapshot: { bytes: Uint8Array; endOffset: number; isIncrement: boolean }): Steps<boolean>
 }
 
@@ -594,15 +604,17 @@ export interface CompactionSettings {
   readonly keyMapBytes: number
   /** The clock that decides whether records and tombstones are old enough. Defaults to the wall clock. */
   readonly nowMs?: () => number
-  /** Reports how far `nowMs` can be trusted. By default, it is assumed to be correct. */
+  /**
+   * Returns information on whether `nowMs` is reliable. If this option is omitted, `nowMs` is assumed to be correct.
+   */
   readonly tombstoneClock?: () => TombstoneClock
 }
 
 /** Keeps a wrong clock from shortening `delete.retention.ms`. */
 export interface TombstoneClock {
   /**
-   * Whether the current time is known to be correct. A delete horizon is permanent, so it is set only while this is
-   * true.
+   * Whether the current time is known to be correct. Compaction sets delete horizons only while this is true, because a
+   * wrong horizon cannot be changed later.
    */
   readonly isCertain: boolean
   /** Corrects a timestamp that was taken while the wall clock was wrong. */
@@ -625,8 +637,8 @@ export interface LogCopy<Log> {
    */
   catchUp(done: Done<void>): void
   /**
-   * Copies the rest after a successful `catchUp`; the source must get no more changes. The result is a log of the
-   * target directory that equals the source and survives a power failure.
+   * Copies the remaining data after a successful `catchUp`. The source log must not change any more. The result is an
+   * identical, fully synced log in the target directory.
    */
   finish(highWatermark: number, done: Done<Log>): void
   /** Stops copying. Removes the copied files, unless `finish` has turned them into a log. */

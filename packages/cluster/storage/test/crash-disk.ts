@@ -393,8 +393,8 @@ function removeAll(tree: Tree, path: string): void {
 }
 
 /**
- * Restores each sector to its synced or its latest content, and the size to a value between the synced and the latest
- * one.
+ * Simulates a power loss on one file. Each sector randomly keeps either its synced or its latest content, and the file
+ * size ends up anywhere between the synced and the latest size.
  */
 function tear(node: Node, random: TestRandom): void {
   const { durable, content } = node

@@ -2,8 +2,8 @@ import { expect, it } from 'vitest'
 import { Scenario } from './scenario.ts'
 
 /**
- * Seeds that reproduce bugs that no smaller test covers. They stop doing so if the random numbers or delays in
- * `sim-world.ts` or `crash-disk.ts` change.
+ * Seeds that reproduce bugs not covered by any smaller test. Changing the random draws or delays in `sim-world.ts` or
+ * `crash-disk.ts` invalidates these seeds.
  */
 const FOUND = [
   // Startup removes outdated producer snapshots, and a power loss brings them back.

@@ -106,7 +106,8 @@ describe('files that were changed at random', () => {
       disk.loseUnsynced()
       const files = disk.paths().filter((path) => path.includes('/journal-'))
       const node = disk.file(files[random.below(files.length)]!)
-      // Aim at the start of a 4 KiB block, because a journal group with one small batch uses only those bytes.
+      // Corrupt bytes near the start of a 4 KiB block. A journal group with one small batch fills only that part, and
+      // the rest is padding.
       const at = 4096 * random.below(Math.ceil(node.size / 4096)) + random.below(Math.min(node.size, 420))
       if (random.chance(20)) node.resize(node.size + random.below(9000))
       else node.content.fill(random.below(256), at, Math.min(node.size, at + 1 + random.below(64)))

@@ -42,7 +42,10 @@ export class LargeAppendsScenario extends Scenario {
     this.opened.world.run(this.random.below(1500))
   }
 
-  /** Runs a checkpoint, because large appends bypass the journal only once it holds no truncation of the log. */
+  /**
+   * Runs a checkpoint, which clears earlier truncations from the journal. Until then, large appends cannot bypass the
+   * journal.
+   */
   private checkpointAndWait(): void {
     this.checkpointJournal()
     this.opened.world.run(30_000)
@@ -59,8 +62,8 @@ export class LargeAppendsScenario extends Scenario {
   }
 
   /**
-   * Restarts the log and appends batches of an epoch that it had before, as a follower does. Startup cannot tell these
-   * from the removed batches.
+   * Empties the log and refills it in a leader epoch that it already had, like a follower that copies the log again.
+   * Recovery then cannot use the epoch to tell the new batches from the removed ones.
    */
   private copyAgain(): void {
     this.copiedEpoch = this.epoch--

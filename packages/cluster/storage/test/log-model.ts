@@ -15,8 +15,8 @@ export interface Content {
 }
 
 /**
- * A model of a log: its batches, which of them must survive a crash, and the earlier states that a crash may restore.
- * An earlier state can come back until the log's next durable report, but two states must never mix.
+ * A model of a log. It tracks the current batches, which of them must survive a crash, and the log's earlier states. A
+ * crash may restore an earlier state until the log next reports durability, but must never produce a mix of two states.
  */
 export class LogModel {
   /** All batches since the log began, including deleted ones. */

@@ -36,8 +36,8 @@ export function plant<T extends object, Name extends string>(
 }
 
 /**
- * Whether one of the first seeds violates an invariant. A `TypeError` only shows that the planted bug no longer fits
- * the code.
+ * Whether any seed from 1 to `seeds` detects the planted bug. A `TypeError` is rethrown instead of counted, because it
+ * means that the bug's patch no longer matches the code.
  */
 export function isFound(seeds: number, run: (seed: number) => void): boolean {
   for (let seed = 1; seed <= seeds; seed++)

@@ -205,8 +205,9 @@ export class Scenario {
   }
 
   /**
-   * Draws how far below the log start the next batch begins. A follower gets such a batch if its leader's log starts
-   * inside it. Page-cache mode always gets 0, because a power loss right afterwards would count as damage.
+   * Randomly picks how far below the log start the next batch begins. A follower receives such a batch when the
+   * leader's log start falls in the middle of a batch. Always returns 0 in page-cache mode, where a power loss right
+   * after such an append would make the log look corrupt.
    */
   private partBelowStart(): number {
     const { mode, log, random } = this
@@ -347,8 +348,8 @@ export class Scenario {
   }
 
   /**
-   * Draws the offset up to which records may be deleted. It may be the log end, because a follower need not have synced
-   * what its leader has committed.
+   * Randomly picks the offset up to which records may be deleted: the high watermark or the log end. The log end is
+   * realistic for a follower, whose leader may commit records that the follower has not synced yet.
    */
   private committed(): number {
     return this.random.chance(50) ? this.model.highWatermark : this.log.endOffset
@@ -385,9 +386,9 @@ export class Scenario {
   }
 
   /**
-   * Empties the log and restarts it above or below its end, like a follower that shares no records with its leader. In
-   * page-cache mode, a power loss right afterwards can mix old and new files. That counts as damage, which is harmless
-   * because everything is copied from the leader anyway.
+   * Empties the log and restarts it at another offset, like a follower that shares no records with its leader. In
+   * page-cache mode, a power loss right afterwards can leave a mix of old and new files. Recovery reports such a log as
+   * damaged, which is harmless because the follower has to copy everything anyway.
    */
   restart(): void {
     const isCached = this.mode === 'pagecache'
@@ -451,8 +452,8 @@ export class Scenario {
       complaints.filter((complaint) => !this.isDropped(`${complaint.slice(0, 20)}.log`)),
       [],
     )
-    // The index files must be synced, because the next startup trusts them even after a power loss. It checks only logs
-    // whose size has changed.
+    // Check that the shutdown has synced the index files. After a clean shutdown, startup trusts the indexes of every
+    // log whose size is unchanged, even if the power failed in between.
     const files = disk.paths().filter((path) => /topic-0\/\d+\.(index|timeindex)$/.test(path) && !this.isDropped(path))
     const isOnDisk = (path: string): boolean => {
       const { content, durable } = disk.file(path)
@@ -555,8 +556,8 @@ export class Scenario {
   }
 
   /**
-   * Reopens the log. Half of the time its content is read from a copy of the disk, so that the real log's first read
-   * comes after other operations.
+   * Reopens the log and checks its content. Half of the time, the check uses a copy of the disk. This leaves the real
+   * log unread, to test operations that come before its first read.
    */
   private reopen(clean: boolean): void {
     const copy = this.random.chance(50) ? this.opened.world.disk.copy() : null

@@ -16,9 +16,9 @@ interface Page {
 }
 
 /**
- * Completed transactions, in the order of their markers. An old log can have millions, so they are stored in pages of
- * typed arrays, which the garbage collector does not scan and no change copies in full. Entry numbers stay the same
- * when earlier entries are removed.
+ * Completed transactions, in the order of their markers. An old log can have millions, so they are stored in typed
+ * arrays, which the garbage collector does not scan. The arrays are split into pages, so that a change never copies all
+ * entries. Entry numbers stay the same when earlier entries are removed.
  */
 export class CompletedTransactions {
   /** The entries are numbered from `first` up to, but not including, `end`. */

@@ -27,8 +27,8 @@ export class OpenTransactions {
   }
 
   /**
-   * Rebuilds the list after table rows were replaced. `others` names the producers that may now have an open
-   * transaction.
+   * Rebuilds the list of open transactions after rows of the producer table were replaced. It rechecks the producers
+   * already in the list, and those in `others`.
    */
   update(table: ProducerTable, others: Iterable<number>): void {
     const found = Array.from(new Set([...this.producerIds(), ...others]), (producerId) => {

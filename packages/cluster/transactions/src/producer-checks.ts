@@ -27,9 +27,9 @@ export function invalidHeader(batch: ProducerBatch, origin: BatchOrigin): Produc
 }
 
 /**
- * Checks a batch of a known producer, with Apache Kafka's rules in the same order. A duplicate succeeds even while the
- * producer has an open transaction, and an old epoch is fenced before the sequence number is checked. A duplicate that
- * has left the window is reported as out of order.
+ * Checks a batch from a known producer, applying Apache Kafka's rules in Kafka's order. Duplicates are detected first,
+ * so a retry succeeds even if the producer has since opened a transaction. The epoch is checked before the sequence
+ * number. A duplicate older than the producer's last five batches is reported as out of order.
  */
 // oxlint-disable-next-line max-params -- an options object would be allocated for each batch.
 export function checkKnownProducer(
@@ -66,14 +66,14 @@ export function checkKnownProducer(
 }
 
 /**
- * Checks a batch of an unknown producer. A sequence above 0 has two possible causes:
+ * Checks a batch from an unknown producer. If its sequence number is above 0, there are two possible causes:
  *
- * - An earlier batch was rejected, here or by a broker that was not leader yet.
+ * - An earlier batch was rejected, here or by a broker that was not leader yet. This batch must not overtake it.
  * - The earlier batches are gone: they expired, were lost, or are in a deleted topic or another cluster.
  *
- * When in doubt, the producer is asked to retry, which makes it send its oldest batch first. That batch must not get
- * OUT_OF_ORDER_SEQUENCE_NUMBER, which is fatal to librdkafka and kafkajs. Without `unknownProducers`, any sequence is
- * accepted, as in Kafka.
+ * If the cause is unclear, the producer gets a retriable error, which makes it resend its oldest batch first. The
+ * oldest batch must never get OUT_OF_ORDER_SEQUENCE_NUMBER, because librdkafka and kafkajs treat that as fatal. Without
+ * `unknownProducers`, any sequence number is accepted, as in Kafka.
  */
 export function checkNewProducer(
   batch: ProducerBatch,
@@ -99,8 +99,9 @@ export function checkNewProducer(
 }
 
 /**
- * Checks a transaction marker's epochs. With KIP-890, a marker has the same epoch as the producer's next transaction. A
- * late marker is therefore rejected if that transaction is already open.
+ * Checks a transaction marker's producer and coordinator epochs. With KIP-890, a marker carries the bumped epoch, which
+ * the producer's next transaction also uses. If a transaction is already open in that epoch, the marker is late and is
+ * rejected, because it would end the wrong transaction.
  */
 export function checkKnownMarker(rows: ProducerRows, row: number, marker: MarkerBatch): ErrorCode {
   if (row < 0) return ErrorCode.NONE

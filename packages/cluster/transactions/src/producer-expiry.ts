@@ -1,15 +1,15 @@
 import { LAST_WRITE_MS, LOG_TIME_MS, type ProducerRows } from './producer-rows.ts'
 
 /**
- * A placeholder for the time of a write, which the next expiry pass fills in from its own clock. The wall clock is not
- * used, because it can be wrong at any moment.
+ * A placeholder for the time of a producer's last write. The next expiry pass replaces it with the time from a clock
+ * that never jumps. The wall clock is not used, because it may be wrong at the moment of the write.
  */
 export const NOT_TIMESTAMPED = Number.POSITIVE_INFINITY
 /** With at most this many producers, each is kept for the full expiration time, because that costs little. */
 export const FEW_PRODUCERS = 1000
 /**
- * The grace period for a producer that looks expired only by the log's timestamps. It is ample, because clients give up
- * on a batch after a few minutes.
+ * The minimum time for which a producer is kept if the log's timestamps suggest that it has expired. This is long
+ * enough to detect duplicates, because clients stop retrying a batch after a few minutes.
  */
 const GRACE_MS = 30 * 60_000
 
@@ -19,7 +19,8 @@ export interface ExpiryPass {
   readonly nowMs: number
   readonly expirationMs: number
   /**
-   * Whether, since the last pass, producers were loaded from a snapshot or the log, or lost batches to a truncation.
+   * Whether any producer state was restored since the last pass: loaded from a snapshot or the log, or rolled back by a
+   * truncation.
    */
   readonly isRestored: boolean
   /** Whether there are more than `FEW_PRODUCERS` producers. */
@@ -31,9 +32,9 @@ export interface ExpiryPass {
 }
 
 /**
- * Returns the offset of a producer's last batch if that batch is recent, or else Infinity. Recent means that the log's
- * max timestamp has since advanced by less than the expiration time. Batches after a recent batch also count as recent,
- * whatever timestamps a snapshot stored for them.
+ * Returns the offset of a producer's last batch if that batch is recent, or Infinity otherwise. A batch is recent until
+ * the log's max timestamp has advanced by the expiration time. The caller takes the minimum over all producers, and
+ * treats every batch from that offset on as recent, regardless of its timestamp.
  */
 export function recentOffset(rows: ProducerRows, row: number, expiry: ExpiryPass): number {
   return rows.count(row) === 0 || seemsOld(rows, row, expiry) ? Infinity : rows.lastOffset(row)
@@ -44,15 +45,14 @@ function seemsOld(rows: ProducerRows, row: number, { logTimeMs, expirationMs }: 
 }
 
 /**
- * Whether a producer has written nothing for the expiration time. It also timestamps the producer's last write if
- * needed.
+ * Whether a producer has been idle for the expiration time. May also reset the producer's last write time to now.
  *
- * Batch timestamps can be wrong, because producers choose them and clocks can be off. So a future time counts as now,
- * and a producer that looks expired at a restart gets the full expiration time again.
+ * After a restart, last write times come from batch timestamps, which producers choose and which can be wrong. A time
+ * is therefore reset if it is in the future, or if the producer looks expired right after being loaded.
  *
- * A replica that copies or loads an old log would then keep all its producers. So if there are many, a producer expires
- * after only the grace period, provided that the log's max timestamp has advanced by the expiration time since its last
- * batch.
+ * With that rule alone, a replica that copies or loads an old log would keep all its producers for a full expiration
+ * period. So if there are many producers, old ones expire after just `GRACE_MS`. A producer counts as old if the log's
+ * max timestamp has advanced by the expiration time since its last batch.
  */
 export function hasExpired(rows: ProducerRows, row: number, expiry: ExpiryPass): boolean {
   const { nowMs, expirationMs, isRestored, areMany, recentFrom } = expiry

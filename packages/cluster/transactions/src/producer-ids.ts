@@ -10,9 +10,14 @@ export interface InitProducerIdResult extends ProducerIdentity {
   readonly error: ErrorCode
 }
 
-/** The highest epoch that a producer gets. The next one is reserved for fencing it. */
+/**
+ * The highest epoch that is given to a producer. The one remaining int16 value is reserved for fencing that producer.
+ */
 export const LAST_EPOCH = 0x7ffe
-/** The next block is requested when this many IDs are left, because the request takes a commit in the metadata log. */
+/**
+ * The number of remaining IDs at which the next block is requested. The request is made early, because it has to wait
+ * for a commit in the metadata log.
+ */
 const REQUEST_BELOW = 100
 
 /**
@@ -70,9 +75,9 @@ export class ProducerIds {
 }
 
 /**
- * Handles InitProducerId without a transactional ID. Like Apache Kafka, it always returns a new ID with epoch 0, even
- * if the producer sends its current ID. The broker could not verify that ID, and such producers bump their own epoch
- * until it is exhausted (KIP-360). While no block of IDs is available, it returns the retriable
+ * Handles InitProducerId without a transactional ID. Like Apache Kafka, it always returns a new producer ID with epoch
+ * 0. An existing ID in the request is ignored, because the broker cannot verify it. Idempotent producers bump their
+ * epoch locally anyway, until it is exhausted (KIP-360). If no block of IDs is available, the result is the retriable
  * COORDINATOR_LOAD_IN_PROGRESS.
  */
 export function initIdempotentProducer(

@@ -85,17 +85,17 @@ export function minSnapshotBytes({ table, aborted }: SnapshotTables): number {
 }
 
 /**
- * Encodes the tables in the format of Apache Kafka's `.snapshot` files. Kafka writes one entry per producer, with its
- * last batch, and so cannot detect older duplicates after a restart. We write an entry for every batch in the window,
- * oldest first. Kafka keeps a producer's last entry, so it can still read the file.
+ * Encodes producer state in the format of Apache Kafka's `.snapshot` files, with two compatible extensions:
  *
- * The aborted transactions follow the entries, and Kafka ignores them. Its own `.txnindex` file has no checksum, and
- * its loss goes unnoticed.
+ * - Each producer has an entry for each of its last five batches, oldest first. Kafka writes only the last batch, and
+ *   so cannot detect older duplicates after a restart. When Kafka reads this file, it keeps each producer's last entry.
+ * - The aborted transactions follow the entries, where Kafka ignores them. Kafka stores them in `.txnindex` files,
+ *   which have no checksum and can be lost unnoticed.
  *
- * An incremental snapshot has the same layout, but only the batches and markers from a given offset on.
+ * An incremental snapshot has the same layout, but contains only the batches and markers from a given offset on.
  *
- * The result is the state at the encoder's creation. Between steps, a row may change if `save` is called first, but the
- * tables must not be truncated.
+ * Encoding runs in steps, and captures the state as of the encoder's creation. Between steps, call `save` before
+ * changing a row, and do not truncate the tables.
  */
 export class SnapshotEncoder {
   private readonly tables: SnapshotTables
@@ -161,8 +161,9 @@ export class SnapshotEncoder {
   }
 
   /**
-   * Writes a producer's entries. Kafka stores a marker's timestamp in the entry of the last batch, so that batch is
-   * written twice to keep both timestamps. A producer with only a marker gets one entry without a batch.
+   * Writes a producer's entries. If the producer's last write was a transaction marker, Kafka's format stores the
+   * marker's timestamp in the last batch's entry. That batch is then written twice, once with each timestamp. A
+   * producer that has only a marker gets one entry without a batch.
    */
   private writeProducer(row: number): void {
     const { table } = this.tables

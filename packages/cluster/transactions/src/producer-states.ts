@@ -47,13 +47,13 @@ import {
 } from './producer-checks.ts'
 
 /**
- * The producers of one partition, as one replica knows them. The state depends only on the log, so it is the same on
- * the leader, on followers and after a restart. (Only the time at which a producer expires can differ. A replica that
- * keeps it longer detects more duplicates.)
+ * One replica's producer state for a partition. The state is derived from the log alone, so it is the same on the
+ * leader, on followers and after a restart. Only expiry times can differ, and a replica that keeps a producer longer
+ * merely detects more duplicates.
  *
- * The leader calls `check` for each batch, appends the accepted ones in the same order, and then calls `appended` for
- * each of them, or `dropStaged` if the write failed. In between, `check` treats accepted batches as if they were in the
- * log. A follower only calls `appended`.
+ * The leader calls `check` for each batch, and appends the accepted batches in the same order. It then calls `appended`
+ * for each batch, or `dropStaged` if the write failed. In between, the batches are "staged": `check` treats them as if
+ * they were in the log. A follower only calls `appended`.
  */
 export class ProducerStates {
   private readonly table = new ProducerTable()
@@ -75,8 +75,8 @@ export class ProducerStates {
   /** The largest timestamp of the producers' batches. */
   private logTimeMs = -1
   /**
-   * Whether, since the last `expire`, producers were loaded from a snapshot or the log, or lost batches to a
-   * truncation.
+   * Whether any producer state was restored since the last `expire`: loaded from a snapshot or the log, or rolled back
+   * by a truncation.
    */
   private isRestored = false
   /** The offset from which the last `expire` found all batches to be recent. See `recentOffset`. */
@@ -130,8 +130,8 @@ export class ProducerStates {
   }
 
   /**
-   * Checks a batch on the leader. An accepted batch is taken into account by the following checks. Allocates no memory
-   * for accepted batches. `unknownProducers` decides where an unknown producer may begin.
+   * Checks a batch on the leader. An accepted batch is staged, so later checks treat it as already appended. Accepting
+   * a batch allocates no memory. `unknownProducers` decides at which sequence number an unknown producer may begin.
    */
   check(
     batch: ProducerBatch,
@@ -152,7 +152,10 @@ export class ProducerStates {
     return result
   }
 
-  /** Stages a producer's batch without a check. After a partial write, call `dropStaged` and then this for the rest. */
+  /**
+   * Stages a batch without checking it. If only some of the staged batches were written, call `dropStaged`, and then
+   * use this method to stage the unwritten batches again.
+   */
   accept(batch: ProducerBatch): void {
     const { producerId } = batch
     let row = this.stagedTable.rowOf(producerId)
@@ -175,9 +178,11 @@ export class ProducerStates {
   }
 
   /**
-   * Called when the log start moves to `offset`. Aborted transactions are kept from `storedStart` on, because a crash
-   * may restore their records. An open mirrored transaction with no records left is dropped: no local coordinator will
-   * end it, and its source may have deleted the marker.
+   * Called when the log start offset moves to `offset`. Aborted transactions are forgotten only below `storedStart`,
+   * where the files on disk begin, because a crash may bring back any records that are still on disk.
+   *
+   * An open transaction that was mirrored from another cluster is dropped once all its records are deleted. It could
+   * otherwise stay open forever: no local coordinator will end it, and the source cluster may have deleted its marker.
    */
   logStartMoved(offset: number, storedStart: number): void {
     this.aborted.forgetBelow(storedStart)
@@ -208,8 +213,8 @@ export class ProducerStates {
   }
 
   /**
-   * Records a batch that was appended to the log. Followers call it without `check`. `writtenMs` is the time of the
-   * write; without it the next `expire` timestamps it.
+   * Records a batch that was appended to the log. Followers call this without calling `check` first. `writtenMs` is the
+   * time of the write, and defaults to the time of the next `expire` call.
    */
   appended(batch: AppendedBatch, writtenMs = NOT_TIMESTAMPED): void {
     const { producerId } = batch
@@ -257,9 +262,9 @@ export class ProducerStates {
   }
 
   /**
-   * Rolls the state back after a truncation to `endOffset`, and returns whether that succeeded. If not, the state is
-   * empty and the caller must rebuild it: `load` the last snapshot at or below `endOffset`, if there is one, and
-   * `replay` the log from there.
+   * Rolls the state back after a truncation to `endOffset`. Returns false if that is not possible, and leaves the state
+   * empty. The caller must then `load` the last snapshot at or below `endOffset`, if any, and `replay` the log from
+   * there.
    */
   truncate(endOffset: number): boolean {
     assert(this.encoder === null, 'a snapshot must be abandoned before a truncation')
@@ -268,8 +273,9 @@ export class ProducerStates {
     this.aborted.truncate(endOffset)
     this.changesFrom = Math.min(this.changesFrom, endOffset)
     if (endOffset < this.undoLog.floor) {
-      // An empty table needs no rebuild: any producers below `endOffset` have expired, so reading the log would find
-      // nothing. The exception is a truncated abort marker, whose records must not become visible.
+      // If the table is empty, all producers below `endOffset` have expired, so no rebuild is needed. The exception is
+      // a truncation that removes an abort marker. That transaction is open again, and must be restored so that its
+      // records stay invisible.
       const unknown = this.table.size === 0 && !undoesAbort
       this.table.clear()
       this.open.clear()
@@ -293,7 +299,7 @@ export class ProducerStates {
     return runSteps(this.expireInSteps(nowMs, expirationMs, unknownProducers))
   }
 
-  /** Like `expire`. Between its steps the state may change in any way. */
+  /** Like `expire`, but runs in steps. The caller may modify the producer state freely between steps. */
   *expireInSteps(nowMs: number, expirationMs: number, unknownProducers: UnknownProducers | null = null): Steps<number> {
     const { table } = this
     this.logTimeMs = Math.min(this.logTimeMs, nowMs)
@@ -356,8 +362,9 @@ export class ProducerStates {
   }
 
   /**
-   * Encodes the state as of the first step, either in full or as the changes since the snapshot at `since`. Only one
-   * snapshot can be in progress. Abort it with `return` before a truncation.
+   * Encodes a snapshot in steps, either in full or as the changes since the snapshot at offset `since`. The result
+   * reflects the state at the first step. Only one snapshot can be in progress. Before a truncation, abort the
+   * generator by calling `return`.
    */
   *snapshotInSteps(since: number | null, checksum: RunningChecksum): Steps<Uint8Array[]> {
     assert(this.encoder === null, 'another snapshot is being encoded')

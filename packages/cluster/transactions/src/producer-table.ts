@@ -4,8 +4,8 @@ const NONE = -1
 /** The index of a table up to this size is never made smaller. */
 const KEPT_LENGTH = 64
 /**
- * The most hash buckets that are freed per removed row. Loading a snapshot reserves a bucket per entry, and a producer
- * has up to six entries.
+ * The maximum number of hash buckets to free when a row is removed. A row can account for up to six buckets, because
+ * loading a snapshot reserves one bucket per entry, and a producer has up to six entries.
  */
 const MAX_FREED_BUCKETS = 6
 /** Producer IDs that differ only in this many low bits get adjacent hash buckets. */
@@ -29,7 +29,7 @@ export class ProducerTable extends ProducerRows {
     return super.bytes + this.heads.byteLength + this.next.byteLength
   }
 
-  /** The row of a producer, or -1. It is valid until a row is removed. */
+  /** Returns a producer's row number, or -1 if the producer is unknown. Removing any row invalidates the result. */
   rowOf(producerId: number): number {
     let row = this.heads[this.bucketOf(producerId)] as number
     while (row !== NONE && this.double(row, ID) !== producerId) row = this.next[row] as number
@@ -97,7 +97,8 @@ export class ProducerTable extends ProducerRows {
   private added(row: number): number {
     if (row === this.next.length) this.resizeIndex(2 * row)
     if (row === this.buckets) {
-      // Split the bucket whose number equals the new bucket's without its highest bit.
+      // Linear hashing: fill the new bucket by splitting an existing one. That bucket's number is the new number with
+      // the highest bit cleared.
       const bucket = this.buckets++
       this.heads[bucket] = NONE
       this.relink(bucket - (1 << (31 - Math.clz32(bucket))))

@@ -2,7 +2,10 @@ import type { ProducerBatch } from './batch.ts'
 
 /** The limit on tracked producers. It is far above the number that start writing to one partition at the same time. */
 const MAX_PRODUCERS = 10_000
-/** How many expired producers are remembered. Producers that expired earlier must retry their first batch once. */
+/**
+ * How many recently expired producers are remembered, so that they can resume at any sequence number. A producer that
+ * is no longer remembered has to retry its first batch once.
+ */
 const MAX_EXPIRED = 100
 
 /**
@@ -12,8 +15,8 @@ const MAX_EXPIRED = 100
 export class UnknownProducers {
   private readonly lowest = new Map<number, { readonly epoch: number; readonly sequence: number }>()
   /**
-   * The most recently expired producers, oldest first. Age cannot be inferred from IDs, because each broker assigns
-   * them from its own block.
+   * The IDs of the most recently expired producers, oldest first. They are listed explicitly, because a low ID does not
+   * imply an old producer: each broker assigns IDs from its own block.
    */
   private readonly forgotten = new Set<number>()
 
@@ -55,7 +58,10 @@ export class UnknownProducers {
     }
   }
 
-  /** Forgets the producers that have not retried. If such a producer retries later, it is asked to retry once more. */
+  /**
+   * Forgets all producers whose retry is still outstanding. This is harmless, because a forgotten producer is simply
+   * asked to retry once more.
+   */
   clear(): void {
     this.lowest.clear()
   }

@@ -50,8 +50,8 @@ export class Coordinator {
   }
 
   /**
-   * The later of the two clocks. Like a broker that distrusts its wall clock, the test uses the later time for
-   * timestamps and the earlier for expiry.
+   * The later of `nowMs` and `wallMs`. Like a broker that distrusts its wall clock, the test uses the later time for
+   * timestamps and the earlier time for expiry.
    */
   private get latestMs(): number {
     return Math.max(this.nowMs, this.wallMs)

@@ -191,8 +191,8 @@ export class Instance {
   }
 
   /**
-   * Abandons the transaction unless the error is retriable. Its outcome is then unknown, and the next transaction needs
-   * a new epoch.
+   * Handles an error response. Unless the error is retriable, the instance abandons the transaction without knowing its
+   * outcome, and requests a new epoch for the next one.
    */
   private failed(error: ErrorCode): void {
     if (RETRIABLE.has(error)) return

@@ -101,7 +101,8 @@ export class TransactionScenario implements Network {
     if (fault === 'request lost') return null
     const handle = (sender?: Instance): unknown => {
       const others = newInstance === undefined ? [] : this.instances.filter((instance) => instance !== sender)
-      // An InitProducerId without an identity fences all other instances, even if it is a delayed duplicate.
+      // An InitProducerId request without a producer ID and epoch fences all other instances, even if the request is a
+      // delayed duplicate.
       for (const instance of others) instance.mayBeFenced = true
       const answer = this.verify(asked)
       if ((answer as { readonly error: ErrorCode } | null)?.error !== ErrorCode.NONE) return answer
@@ -111,8 +112,8 @@ export class TransactionScenario implements Network {
       return answer
     }
     const answer = handle(newInstance)
-    // Do not duplicate EndTxn for clients that keep their epoch. As in Kafka, they have no protection against a late
-    // commit.
+    // Do not duplicate EndTxn for pre-KIP-890 clients. They use the same epoch for all transactions, so as in Kafka, a
+    // late duplicate could end their next transaction.
     if (fault === 'repeated later' && (this.raisesEpoch || asked.kind !== 'endTransaction'))
       this.late.push(() => handle())
     return fault === 'answer lost' ? null : answer
@@ -169,7 +170,7 @@ export class TransactionScenario implements Network {
     if (!isKnown) this.markings.push({ markers, coordinatorEpoch, left })
   }
 
-  /** Delivers one marker to its partition. It may come from an earlier coordinator. */
+  /** Delivers one pending transaction marker to its partition. The marker may come from a previous coordinator. */
   private mark(at: number): void {
     const marking = this.markings[at % Math.max(this.markings.length, 1)]
     if (marking === undefined) return
@@ -200,8 +201,8 @@ export class TransactionScenario implements Network {
   }
 
   /**
-   * Delivers the delayed responses of earlier ticks. Records of other transactional IDs can delay them, but they must
-   * still precede all later responses.
+   * Delivers the responses that earlier ticks produced. They are held back to imitate a coordinator that is waiting for
+   * other records to commit. Responses stay in order, so this must run before any later response is sent.
    */
   private answerTick(): void {
     for (const { reply, response } of this.ofTick.splice(0)) (reply as (response: unknown) => void)(response)

@@ -161,8 +161,8 @@ export class TwoReplicas {
   }
 
   /**
-   * Runs one step of snapshot encoding. The finished snapshot must hold the state as of its start, whatever has
-   * happened since.
+   * Runs one step of snapshot encoding. When the snapshot is finished, checks that it holds the state from when
+   * encoding began, regardless of later changes.
    */
   private encode(): void {
     const { leader } = this

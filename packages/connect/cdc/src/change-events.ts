@@ -26,8 +26,8 @@ export interface EventOptions {
   readonly source: Schema
   readonly log: Logger
   /**
-   * The task context, which decides whether to skip a change that cannot be converted. Without it, no change is
-   * skipped.
+   * The task context, which decides whether to skip a change that cannot be converted. If there is no context,
+   * conversion errors are always thrown.
    */
   readonly context?: Pick<SourceContext<unknown>, 'reject'>
 }
@@ -75,8 +75,9 @@ export class ChangeEvents {
   }
 
   /**
-   * Starts a transaction, and returns its record for the transaction topic, if any. After a restart, the caller must
-   * also pass in the changes that were already delivered, because `provide.transaction.metadata` numbers all changes.
+   * Starts a transaction, and returns its record for the transaction topic, if any. `provide.transaction.metadata`
+   * numbers the changes within a transaction. To keep the numbers correct after a restart, the caller must convert the
+   * whole transaction again, including changes that were already delivered.
    */
   begin(start: TransactionStart): readonly SourceRecord[] {
     const { transactions } = this.settings

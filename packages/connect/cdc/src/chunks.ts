@@ -10,8 +10,8 @@ import type { TableEvents } from './table-events.ts'
 import type { Table } from './types.ts'
 
 /**
- * The database's part of incremental snapshots. A `retriable` error closes the connection; any other error skips the
- * table.
+ * The database-specific operations of an incremental snapshot. If one throws a `retriable` error, the connection is
+ * closed. After any other error, the snapshot skips the table.
  */
 export interface ChunkSource {
   /** Inserts a row into the signaling table, in its own transaction. */
@@ -85,8 +85,8 @@ async function readWindow(snapshot: IncrementalSnapshot, source: ChunkSource, co
 }
 
 /**
- * The columns to sort the chunks by, and those that identify a row in change events. Throws with the reason if there
- * are none.
+ * Returns the columns by which to sort a table's chunks, and the columns that identify a row in change events. Throws
+ * an explanatory error if the table has no usable key.
  */
 export function chunkColumns(
   table: Table,

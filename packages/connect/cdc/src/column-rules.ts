@@ -20,7 +20,10 @@ interface Rule {
   readonly apply: (column: Column) => MappedColumn
 }
 
-/** The precedence of the column rules. Masks and hashes come first, so that no other rule can expose their values. */
+/**
+ * The precedence of the column rules. Only the first matching rule applies, so masks and hashes come first. Otherwise
+ * another rule could leave a sensitive column unmasked.
+ */
 const PRECEDENCE = { mask: 0, hash: 1, hashV2: 2, truncation: 3, sourceType: 4 } as const
 
 /** Applies to each column the first rule that matches it. */
@@ -47,7 +50,10 @@ export class ColumnRules {
     this.rules = [...named, typed].toSorted((a, b) => a.order - b.order)
   }
 
-  /** Throws if a mask matches this column of the record key. Masked keys would no longer identify their rows. */
+  /**
+   * Throws if a masked or hashed column is part of the record key. Keys are never masked, because they must identify
+   * their rows, so the key would expose the value.
+   */
   checkKey(path: readonly string[], column: Column): void {
     const name = [...path, column.name].join('.')
     if (!this.rules.some((rule) => rule.order < PRECEDENCE.truncation && rule.matches(name, column))) return

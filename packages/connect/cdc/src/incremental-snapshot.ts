@@ -15,21 +15,28 @@ export interface Chunk {
   readonly identity: readonly string[]
   readonly rows: readonly { readonly key: RowKey; readonly row: Row }[]
   /**
-   * The errors of rows that failed to convert. They are handled only when the window closes, so that the errors of a
-   * discarded chunk are not counted and a signal can still stop the snapshot.
+   * The conversion errors of the chunk's rows. They are handled only when the chunk is emitted, for two reasons: errors
+   * in a discarded chunk should not count, and a signal must be able to stop the snapshot before the errors fail the
+   * task.
    */
   readonly errors?: readonly unknown[]
   /** The last key that was read. Needed when `rows` may omit rows that failed to convert. */
   readonly lastKey?: RowKey
-  /** The maximum key of the table when its first chunk was read. Later rows arrive as changes. */
+  /**
+   * The key at which the snapshot ends: the table's highest key when its first chunk was read. Rows with higher keys
+   * are newer, and arrive as change events.
+   */
   readonly until: RowKey
-  /** Identifies the sort columns. If they differ from the request's, the table is being read from the start again. */
+  /**
+   * Identifies the columns by which this chunk is sorted. If this differs from the request's `order`, the read has
+   * started over from the beginning of the table.
+   */
   readonly order?: string
   /** Whether this is the table's last chunk. */
   readonly isLast: boolean
   /**
-   * Whether the rows may lack the changes of a transaction that is already in the log. Databases that make transactions
-   * visible in log order can omit this.
+   * Returns whether the given transaction may have been invisible to the chunk's query, although it is already in the
+   * database log. Databases that make transactions visible in log order can omit this function.
    */
   readonly mayMiss?: (transaction: number) => boolean
 }
@@ -39,13 +46,19 @@ export interface ChunkRequest {
   readonly table: TableToRead
   readonly after: RowKey | null
   readonly until: RowKey | null
-  /** The sort order of the chunk that `after` and `until` come from. They are meaningless in any other order. */
+  /**
+   * Identifies the sort columns that the keys `after` and `until` refer to. These keys are invalid if the sort columns
+   * have changed.
+   */
   readonly order?: string
   /** The number of rows, overriding `incremental.snapshot.chunk.size`. */
   readonly size?: number
 }
 
-/** The snapshot rows that remain when a window closes. Rows that changed while it was open have been dropped. */
+/**
+ * The snapshot rows to emit once a chunk's closing watermark has arrived. Rows that changed between the two watermarks
+ * have been dropped.
+ */
 export interface ClosedWindow extends Pick<Chunk, 'path' | 'events' | 'errors'> {
   /** Whether the rows are keys to delete from the topic, because the table does not contain them. */
   readonly isRemoval?: boolean
@@ -83,8 +96,9 @@ interface Window {
 const IDLE: State = { tables: [], after: null, until: null, isPaused: false }
 const NOTHING: SourceMap = Object.freeze({})
 /**
- * How many recent transactions are checked for visibility. This exceeds the number of transactions that can be in the
- * log but not yet visible to other sessions.
+ * How many recent transactions are remembered, to check that a chunk's query could see them. A transaction appears in
+ * the database log shortly before other sessions can see it. This number exceeds how many transactions can be in that
+ * state at once.
  */
 const RECENT_TRANSACTIONS = 10_000
 const NO_WATERMARKS_MS = 5_000
@@ -192,8 +206,8 @@ export class IncrementalSnapshot {
   }
 
   /**
-   * Handles a signal. If the signal closes a window, returns the rows to write before it. `known` lists the captured
-   * tables, for signals that name tables.
+   * Handles a signal. If it closes a window, returns the snapshot rows, which must be emitted before the signal's own
+   * change event. `known` lists the captured tables, against which table names in the signal are resolved.
    */
   signal(signal: Signal, known: readonly string[]): ClosedWindow | null {
     try {
@@ -241,7 +255,8 @@ export class IncrementalSnapshot {
     const read = window.rows.get(name)
     const lacking = unavailableIn?.(after) ?? []
     if (read === undefined || lacking.length === 0 || operation !== 'u') return void window.rows.delete(name)
-    // The change omits values that only the chunk has, so keep the snapshot row and update its other columns.
+    // The change event omits some unchanged columns, so it cannot replace the snapshot row. Keep the row, and update it
+    // with the columns that the event does have.
     const kept = Object.fromEntries(lacking.map((column) => [column, read.row[column]]))
     window.rows.set(name, { key: read.key, row: { ...after, ...kept } })
   }

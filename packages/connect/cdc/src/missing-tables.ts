@@ -4,7 +4,10 @@ import { unmatchedEntries } from './names.ts'
 const MIN_BACKOFF_MS = 10_000
 /** The backoff as a multiple of the last search's duration, because listing very many tables is slow. */
 const BACKOFF_FACTOR = 100
-/** Above this number of names the search is skipped, because it would block the worker for seconds. */
+/**
+ * If the database has more names than this, the check for unmatched include and exclude patterns is skipped, because it
+ * would block the worker for seconds.
+ */
 const MAX_NAMES = 100_000
 
 /** Returns all names of a kind in the database, and may stop after `max`. */
@@ -19,8 +22,8 @@ interface MissingTablesDeps<Kind extends string> {
 }
 
 /**
- * Reports the include and exclude list entries that match nothing. It keeps searching while there are any, because
- * tables may be created later.
+ * Reports include and exclude list entries that match nothing in the database. The check is repeated as long as any
+ * entry is unmatched, because the table may be created later.
  */
 export class MissingTables<Kind extends string> {
   private readonly deps: MissingTablesDeps<Kind>

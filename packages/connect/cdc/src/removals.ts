@@ -36,11 +36,12 @@ interface Watch {
 const MAX_CHANGED = 200_000
 
 /**
- * Deletes keys that are in a topic but not in its source table, as requested by a repair. The repair first starts a
- * watch on the table, and keys that change after that are kept.
+ * Deletes keys from a topic when a repair finds that they are not in the source table. Before comparing, the repair
+ * starts a "watch" that tracks changes to the table. A key that changes during the watch is not deleted, because its
+ * row may exist by now.
  *
- * The watch is not stored in offsets. After a restart, or if the watch may have missed changes, nothing is removed and
- * the repair retries.
+ * The watch is not stored in the source offsets. After a restart, or if the watch may have missed changes, nothing is
+ * deleted and the repair retries.
  */
 export class Removals {
   private readonly log: Logger
@@ -117,8 +118,8 @@ export class Removals {
 }
 
 /**
- * Returns a string that is the same for equal keys. Different keys may collide, which is safe: it only prevents a
- * removal.
+ * Returns a string that identifies a row's key. Different keys may yield the same string. That is safe, because at
+ * worst an unchanged key looks changed and is not removed.
  */
 function rowIdentity(row: Row, columns: readonly string[]): string {
   return columns.map((name) => formatValue(row[name])).join()

@@ -32,8 +32,8 @@ export function inSnapshotOrder<One extends Pick<Table, 'path'>>(
 }
 
 /**
- * Makes a snapshot batch its own Kafka transaction, for `transaction.boundary=connector`. A whole snapshot may be as
- * large as the database, which is too much for one transaction.
+ * Marks a batch of snapshot records as the end of a Kafka transaction, for `transaction.boundary=connector`. Each batch
+ * gets its own transaction, because a whole snapshot can be far too large for one.
  */
 export function asTransaction(batch: readonly SourceItem[]): readonly SourceItem[] {
   const last = batch.at(-1)
@@ -53,8 +53,8 @@ export interface MarkedRow<From> extends Pick<HeldRow<From>, 'table' | 'row'> {
 }
 
 /**
- * Marks the first and last row of each table and of the whole snapshot, as Debezium does. Each row is held back until
- * the next one arrives, because only then is it known whether it was the last one. `From` identifies a table.
+ * Marks the first and last row of each table and of the whole snapshot, as Debezium does. Recognizing a last row
+ * requires looking ahead, so each row is held back until the next arrives. `From` is the type that identifies a table.
  */
 export class MarkedRows<From> {
   /** The number of rows returned so far. */

@@ -152,8 +152,8 @@ export class TableEvents {
   }
 
   /**
-   * Converts a primary key update to a delete of the old row and a create of the new row. As in Debezium, each record
-   * has the other key in a header.
+   * Converts a primary key update to a delete of the old row and a create of the new row. As in Debezium, the delete
+   * carries the new key in a header, and the create carries the old key.
    */
   private primaryKeyUpdate(oldKey: Data, newKey: Data, change: Change): readonly SourceRecord[] {
     const first = { ...change, sourceOffset: change.previousOffset, endsTransaction: false, after: null }
@@ -178,7 +178,8 @@ export class TableEvents {
       before: before === null ? null : this.buildRow(before),
       after: after === null ? null : this.buildRow(after),
       source,
-      // Incremental snapshot rows are emitted during an unrelated transaction, so they get no transaction block.
+      // Snapshot rows get no transaction block. An incremental snapshot emits them while some transaction is being
+      // streamed, but they are not part of it.
       transaction: operation === 'r' ? null : (settings.transactions?.next(this.name) ?? null),
       op: operation,
       ts_ms: now.ts_ms,

@@ -132,8 +132,9 @@ function floorDiv(value: bigint, by: bigint): bigint {
 }
 
 /**
- * Formats an ISO 8601 date (that calendar has a year 0). PostgreSQL supports years beyond 275760, the limit of `Date`,
- * so this relies on the calendar repeating every 400 years.
+ * Formats days since the epoch as an ISO 8601 date, in which the year before 1 is 0. PostgreSQL allows years beyond
+ * 275760, the limit of `Date`. The calendar repeats every 400 years, so the date is shifted into range by whole cycles,
+ * and the year is corrected afterwards.
  */
 function isoDate(days: number): string {
   const eras = Math.floor(days / ERA_DAYS)

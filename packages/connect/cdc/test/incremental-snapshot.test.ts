@@ -151,7 +151,8 @@ describe('an incremental snapshot', () => {
     expect(await idsOf(snapshot, rows)).toEqual([])
     rows.unseen.delete(8)
     rows.unseen.add(9)
-    // Transaction 9 is invisible too, but it forces no reread because its changes arrive between the watermarks.
+    // The chunk's query could not see transaction 9 either. No reread is needed, because that transaction's changes
+    // arrive between the watermarks.
     expect(await idsOf(snapshot, rows, () => snapshot.begin(9))).toEqual([1, 2])
   })
 

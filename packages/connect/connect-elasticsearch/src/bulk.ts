@@ -8,8 +8,8 @@ import { type SearchResponse, ClusterBusyError, failureReason, type SearchServer
 export type Outcome =
   | { readonly kind: 'stored' }
   /**
-   * The document has a newer version, or is already in the data stream. The version is 0 if the server does not report
-   * it.
+   * The change was not applied, because the stored document has a newer version or the data stream already contains it.
+   * `version` is the stored version, or 0 if the server does not report it.
    */
   | { readonly kind: 'outdated'; readonly version: bigint }
   /** The server rejects this document. */
@@ -76,8 +76,9 @@ export class BulkWriter {
   }
 
   /**
-   * Sends the changes in bulk requests. If `maxRequests` is above 1, each change must be for a different document.
-   * Rejects if the server rejects a request itself rather than its documents.
+   * Sends the changes in up to `maxRequests` concurrent bulk requests. Concurrent requests are unordered, so if
+   * `maxRequests` is above 1, each change must be for a different document. Errors for individual documents are
+   * returned as outcomes. The promise rejects if the server refuses a request as a whole.
    */
   async write(changes: readonly Change[], maxRequests: number): Promise<ReadonlyMap<Change, Outcome>> {
     const outcomes = new Map<Change, Outcome>()

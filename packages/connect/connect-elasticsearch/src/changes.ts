@@ -6,7 +6,10 @@ import type { OffsetIds } from './offset-ids.ts'
 import type { Target, Targets } from './targets.ts'
 import { timestampVersion, type Version, versionAfter, type Versions } from './versions.ts'
 
-/** A write or delete of one document. It also covers any earlier records that it supersedes. */
+/**
+ * A write or delete of one document. One change can stand for several records, if the last record supersedes the
+ * others.
+ */
 export interface Change {
   readonly target: Target
   /** The document ID, or null to let the server generate one. */
@@ -33,8 +36,9 @@ export function documentPath({ target, id }: Pick<Change, 'target' | 'id'>): str
 }
 
 /**
- * Returns one change with the effect of both, or null if both must be sent. The fields of two documents are never
- * merged, because the server may reject either document. The caller must not use `first` afterwards.
+ * Combines two changes to one document if either makes the other redundant. Returns null if both must be sent. Fields
+ * from the two changes are never mixed, because the server might reject one change and accept the other. The caller
+ * must not use `first` afterwards.
  */
 export function mergeChanges(first: Change, second: Change): Change | null {
   const { records } = first
@@ -73,8 +77,8 @@ function overwritesValue(later: unknown, earlier: unknown): boolean {
 }
 
 /**
- * Whether fields must be read from the index first. An `update` needs that only after a key change, because it
- * preserves the document's other fields.
+ * Whether the change's missing fields must be read from the index before it is written. An `index` action replaces the
+ * whole document, so it needs them. An `update` preserves existing fields, so it needs them only after a key change.
  */
 export function needsFields({ action, kept, origins }: Change): boolean {
   return kept.length > 0 && (action === 'index' || origins !== undefined)
@@ -198,7 +202,8 @@ export class Changes {
     if (fields.length === 0) return { ...document, '@timestamp': timestamp }
     const field = fields.find((name) => name in document)
     if (field === undefined) return document
-    // Convert numbers by their schema: they may count days or microseconds, but the server assumes milliseconds.
+    // Use the schema to convert a numeric timestamp to milliseconds, which the server expects. The field may count days
+    // or microseconds.
     const schema = value.schema?.fields?.find(({ name }) => name === field)?.schema
     const ms = typeof document[field] === 'string' ? null : timeOf(schema, (value.value as Document)[field])
     return { ...document, '@timestamp': ms ?? document[field] }

@@ -39,8 +39,9 @@ export class Indices {
   }
 
   /**
-   * Makes `prepare` read each index again. Write responses do not reveal that an index was deleted, because the server
-   * silently recreates it without its mapping and `_meta`.
+   * Invalidates the cached index state, so that `prepare` reads each index again. This is how a deleted index is
+   * noticed. Writes to it still succeed, because the server silently recreates the index without its mapping and
+   * `_meta`.
    */
   expire(): void {
     this.current.clear()
@@ -115,8 +116,9 @@ export class Indices {
   }
 
   /**
-   * Updates the mapping. If the index is read-only, the sink waits, unless the target has several indices: the older
-   * indices of an alias or data stream receive no documents and may stay read-only forever.
+   * Updates the target's mapping. A read-only index normally causes a retriable error, so the sink waits for it. If the
+   * target is an alias or data stream with several indices, the 403 response is returned instead. Its older indices
+   * receive no documents, and may stay read-only forever.
    */
   private async putMapping(target: Target, mapping: IndexMapping): Promise<SearchResponse> {
     try {

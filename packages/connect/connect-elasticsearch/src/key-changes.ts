@@ -15,11 +15,12 @@ export function isNewKeyHalf({ headers }: SinkRecord): boolean {
 }
 
 /**
- * Links the two halves of each key change. A new row that lacks values gets `origins` to read them from, and the delete
- * of its old document is moved after it. Each change must cover exactly one record.
+ * Pairs up the two halves of each primary key change: the delete of the old document and the write of the new one. If
+ * the new row lacks values, its `origins` are set to the documents that can supply them, and the delete is moved after
+ * the write. Each input change must cover exactly one record.
  *
- * `ordered` lists the single-partition topics. In other topics, the old document is known to be up to date only if its
- * delete is among the changes.
+ * `ordered` lists the single-partition topics. With several partitions, earlier updates to the old document may still
+ * be on their way. The old document is then used only if its delete is among `changes`.
  */
 export function joinKeyChanges(changes: readonly Change[], ordered: ReadonlySet<string>): readonly Change[] {
   const byDocument = Map.groupBy(changes.entries(), ([, change]) => documentPath(change))
@@ -39,8 +40,9 @@ export function joinKeyChanges(changes: readonly Change[], ordered: ReadonlySet<
     const earlier = ofOld.filter(([index]) => index < at)
     const deletes = earlier.slice(earlier.findLastIndex((entry) => !isHalf(entry)) + 1)
     let origins = [id]
-    // If the sink receives deletes, a document with the new ID can only come from an earlier delivery of this change,
-    // so read from it first. Otherwise it may be stale, so read from the old document first.
+    // Decide which document supplies the missing values. If the sink receives deletes, prefer a document with the new
+    // ID, because it can only come from an earlier delivery of this same change. Without deletes, such a document may
+    // be left over from a deleted row, so prefer the old ID.
     if (oldId !== null && (deletes.length > 0 || isHalf(ofOld[earlier.length]))) origins = [id, oldId]
     else if (oldId !== null && ordered.has(record.source.topic)) origins = [oldId, id]
     slots[at] = [{ ...change, origins }, ...deletes.flatMap(([index]) => slots[index]?.splice(0) ?? [])]

@@ -7,11 +7,11 @@ import type { Target } from './targets.ts'
 const TOPIC_IDS = 'topic_ids'
 
 /**
- * Generates document IDs for keyless records, in the form topic+partition+offset.
+ * Generates document IDs of the form topic+partition+offset for keyless records.
  *
- * A recreated topic would reuse these IDs. So the index stores the first topic ID for each name, and later topics
- * append their topic ID to the document ID. If the index has no such entry, its documents are assumed to come from the
- * current topic.
+ * A topic that is deleted and recreated would produce the same IDs again. To prevent that, the index's `_meta` stores
+ * the first topic ID seen for each topic name. If a record has a different topic ID, that ID is appended to its
+ * document ID. If `_meta` has no entry, the existing documents are assumed to come from the current topic.
  *
  * A record copied by a migration keeps the document ID that it had in the source cluster.
  */
@@ -21,11 +21,11 @@ export class OffsetIds {
   /** The topic description for each partition. A recreated topic has new partition objects, so it gets new entries. */
   private readonly topics = new WeakMap<TopicPartition, TopicDescription>()
   private readonly origins = new WeakMap<TopicPartition, PartitionOrigin | null>()
-  /** The partitions whose origin was cached while their mirror topic was not yet promoted. */
+  /** The partitions of mirror topics that were still mirroring when their entry in `origins` was cached. */
   private unpromoted: TopicPartition[] = []
   /**
-   * The first topic ID, by index and topic name. Used to restore the `_meta` entry if the index is recreated or another
-   * task overwrites the entry.
+   * Caches the ID of the first topic of each name that wrote to each index. The same value is stored in the index's
+   * `_meta`, and is restored from here if the index is recreated or another task overwrites it.
    */
   private readonly firstIds = new Map<string, string>()
 
@@ -59,8 +59,9 @@ export class OffsetIds {
   /** Returns the record's document ID. Call `identify` and prepare the index first. */
   async of(target: Target, { source, offset }: SinkRecord): Promise<string> {
     const { id: own, restores, undeletes } = this.topics.get(source) as TopicDescription
-    // Restores and undeletes reuse offsets, so data streams need an ID suffix or they would drop the new record as a
-    // duplicate. An index needs none, because it overwrites the lost record's document.
+    // After a restore or undelete, new records can reuse the offsets of lost records. A data stream would drop them as
+    // duplicates, so their IDs get a suffix. A regular index needs no suffix, because the new record simply overwrites
+    // the old document.
     const suffix =
       (restores === undefined ? '' : `+restore${restores}`) + (undeletes === undefined ? '' : `+undelete${undeletes}`)
     const id = `${source.topic}+${source.partition}+${offset}${target.isStream ? suffix : ''}`
@@ -85,8 +86,8 @@ export class OffsetIds {
     const noted = this.indices.metaOf(target).map((meta) => parseTopicIds(meta)[topic])
     const first = noted.find((id) => typeof id === 'string') ?? this.firstIds.get(key) ?? own
     this.firstIds.set(key, first)
-    // Write the entry again if an index lacks it. After a data stream rolls over, its new index has no entry, and the
-    // older indices are eventually deleted.
+    // Write the topic ID to `_meta` again if any backing index lacks it. A data stream's new index starts without the
+    // entry after a rollover, and the older indices that have it are eventually deleted.
     if (noted.some((id) => id !== first))
       await this.indices.putMeta(target, (notes) => ({ [TOPIC_IDS]: { ...collectTopicIds(notes), [topic]: first } }))
     return first

@@ -42,7 +42,10 @@ export class RecordWriter {
   private readonly single = new Set<string>()
   /** For each record that must replace a document despite a version conflict, the stored document's version. */
   private readonly conflicts = new WeakMap<SinkRecord, bigint>()
-  /** How many records were older than their documents, and how many of them were reported. */
+  /**
+   * The number of records that were skipped because the stored document was newer, and how many of those have been
+   * reported.
+   */
   private readonly outdated = { count: 0, reported: 0 }
 
   constructor(context: SinkContext<Config>) {
@@ -134,7 +137,10 @@ export class RecordWriter {
     return moved !== undefined
   }
 
-  /** Returns the changes that can be sent now, and merges them except for the documents in `single`. */
+  /**
+   * Returns the changes that can be sent now. Changes to the same document are merged, unless the document is listed in
+   * `single`.
+   */
   private nextRound(wanted: readonly Change[]): readonly Change[] {
     const changes: Change[] = []
     const lastIndex = new Map<string, number>()
@@ -188,8 +194,8 @@ export class RecordWriter {
       else await this.context.reject(record, outcome.error, mode)
       return records.length === 1
     } else if (origins !== undefined && kept.length > 0) {
-      // By default, lost fields cause only a warning. A redelivered key change can also find no document, if the row's
-      // key has since changed again.
+      // The old document of a key change was not found, so some fields are missing. By default this is only a warning,
+      // because it can also happen harmlessly: when a key change is redelivered after the row's key has changed again.
       const error = lostFieldsError(change)
       this.context.status(`storing records, with a warning: ${error.message}`)
       await this.context.reject(record, error, mode ?? 'warn')
@@ -210,12 +216,13 @@ export class RecordWriter {
     }
     const { topic } = (records[0] as SinkRecord).source
     const isTruncated = records.some((record) => this.reusesOffset(record))
-    // Switch to timestamp versions if offsets cannot order these records, or if the stored version is already a
-    // timestamp. The latter happens in a copied index, which keeps its versions but not its `_meta`.
+    // Switch the index to timestamp-based versions if offsets cannot order these records, or if the stored version is
+    // already a timestamp. A copied index can have such versions unexpectedly, because copying preserves document
+    // versions but not `_meta`.
     if (isTruncated || current >= MIN_TIMESTAMP || !(await this.hasOnePartition(topic)))
       await this.versions.useTimestamps(target)
-    // Trust the conflict only if the index still uses this topic's offsets. Its versions may be from before the topic
-    // was recreated.
+    // The record is really outdated only if the index's versions are offsets of this very topic. They could instead
+    // come from a deleted topic of the same name.
     return (await this.versions.versionKind(target, topic)) === 'offsets'
   }
 

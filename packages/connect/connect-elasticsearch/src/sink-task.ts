@@ -5,7 +5,8 @@ import { isOldKeyHalf } from './key-changes.ts'
 import { RecordWriter } from './record-writer.ts'
 
 /**
- * How long the delete half of a key change waits for the new row. The new row may never arrive if a filter dropped it.
+ * How long the sink holds back the delete of a primary key change while it waits for the new row. A limit is needed,
+ * because a filter may have dropped the new row.
  */
 const KEY_CHANGE_MS = 5 * 60_000
 /** The maximum number of records held back for a key change: a flattened delete event and a tombstone. */
@@ -57,8 +58,8 @@ export class SearchSinkTask implements SinkTask<Config> {
   }
 
   /**
-   * Returns the trailing deletes of key changes whose new row has not arrived. This applies only to single-partition
-   * topics: otherwise the new row may go to another task.
+   * Returns the deletes at the end of the batch that belong to primary key changes whose new row has not arrived yet.
+   * Only single-partition topics are considered, because with several partitions the new row may go to another task.
    */
   private async incompleteKeyChanges(records: readonly SinkRecord[]): Promise<readonly SinkRecord[]> {
     const halves: SinkRecord[] = []

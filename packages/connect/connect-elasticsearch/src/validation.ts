@@ -4,7 +4,10 @@ import { parseUrls, ClusterBusyError, failureReason, SearchServer } from './sear
 import { namesByTopic, writesStreams } from './targets.ts'
 import { tlsProblems } from './tls.ts'
 
-/** Checks what cannot be validated key by key. An unreachable cluster is not an error: the sink waits for it. */
+/**
+ * Runs the checks that go beyond individual settings. An unreachable cluster is not an error, because the sink waits
+ * for it at runtime.
+ */
 export async function validateConfig(config: Config, signal: AbortSignal): Promise<readonly ConfigProblem[]> {
   const problems = [
     ...urlProblems(config),

@@ -19,7 +19,10 @@ interface Claim {
   readonly writtenMs: number
 }
 
-/** How long another task may take between reading an index and claiming it. */
+/**
+ * The time limit between reading an index's `_meta` and writing a claim to it. After claiming an index, a task waits
+ * this long for any competing claim to appear.
+ */
 const CLAIM_MS = 1_000
 
 /** The `_meta` entry that records which kind of document versions an index uses. */
@@ -42,9 +45,9 @@ export function timestampVersion({ timestamp, source }: SinkRecord): bigint {
 }
 
 /**
- * Returns the version that a record needs to replace a document at version `current`, or null if the record is
- * outdated. Timestamps are compared only across partitions, because within a partition a later record may have an
- * earlier timestamp.
+ * Returns the version with which a record can replace a document at version `current`, or null if the record is
+ * outdated. With timestamp versions, a record always replaces a document from its own partition, because a partition's
+ * records arrive in order even if their timestamps do not increase.
  */
 export function versionAfter(version: Version, current: bigint): Version | null {
   const { number, from } = version
@@ -57,11 +60,12 @@ export function versionAfter(version: Version, current: bigint): Version | null 
 /**
  * Decides whether an index uses offsets or timestamps as document versions.
  *
- * Offsets order a key's values only while the key stays in one partition, and a new key type or partitioner can move
- * it. So a new index uses offsets only for a single-partition topic, and records that topic.
+ * Offsets are comparable only within a partition, and a new key type or partitioner can move a key to another
+ * partition. A new index therefore uses offsets only if its topic has a single partition. That topic is recorded in the
+ * index's `_meta`.
  *
- * The index switches to timestamps for good if the topic changes, the cluster is restored, or a second topic writes to
- * it. This works because timestamps are larger than offsets.
+ * The index permanently switches to timestamps if the topic changes, the cluster is restored, or a second topic writes
+ * to the index. The switch is safe because every timestamp version is higher than any offset.
  */
 export class Versions {
   private readonly indices: Indices
@@ -109,11 +113,11 @@ export class Versions {
   }
 
   /**
-   * Checks that this task's claims still hold. Resolves with false if the version kind differs from what `versionKind`
-   * returned.
+   * Checks that no other task has overwritten this task's claims to use offsets as versions. Resolves with false if a
+   * claim was lost, in which case that index now uses timestamps.
    *
-   * Two tasks with different topics can both find a new index empty and claim it. The last write wins, so each task
-   * checks again after the other has had time to write.
+   * Two tasks with different topics can both find a new index unclaimed, and claim it. The last write wins, so each
+   * task rereads the claim after the other has had time to write.
    */
   async confirm(): Promise<boolean> {
     const { claims } = this
@@ -157,8 +161,8 @@ export class Versions {
 }
 
 /**
- * Whether every `document_versions` entry in these indices equals `versions`. If that is null, checks that there is no
- * such entry.
+ * Whether these indices have at least one `document_versions` entry, and all entries equal `versions`. If `versions` is
+ * null, checks instead that they have no entry.
  */
 function allAgree(notes: IndexMeta, versions: string | null): boolean {
   const found = notes.flatMap((meta) => meta[VERSIONS] ?? [])

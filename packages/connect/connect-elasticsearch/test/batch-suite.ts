@@ -24,8 +24,9 @@ interface Scenario {
 /**
  * Generates random records, and the documents that result from applying them one by one.
  *
- * With one partition, rows change their keys. With several, the key type changes halfway, which moves keys to other
- * partitions. Timestamps are ordered between the two halves, but not within them.
+ * A single-partition scenario includes primary key changes. In a multi-partition scenario, the key type changes halfway
+ * through, which moves keys to other partitions. All timestamps in the second half are later than those in the first,
+ * but within each half they are random.
  */
 function drawHistory(
   { topic, method, partitions }: Scenario,

@@ -26,7 +26,8 @@ async function write(url: string, properties: Properties): Promise<SinkRun> {
     () => (isWritten = true),
     () => undefined,
   )
-  // Without a connection the sink waits, and its status says why.
+  // Wait for either a write or a status message. If the sink cannot connect, it keeps waiting and reports the reason in
+  // its status.
   await vi.waitUntil(() => isWritten || sink.reports.statuses.length > 0, { timeout: 60_000 })
   return sink
 }

@@ -41,7 +41,7 @@ describe.skipIf(!HAS_SERVERS)('while the worker and the database are killed', ()
     return worker
   }
 
-  /** Kills the worker or the database while something is written, and starts it again. */
+  /** Kills either the worker or the database during a write, then restarts the killed process. */
   async function killOne(group: string, draw: Draw, writing: Promise<unknown>): Promise<void> {
     const isWorker = draw(1, 5) <= 2
     await sleep(draw(0, 300))

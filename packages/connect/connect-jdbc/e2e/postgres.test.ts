@@ -201,8 +201,8 @@ describe.skipIf(!HAS_SERVERS)('PostgreSQL', () => {
   it('widens a column again after a concurrent migration left it too narrow', async () => {
     await database.query('CREATE TABLE contested (id INTEGER PRIMARY KEY, name VARCHAR(3), flag BOOLEAN)')
     const migrations: Promise<unknown>[] = []
-    // Start the migration when the first record is rejected. The sink still holds the table lock then, so the migration
-    // runs right after the sink's transaction.
+    // Start an ALTER TABLE when the first record is rejected. The sink still holds its table lock at that point, so the
+    // ALTER runs right after the sink's transaction ends.
     const reject = async (): Promise<void> => {
       if (migrations.push(database.query('ALTER TABLE contested ALTER name TYPE VARCHAR(4)')) > 1) return
       await expect.poll(() => database.query('SELECT 1 FROM pg_locks WHERE NOT granted')).toHaveLength(1)

@@ -8,8 +8,8 @@ export interface Instant {
 
 const DAY_MS = 86_400_000
 /**
- * Times at or beyond this value mean infinity, which sources encode as an extreme 64-bit value or Java's equivalent. No
- * database has real times this late.
+ * Times at or beyond this value are treated as infinity. Sources encode infinity as an extreme 64-bit value, or as
+ * Java's equivalent. No database supports real times this late.
  */
 const INFINITY_MS = 9_223_372_036_854_776
 const INFINITY_DAYS = 2_146_033_979
@@ -58,8 +58,8 @@ function clockText(ms: number, nanos: number): string {
 
 export function dateText(days: number): string {
   if (Math.abs(days) >= INFINITY_DAYS) return days > 0 ? 'infinity' : '-infinity'
-  // Some databases support dates beyond the range of `Date`, so shift by 400-year eras, after which the calendar
-  // repeats.
+  // Some databases support dates beyond the range of `Date`. The calendar repeats every 400 years, so shift the date
+  // into range by a multiple of 400 years, and add those years back afterwards.
   const eras = Math.floor(days / ERA_DAYS)
   const date = new Date((days - eras * ERA_DAYS) * DAY_MS)
   const year = date.getUTCFullYear() + eras * 400
@@ -120,8 +120,8 @@ function resolveOffset(offset: string | undefined, localMs: number, zone: string
 }
 
 /**
- * The offset that applies at this local time. An ambiguous time at the end of daylight saving time resolves to the
- * earlier one.
+ * Returns the zone's UTC offset at a local time. If that time occurs twice because daylight saving time ends, the first
+ * occurrence is used.
  */
 function localOffsetMs(zone: string, localMs: number): number {
   if (zone === 'UTC') return 0
@@ -132,8 +132,8 @@ function localOffsetMs(zone: string, localMs: number): number {
 }
 
 /**
- * Returns `now`, except during the hour that will repeat when daylight saving time ends. Then it returns the start of
- * that hour, because later rows could still get the same local times.
+ * Returns the time before which no new row can get a local timestamp. This is normally `now`. During the last hour of
+ * daylight saving time it is the start of that hour, because the clocks will go back and the hour will repeat.
  */
 export function settledUntil(now: Instant, zone: string): Instant {
   const offset = offsetMs(zone, now.ms)
@@ -146,8 +146,8 @@ export function settledUntil(now: Instant, zone: string): Instant {
 interface Clock {
   readonly format: Intl.DateTimeFormat
   /**
-   * The quarter hour of the cached offset. Offsets do not change within a quarter hour, and most records of a batch
-   * fall in the same one.
+   * The 15-minute interval for which the UTC offset is cached. A zone's offset does not change within such an interval,
+   * and most records of a batch fall in the same interval.
    */
   quarter: number
   offsetMs: number

@@ -8,8 +8,8 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
   const database = useDatabase(flavour)
 
   /**
-   * Purges all binlogs but the last. This can take a while: the server keeps a log until it notices that its reader is
-   * gone.
+   * Purges all binlog files but the last. This can take a while, because the server refuses to purge a file until it
+   * notices that the file's reader has disconnected.
    */
   async function purgeLogs(): Promise<void> {
     const names = async (): Promise<readonly unknown[]> =>

@@ -1,5 +1,5 @@
-// Tests resuming from Debezium's offsets. They count the events since the start of a transaction, plus the rows of the
-// next event.
+// Tests resuming from Debezium's offsets. Such an offset has the start of a transaction, the number of events completed
+// since then, and the number of rows completed in the next event.
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { SourceMap } from '@millrace/connect'
 import { HAS_SERVERS } from '@millrace/test-servers'

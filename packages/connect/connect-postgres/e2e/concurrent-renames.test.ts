@@ -48,8 +48,8 @@ function interleave(sql: Client, before: string, after = ''): { readonly isDone:
 }
 
 /**
- * Runs `work` while the connector streams, then stops it. This avoids `await using`, which would hide a task failure in
- * a SuppressedError.
+ * Runs `work` while the connector streams, then stops the connector. This avoids `await using`, which would hide a task
+ * failure in a SuppressedError.
  */
 async function whileStreaming(run: SourceRun, work?: () => Promise<void>): Promise<void> {
   try {

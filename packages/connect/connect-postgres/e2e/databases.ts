@@ -17,8 +17,8 @@ export interface Database extends AsyncDisposable {
 }
 
 /**
- * The timeout for records. A test may need several searches for new tables, and the connector pauses up to 30 s after a
- * slow one.
+ * How long a test waits for records. It is long because the connector may have to search for new tables several times,
+ * and pauses for up to 30 s after a slow search.
  */
 const TAKE_MS = 150_000
 
@@ -91,8 +91,9 @@ async function dropSlots(admin: Client, database: string): Promise<void> {
 }
 
 /**
- * Commits statements so that they are in the WAL but not yet visible. The commit waits for a nonexistent standby until
- * the result is disposed. Other sessions need `synchronous_commit = local`.
+ * Commits statements so that they are in the WAL but not yet visible. The commit waits for a nonexistent synchronous
+ * standby until the returned object is disposed. Other sessions must set `synchronous_commit = local`, or their commits
+ * wait too.
  */
 export async function commitUnseen(server: TestServer, sql: Client, statements: string): Promise<AsyncDisposable> {
   const configure = async (standbys: string): Promise<void> => {

@@ -1,5 +1,5 @@
-// If a downstream copy has the source's foreign keys, a truncate event cascades there. So the referencing rows must be
-// sent again after it.
+// Tests that the rows that reference a table are sent again after that table's truncate event. A downstream database
+// with the same foreign keys loses those rows, because the truncation cascades.
 import type { SourceRun } from '@millrace/connect'
 import { HAS_SERVERS, type TestServer } from '@millrace/test-servers'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
@@ -22,7 +22,10 @@ const TABLES = `
 const SETTINGS = { 'skipped.operations': 'none' }
 const PARENTS_FIRST = ['t folders', 'r folders', 't files', 'r files', 't blocks', 'r blocks']
 
-/** Returns the operation and table of each of the next records, skipping the connector's pauses between searches. */
+/**
+ * Returns the operation and table of the next `count` records. Advances the clock to skip the connector's pauses
+ * between searches for new tables.
+ */
 async function take(run: SourceRun, count: number): Promise<readonly string[]> {
   const texts: string[] = []
   while (texts.length < count) {

@@ -94,8 +94,8 @@ it.skipIf(!HAS_SERVERS)('a snapshot restarts after PostgreSQL aborts it in a dea
   const migration = await connectTo(server, sql.database)
   await using run = await database.read({ 'publish.via.partition.root': 'true' })
   await run.take(1)
-  // PostgreSQL aborts the session that detects the deadlock. The long timeout makes that the connector, except on a
-  // very busy machine.
+  // PostgreSQL aborts the session that detects a deadlock. Give the migration a long `deadlock_timeout`, so that the
+  // connector's session is the one aborted, except on a very busy machine.
   await migration.query("SET deadlock_timeout = '10s'; BEGIN; LOCK TABLE part")
   const isWaiting = "SELECT FROM pg_locks WHERE relation = 'part'::regclass AND NOT granted"
   const taking = (async () => {

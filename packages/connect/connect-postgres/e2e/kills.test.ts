@@ -92,7 +92,7 @@ it.skipIf(!HAS_SERVERS)(`kills lose no change, repeat none and keep their order 
     while ((await logged()).length === 0) await sleep(500)
   }
   for (let kill = 0; kill < KILLS; kill++) {
-    // Only the first kill may hit the snapshot. Wait for streaming before the others.
+    // Only the first kill may interrupt the snapshot, so wait for streaming to start before the second kill.
     if (kill === 1) await untilLogged()
     if (kill === 1) await database.sql.query(AGAIN)
     await sleep(draw(0, 3_000))

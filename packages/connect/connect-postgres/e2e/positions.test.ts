@@ -277,7 +277,8 @@ it.skipIf(!HAS_SERVERS)(
     }
     await fill(3)
     while (warnings.length === 0) {
-      // Trigger a slot check. The connector runs one every two seconds, and only while it is being polled.
+      // Advance the clock and poll, to make the connector check its slot. It checks every two seconds, and only while
+      // it is being polled.
       skipAhead(2_000)
       await run.take(100)
     }

@@ -209,7 +209,8 @@ describe.skipIf(!HAS_SERVERS)('a table that is created later', () => {
     await using run = await read()
     await commitUntil(run, isReading(run))
     const program = await connectTo(server, properties['database.dbname'])
-    // Hold back the connector's search, which could otherwise find the table unlocked between the two transactions.
+    // Delay the connector's search for new tables. The search could otherwise run between the two transactions, while
+    // the table is not locked.
     await beforeNextSearch(() =>
       program.query('BEGIN; CREATE TABLE later (id integer PRIMARY KEY); COMMIT; BEGIN; INSERT INTO later VALUES (1)'),
     )

@@ -1,5 +1,5 @@
 // Randomly alters, renames, moves, swaps and recreates tables while the connector runs and restarts. Replaying each
-// topic must reproduce the table that now has its name.
+// topic must reproduce the rows of whichever table now has the matching name.
 import { isDeepStrictEqual } from 'node:util'
 import type { SourceRun } from '@millrace/connect'
 import { HAS_SERVERS, type TestServer } from '@millrace/test-servers'
@@ -15,7 +15,8 @@ const STEPS = 4
 const NAMES = ['one.a', 'one.b', 'two.a', 'two.b']
 const CAPTURED = ['one.a', 'one.b', 'two.a']
 /**
- * Returns column definitions with a uniquely named primary key. Its index moves with the table, so names could collide.
+ * Returns column definitions with a uniquely named primary key. The key's index keeps its name when the table is
+ * renamed or moved, so default names could collide.
  */
 const columns = (key: number): string => `(id integer CONSTRAINT "key ${key}" PRIMARY KEY, step integer)`
 
@@ -96,7 +97,7 @@ it.skipIf(!HAS_SERVERS).each(['', 'all_tables', 'filtered'])(
     const trace: string[] = []
     onTestFailed(() => console.error(trace.join('\n')))
     let run = await read(settings)
-    // Ignore errors on stop, because rethrowing the task's failure here would hide it in a SuppressedError.
+    // Ignore errors from `stop`. It rethrows the task's failure, which would then be hidden inside a SuppressedError.
     await using _ = { [Symbol.asyncDispose]: () => run.stop().catch(() => undefined) }
     await commitUntil(run, () => run.offsets.length > 0)
     for (let step = 1; step <= ROUNDS * STEPS; step++) {

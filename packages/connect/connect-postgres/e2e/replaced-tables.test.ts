@@ -33,7 +33,8 @@ function textOf(record: SourceRecord): string {
 }
 
 /**
- * Returns the next records of the orders topic, without tombstones. Skips the connector's pause before its next search.
+ * Returns the next records of the orders topic, without tombstones. Advances the clock to skip the connector's pause
+ * before its next search for new tables.
  */
 async function take(run: SourceRun, count: number): Promise<string> {
   skipAhead(60_000)

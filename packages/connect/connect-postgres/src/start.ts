@@ -97,8 +97,8 @@ function checkSlot(config: PostgresConfig, slot: Slot | null): void {
 }
 
 /**
- * Returns the error for a slot that an interrupted start is still creating. A later attempt finds the slot either
- * complete or gone.
+ * Returns the error for a slot that the server is still creating for an earlier, interrupted start. The error is
+ * retriable, because the slot will eventually be either complete or gone.
  */
 async function stillPending({ context, sql }: StartDeps, { activePid }: Slot): Promise<Error> {
   const blockers = await describeBlockers(sql, activePid ?? 0)
@@ -108,8 +108,8 @@ async function stillPending({ context, sql }: StartDeps, { activePid }: Slot): P
 }
 
 /**
- * Returns the key columns of the tables whose Relation messages do not identify them. Keys stored in the offset
- * override the catalog, because they were valid at the offset's position.
+ * Returns the key columns of tables whose key cannot be derived from their Relation messages. Keys stored in the offset
+ * take precedence over the catalog, because they were valid at the offset's position.
  */
 async function keysAt({ publications, sql }: StartDeps, position: Position | null): Promise<string | null> {
   const keys = new StoredKeys(position?.keys ?? null)
@@ -133,8 +133,8 @@ function knownPosition(
 }
 
 /**
- * Whether the slot has advanced past an incomplete snapshot, so that changes to its rows are lost. This happens if the
- * Kafka cluster is restored to a point during the snapshot.
+ * Whether the slot has advanced past the position of an incomplete snapshot. If so, changes to the rows that the
+ * snapshot already emitted are lost. This happens if the Kafka cluster is restored to a point during the snapshot.
  */
 function hasPassedSnapshot(slot: Slot | null, offset: SourceMap | null): boolean {
   if (slot === null || offset?.['system_id'] === undefined) return false
@@ -142,8 +142,8 @@ function hasPassedSnapshot(slot: Slot | null, offset: SourceMap | null): boolean
 }
 
 /**
- * Corrects an offset from earlier releases, which was one byte past the end of a logical message and could skip a
- * commit. Such an offset is recognizable because WAL records start at multiples of 8.
+ * Corrects an offset from earlier releases, which pointed one byte past the end of a logical message and could
+ * therefore skip a commit. WAL records start at multiples of 8, so such an offset is recognized by a remainder of 1.
  */
 function atMessageEnd(position: Position, slot: Slot | null, log: Logger): Position {
   const { committed, done, identity, transaction } = position
@@ -217,8 +217,8 @@ interface FreshDeps extends StartDeps, ServerLink {
  * Starts from a new slot, which exports a snapshot at a known LSN so that streaming continues without a gap.
  *
  * If a slot already exists, a temporary slot exports the snapshot, and the existing slot is not advanced until the
- * snapshot is in the topics. Its changes are replayed after the rows, because an interrupted snapshot may have emitted
- * rows that have since been deleted.
+ * snapshot is in the topics. The existing slot's changes are then replayed, because an earlier, interrupted snapshot
+ * may have emitted rows that have since been deleted.
  */
 async function freshStart(
   deps: FreshDeps,
@@ -234,8 +234,8 @@ async function freshStart(
   const isAgain = isWanted && !publications.isNew
   const added = (await publications.own?.assignAll(sql, isAgain)) ?? []
   const keys = await keysAt(deps, last)
-  // An existing slot can replay changes from before the snapshot only if the publications are at least as old as those
-  // changes. After an interrupted start, they may be newer.
+  // An existing slot can replay its changes only if the publications already existed when those changes were made.
+  // After an interrupted start, the publications may have been created later.
   const isUsable = slot !== null && !slot.isLost
   const hasChanges = isUsable && (last?.committed ?? slot.confirmed) >= publications.since
   if (hasChanges && !isWanted)
@@ -243,7 +243,8 @@ async function freshStart(
   if (slot?.isLost === true) await sql.query('SELECT pg_drop_replication_slot($1)', [config['slot.name']])
   if (isWanted) await pause(config['snapshot.delay.ms'], { signal: context.signal })
   context.signal.throwIfAborted()
-  // Use a temporary slot if the connector does not stream. Otherwise PostgreSQL would retain WAL for it forever.
+  // Also use a temporary slot in `initial_only` mode, which never streams. PostgreSQL would retain WAL forever for a
+  // permanent slot.
   const isTemporary = isUsable || config['snapshot.mode'] === 'initial_only'
   const created = await whileWaiting(deps, () => createSlot(replication, config, isTemporary))
   const { rows } = await sql.query<{ next: string }>(
@@ -264,7 +265,8 @@ async function withoutRows(deps: FreshDeps, position: Position): Promise<Start> 
 
 interface SnapshotTopics {
   /**
-   * The serialized mapping of topics to tables for offsets during the snapshot. `after` applies once it is complete.
+   * The serialized mapping of topics to tables. Offsets carry `during` while the snapshot runs, and `after` once it is
+   * complete.
    */
   readonly during: string
   readonly after: string
@@ -273,8 +275,8 @@ interface SnapshotTopics {
 }
 
 /**
- * Maps each topic to its table, as this connection sees the catalog. `isRead` tells whether the snapshot reads a table.
- * Replaced tables that it skips are read later.
+ * Maps each topic to its table, as this connection sees the catalog. `isRead` returns whether the snapshot reads a
+ * table. If the snapshot skips a replaced table, that table is read later.
  */
 async function topicsAt(
   sql: Client,

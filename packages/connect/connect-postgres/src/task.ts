@@ -65,7 +65,10 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
   private oldTables: ReadonlySet<number> | null = null
   private overlap: Overlap = NO_OVERLAP
   private lastIdleMs = 0
-  /** The slot's LSN when the task found it in use by another consumer, or null if the task did not have to wait. */
+  /**
+   * The slot's LSN at the time the task found the slot in use by another client. Null if the task did not have to wait
+   * for the slot.
+   */
   private waitedAt: number | null = null
 
   start(context: SourceContext<PostgresConfig>): void {
@@ -131,8 +134,8 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
     if (slot === null) throw new Error(`The replication slot ${config['slot.name']} was dropped during the snapshot.`)
     if (slot !== undefined) await keepSlot(sql, config['slot.name'])
     const items = await snapshot.next(IDLE_MS)
-    // Check the slot before returning the snapshot's last records, because their offset tells a restart to stream from
-    // it.
+    // Check that the slot is intact before returning the snapshot's last records. Their offset marks the snapshot as
+    // complete, so a restarted task would rely on the slot for all later changes.
     const last = snapshot.isComplete ? await findSlot(sql, config['slot.name']) : null
     if (last?.isLost === true) throw slotLostError(config, last)
     this.context.status(snapshot.status)
@@ -190,8 +193,8 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
   }
 
   /**
-   * Connects to the slot. After a crash, the server may still hold it for the old connection, so this waits until it is
-   * free.
+   * Starts streaming from the slot. After a crash, the server may still reserve the slot for the old connection, so
+   * this waits until the slot is free.
    */
   private async startStreaming(): Promise<readonly SourceItem[]> {
     const { context, events, oldTables, overlap, partition, position, publications, warnings } = this
@@ -211,8 +214,8 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
   }
 
   /**
-   * Starts replication from the slot. Returns null if another client is using it or has advanced it. The task then
-   * prepares its start again, which detects any missing changes.
+   * Starts replication from the slot. Returns null if another client is using the slot or has advanced it. The task
+   * then repeats its startup checks, which detect any missing changes.
    */
   private async openSlot(sql: Client, { committed }: Position): Promise<Replication | null> {
     const { context, waitedAt } = this
@@ -261,8 +264,8 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
   }
 
   /**
-   * Checks on a server that has stopped replying to status updates. It is either unreachable or decoding a very large
-   * transaction.
+   * If the server has stopped replying to status updates, checks whether the replication session is still alive. A
+   * silent server is either unreachable, or busy decoding a very large transaction.
    */
   private async checkSilence(replication: Replication, sql: Client): Promise<void> {
     if (replication.silenceMs < MAX_MISSED_REPLIES * this.context.config['status.update.interval.ms']) return
@@ -297,8 +300,8 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
 }
 
 /**
- * Adds advice to a missing-publication error. Creating the publication now does not help, because PostgreSQL looks it
- * up as of each change.
+ * Adds advice to a missing-publication error. Simply creating the publication does not help, because PostgreSQL
+ * requires it to have existed when each change was made.
  */
 function withRepair(error: unknown, config: PostgresConfig): unknown {
   const isMissing =

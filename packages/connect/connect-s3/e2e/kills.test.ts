@@ -12,8 +12,8 @@ const PARTITIONS = 2
 /** The number of records per object. */
 const FLUSH_SIZE = 90
 /**
- * How many records each partition gets before each kill. These counts always leave an open object large enough for an
- * upload part.
+ * How many records each partition gets before each kill. The counts are chosen so that every kill hits an unfinished
+ * object that is large enough to have started a multipart upload.
  */
 const ROUNDS = [60, 90, 15]
 const REST = 2 * FLUSH_SIZE - 165

@@ -126,8 +126,8 @@ export function connectionProblems(config: ConnectionConfig): readonly ConfigPro
 }
 
 /**
- * Checks the bucket, and reports only definite failures. An outage may be temporary, and a denial proves nothing
- * because the connector does not need this request's permission.
+ * Checks the bucket, and reports only definite failures. An outage is ignored because it may be temporary. "Access
+ * denied" is ignored because the connector works without the permission for HeadBucket.
  */
 export async function bucketProblems(config: ConnectionConfig, signal: AbortSignal): Promise<readonly ConfigProblem[]> {
   const client = s3Client({ ...config, 's3.part.retries': 0 })

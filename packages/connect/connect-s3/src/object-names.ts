@@ -1,6 +1,6 @@
 import { crc32 } from 'node:zlib'
 
-/** The parts encoded in a sink object's name, other than its directory and format. */
+/** The information in the name of an object that the sink wrote, apart from the directory and the format. */
 export interface ObjectName {
   readonly topic: string
   readonly partition: number
@@ -37,8 +37,8 @@ export function namePrefix({ topic, partition }: Pick<ObjectName, 'topic' | 'par
 }
 
 /**
- * Returns an object name without its extension, such as `orders+0+0000000010`. The value, key and header objects of the
- * same records share it.
+ * Returns an object name without its extension, such as `orders+0+0000000010`. The objects with the values, keys and
+ * headers of the same records differ only in their extensions.
  */
 export function objectName(
   { offset, mark, ...name }: ObjectName,

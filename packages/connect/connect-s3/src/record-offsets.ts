@@ -31,7 +31,10 @@ export class RecordOffsets {
   }
 }
 
-/** Iterates over the offsets of the records of an object. Offsets that the text does not cover are consecutive. */
+/**
+ * Iterates over the record offsets that `RecordOffsets` stored for an object. After the last stored range, offsets are
+ * assumed to be consecutive.
+ */
 export class OffsetReader {
   private readonly steps: number[]
   private at = 0

@@ -1,5 +1,5 @@
-// Role credentials expire, and sometimes cannot be renewed at once. That must not be mistaken for missing or unreadable
-// objects.
+// Tests role credentials that expire and cannot be renewed at once. The resulting errors must not be mistaken for
+// missing or unreadable objects.
 import { runSink, runSource } from '@millrace/connect'
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
 import { s3Sink, s3Source } from '../src/index.ts'

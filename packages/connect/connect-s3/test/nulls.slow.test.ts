@@ -1,5 +1,5 @@
-// A nullable column with a DEFAULT becomes an optional field with a default. An explicit null must stay distinct from
-// that default.
+// Tests that an explicit null is not replaced with the field's default. The case arises because a nullable column with
+// a DEFAULT becomes an optional field with a default.
 import { type Properties, runSink, runSource, type Schema } from '@millrace/connect'
 import { describe, expect, it } from 'vitest'
 import { s3Sink, s3Source } from '../src/index.ts'

@@ -1,5 +1,5 @@
-// After an unclean leader election, the worker resumes at the truncation point, so new records reuse offsets that the
-// sink has already seen.
+// Tests new records that reuse offsets the sink has already seen. This happens after an unclean leader election, when
+// the worker resumes at the point where the log was truncated.
 import { runSink } from '@millrace/connect'
 import { expect, it } from 'vitest'
 import { s3Sink } from '../src/index.ts'

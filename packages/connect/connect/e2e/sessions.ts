@@ -1,9 +1,6 @@
 import type { TestCluster } from '@millrace/testing'
 
-/**
- * Removes all members of all groups, so that the successor of a killed worker need not wait until its sessions have
- * expired.
- */
+/** Removes all members from all groups, so that a new worker need not wait for a killed worker's sessions to expire. */
 export async function endSessions({ client }: Pick<TestCluster, 'client'>): Promise<void> {
   const { groups } = client.admin
   // Ignore errors: removing a member fails if its session has just expired.

@@ -30,9 +30,9 @@ type Logins = Readonly<Record<ClientRole, Login>>
 const PRINCIPAL_KEY = /^\w+\.override\.(security\.protocol|sasl\.jaas\.config|sasl\.mechanism)$/
 
 /**
- * The clients of a worker and of its connectors. The security settings of a connector's client are the worker's,
- * overridden by `producer.…` of the worker, and then by `producer.override.…` of the connector; likewise for `consumer`
- * and `admin`.
+ * The clients of a worker and of its connectors. A connector's producer starts with the worker's security settings. The
+ * worker's `producer.…` settings override those, and the connector's `producer.override.…` settings override both. The
+ * same applies to `consumer` and `admin`.
  */
 export class Connections {
   /** The worker's own client, for its group and the internal topics. */
@@ -112,8 +112,8 @@ export class Connections {
   }
 
   /**
-   * Resolves the login for each client role. A role without settings of its own inherits from the connector's main
-   * client, so that one override is enough.
+   * Resolves the login for each client role. A role without its own settings uses the login of the connector's main
+   * client: the producer of a source, or the consumer of a sink. So users need to override only that one login.
    */
   private async connectorLogins(main: ClientRole, properties: Properties): Promise<Logins> {
     const overridden = (role: ClientRole) => overriddenLogin(this.logins[role], properties, `${role}.override.`)

@@ -41,8 +41,8 @@ interface ConnectorClass<Keys extends ConfigKeys> {
    */
   hasKey?(key: string): boolean
   /**
-   * Checks what cannot be validated key by key, for example that the database responds. Called by the REST API's
-   * validation, and by the worker before the start.
+   * Runs the checks that go beyond individual settings, such as whether the database responds. Called when the REST API
+   * validates a configuration, and before the worker starts the connector.
    */
   validate?(
     config: ConfigOf<Keys>,
@@ -133,13 +133,13 @@ export type FailureMode = 'fail' | 'warn' | 'ignore'
 
 export interface SourceContext<Config> extends TaskContext<Config> {
   /**
-   * Reports input that cannot be converted to a record. If the error settings allow skipping it, it is counted and the
-   * task continues. Otherwise this throws, and `poll` must let the error propagate.
+   * Reports input that cannot be converted to a record. If the error settings allow skipping the input, the failure is
+   * counted and the task continues. Otherwise this method throws, and `poll` must let the error propagate.
    */
   reject(position: SourcePosition, error: unknown, mode?: FailureMode | null): void
   /**
-   * The last committed offset of a source partition; null if there is none. It is never older than what `committed` has
-   * reported to the task.
+   * Returns the last committed offset of a source partition, or null if there is none. The result is never older than
+   * the offsets that the worker has passed to the task's `committed` method.
    */
   offset(partition: SourceMap): Promise<SourceMap | null>
   /** Returns all committed offsets of the connector. Recent commits from other workers may not be visible yet. */
@@ -147,24 +147,27 @@ export interface SourceContext<Config> extends TaskContext<Config> {
 }
 
 /**
- * Reads from a system. Its methods are never called concurrently, except `committed`, which may be called while `poll`
- * waits.
+ * A task that reads from an external system. Its methods are never called concurrently, except `committed`, which may
+ * be called while `poll` waits.
  *
- * When a method throws an error whose `retriable` is true, it is retried with backoff. Any other error fails the task:
- * the worker stops it and starts a new one after a backoff, from the last committed offsets.
+ * If a method throws an error with `retriable: true`, the call is retried with backoff. Any other error fails the task.
+ * The worker then stops the task and, after a backoff, starts a new task from the last committed offsets.
  */
 export interface SourceTask<Config> {
   /** Called once before the first `poll`. Connect to the source here, and ask `context.offset` where to resume. */
   start?(context: SourceContext<Config>): Promise<void> | void
   /**
-   * Returns the next records in order, and waits while there are none. A {@link SourcePosition} among them moves the
-   * offset without a record, and a {@link SourceRemoval} deletes it. After an empty array the worker polls again. It
-   * does not poll while too much is in flight.
+   * Returns the next records in order, waiting if there are none yet. The result may also contain a
+   * {@link SourcePosition}, which moves an offset without writing a record, or a {@link SourceRemoval}, which deletes
+   * an offset.
+   *
+   * If the result is empty, the worker polls again. The worker pauses polling while too many records are still being
+   * written.
    */
   poll(): Promise<readonly (SourceRecord | SourcePosition | SourceRemoval)[]>
   /**
-   * Called when the records up to these positions are written and their offsets committed. The source may now discard
-   * them.
+   * Called when the records up to these positions are written and their offsets are committed. The source system may
+   * now discard the data up to these positions.
    */
   committed?(positions: readonly SourcePosition[]): Promise<void> | void
   /** Called once at the end, even if `start` has failed. */
@@ -196,8 +199,8 @@ export interface TopicDescription {
 export interface PartitionOrigin {
   readonly id: string
   /**
-   * The offset after the last copied record, or infinity until the mirror topic is promoted. After a failover, the
-   * origin may have had different records beyond this offset.
+   * The offset after the last copied record, or infinity while the mirror topic has not been promoted. After a
+   * failover, the original topic and the copy may have different records from this offset onward.
    */
   readonly endOffset: number
 }
@@ -217,11 +220,11 @@ export interface SinkContext<Config> extends TaskContext<Config> {
   /** The current ID and partition count of a topic. A new ID means that the topic was deleted and recreated. */
   topic(name: string): Promise<TopicDescription>
   /**
-   * Returns where a migrated partition was copied from. Null if it was not migrated, or if the end of the copied
-   * records is unknown.
+   * Returns where a migrated partition was copied from. Returns null if the partition was not migrated, or if the end
+   * of the copied records is unknown.
    *
-   * This needs `DescribeConfigs` on the topic, so call it only after finding a different topic ID in the target system.
-   * Without that ACL, it warns and resolves with null.
+   * This needs the `DescribeConfigs` permission on the topic, so call it only if the topic ID stored in the target
+   * system differs from the current ID. Without that permission, the method logs a warning and resolves with null.
    */
   origin(partition: TopicPartition): Promise<PartitionOrigin | null>
   /**
@@ -239,24 +242,24 @@ export interface SinkContext<Config> extends TaskContext<Config> {
 
 export interface SinkClosing {
   /**
-   * Whether the task was removed from the group, for example after a process pause. If so, another task may own its
-   * partitions, and the returned offsets are not committed.
+   * Whether the task was removed from the group, for example after a process pause. If so, another task may already own
+   * the partitions, and the offsets that `close` returns are not committed.
    */
   readonly isLate: boolean
   /**
-   * Whether the topic was deleted and recreated. Its records are not redelivered, so anything not stored now is lost.
-   * The returned offsets are not committed, and `open` is called for the new topic's partition, which starts at its
-   * first offset.
+   * Whether the topic was deleted and recreated. The old topic's records are not redelivered, so anything not stored
+   * now is lost. The offsets that `close` returns are not committed. The worker then calls `open` for the new topic's
+   * partition, and reads that partition from the beginning.
    */
   readonly isDeleted?: boolean
 }
 
 /**
- * Writes to a system. Its methods are never called concurrently.
+ * A task that writes to an external system. Its methods are never called concurrently.
  *
- * When `put` throws an error whose `retriable` is true, it is retried with the same records after a backoff, or as soon
- * as offsets are committed. Any other error fails the task: the worker stops it and starts a new one after a backoff,
- * from the last committed offsets.
+ * If `put` throws an error with `retriable: true`, the call is retried with the same records after a backoff, or as
+ * soon as offsets are committed. Any other error fails the task. The worker then stops the task and, after a backoff,
+ * starts a new task from the last committed offsets.
  */
 export interface SinkTask<Config> {
   /** Called once before the other methods, with the task's settings. Connect to the target system here. */

@@ -1,5 +1,5 @@
-// A missing ACL is not the fault of a record or a task. Denials are reported to the operator, and the denied operation
-// is retried until the ACL is granted.
+// Handles authorization errors (denials). A missing ACL is not the fault of a record or a task, so the denial is
+// reported to the operator, and the operation is retried until the ACL is granted.
 import { isRetriable, type Logger } from '@millrace/base'
 import { isAccessError } from '@millrace/client'
 
@@ -14,16 +14,16 @@ const EXPIRY_MS = 5 * DENIED_RETRY_MS
 const LOG_INTERVAL_MS = 60_000
 
 /**
- * Whether a step may be retried without failing the task. The registry client marks 401 and 403 as retriable, but they
- * must fail the task so that they appear in its status.
+ * Whether a step may be retried without failing the task. The registry client marks HTTP 401 and 403 as retriable, but
+ * these errors must fail the task, so that they appear in the task's status.
  */
 export function isTransient(error: unknown): boolean {
   return isRetriable(error) && !isAccessError(error)
 }
 
 /**
- * Tracks authorization errors for the worker's own group and internal topics. They are kept in memory, because the
- * status topic may itself be denied.
+ * Tracks authorization errors for the worker's own group and internal topics. The errors are kept in memory, because
+ * the worker may not be allowed to write to the status topic either.
  */
 export class WorkerDenials {
   private readonly log: Logger
@@ -53,8 +53,8 @@ export class WorkerDenials {
   }
 
   /**
-   * Runs a write. If it is denied, it is retried in the background until a newer write of the same key replaces it.
-   * Rejects with any other error.
+   * Runs a write. After an authorization error, the write is retried in the background until it succeeds or a newer
+   * write has the same key. Any other error rejects the promise.
    */
   async write(key: string, write: () => Promise<void>): Promise<void> {
     this.writes.set(key, write)

@@ -19,7 +19,7 @@ export class Plugins {
   private readonly own: readonly Connector[]
   private readonly findsPackages: boolean
   private installed: ReadonlyMap<string, string> | null = null
-  /** The connectors of each package that was loaded, by its specifier. */
+  /** The connectors in each loaded package, keyed by the package's import specifier. */
   private readonly loaded = new Map<string, Promise<readonly Connector[]>>()
 
   /**
@@ -34,8 +34,8 @@ export class Plugins {
   }
 
   /**
-   * Finds a connector by name, or returns null. Packages are loaded one at a time until it is found, because each costs
-   * memory.
+   * Finds a connector by name, or returns null. Every loaded package costs memory, so packages are loaded one at a
+   * time, and only until the connector is found.
    */
   async find(name: string): Promise<Connector | null> {
     const isNamed = (candidate: Connector): boolean => connectorNames(candidate).includes(name)
@@ -85,7 +85,10 @@ export function connectorNames({ name, aliases = [] }: Connector): readonly stri
   return [name, ...aliases]
 }
 
-/** The Java class that a connector is compatible with, or its own name. */
+/**
+ * Returns the name of the Java class that a connector is compatible with. If there is no such class, returns the
+ * connector's own name.
+ */
 export function connectorClassName(connector: Connector): string {
   return connectorNames(connector).find((name) => name.includes('.')) ?? connector.name
 }
@@ -100,8 +103,9 @@ function toSpecifier(path: string): string {
 }
 
 /**
- * Returns the packages' entry files, likeliest first. A package is likely if its name occurs in the connector's, as
- * with `connect-mysql` and `io.debezium.connector.mysql.…`.
+ * Returns the packages' entry files, starting with the packages most likely to contain the connector. A package is
+ * likely if the end of its name occurs in the connector's name, as with `connect-mysql` and
+ * `io.debezium.connector.mysql.…`.
  */
 function sortByLikelihood(packages: ReadonlyMap<string, string>, connector: string): readonly string[] {
   const isLikely = (name: string): boolean => connector.toLowerCase().includes(name.replace(/^.*connect-/, ''))

@@ -18,8 +18,8 @@ export function isNull({ value }: Data): boolean {
 }
 
 /**
- * Whether a record deletes its key: its value is null, with or without a schema. Every converter writes it as a null
- * value.
+ * Whether a record deletes its key, meaning that the record's value is null, with or without a schema. Every converter
+ * writes such a record with a null value.
  */
 export function isTombstone(record: { readonly value: Data }): boolean {
   return isNull(record.value)
@@ -36,8 +36,8 @@ export interface Header extends Data {
 }
 
 /**
- * A JSON object that identifies a source partition, such as a table, or an offset in it. The order of its fields makes
- * no difference.
+ * A JSON object that identifies either a source partition, such as a table, or an offset within that partition. The
+ * order of the fields does not matter.
  */
 export type SourceMap = Readonly<Record<string, string | number | bigint | boolean | null>>
 
@@ -79,8 +79,8 @@ export interface SourceRecord extends SourcePosition {
   /** The time of the record, in milliseconds since 1970. Default: the time of the write. */
   readonly timestamp?: number
   /**
-   * The location that the record was read from. Set it if a sink may also write there: it becomes the
-   * {@link COPIED_FROM} header, which lets that sink skip records it has already stored.
+   * The location that the record was read from, which becomes the {@link COPIED_FROM} header. Set it if a sink may
+   * write to the same location. The header lets that sink skip records that it has already stored.
    */
   readonly copiedFrom?: string
 }
@@ -93,7 +93,10 @@ export interface TopicPartition {
 
 /** A consumed record, as a sink connector receives it. */
 export interface SinkRecord {
-  /** The topic after the transformations of the connector. It determines the table, index or file. */
+  /**
+   * The topic name after the connector's transformations have been applied. Use it to choose the target table, index or
+   * file.
+   */
   readonly topic: string
   readonly partition: number
   readonly offset: number
@@ -102,8 +105,8 @@ export interface SinkRecord {
   readonly value: Data
   readonly headers: readonly Header[]
   /**
-   * Where the record was read. Use it for offsets, because transformations do not change it. Records of one partition
-   * share the object, so that it can be the key of a `Map`.
+   * The topic and partition that the record was read from. Use this for offsets, because transformations never change
+   * it. All records of a partition share the same object, so it works as a `Map` key.
    */
   readonly source: TopicPartition
 }
@@ -113,14 +116,17 @@ export interface SinkOffset extends TopicPartition {
   readonly offset: number
 }
 
-/** Debezium's placeholder for a large value that the database did not send, because the change did not touch it. */
+/**
+ * Debezium's placeholder for a large column value that the database did not send, because the update left that column
+ * unchanged.
+ */
 const TEXT = '__debezium_unavailable_value'
 const isDefaultPlaceholder = placeholderTest(TEXT)
 
 /**
- * Whether a value is Debezium's "unavailable" placeholder, so that a sink must leave the column unchanged. For types
- * that cannot hold the placeholder directly, it is embedded in a field, list or map, or encoded as an array of bytes or
- * bits.
+ * Whether a value is Debezium's "unavailable" placeholder, in which case a sink must leave the column unchanged. This
+ * also recognizes the placeholder inside a field, list or map, or encoded as an array of bytes or bits. Those forms are
+ * used for column types that cannot hold the text itself.
  */
 export function isUnavailable(value: unknown): boolean {
   return isDefaultPlaceholder(value)

@@ -2,8 +2,8 @@ import { ErrorCode } from '@millrace/base'
 import { type Admin, AuthorizationError, KafkaError, type NewTopic } from '@millrace/client'
 
 /**
- * Creates a topic unless it exists. Resolves with its existing partition count, or null if it is new. If the user may
- * not describe the topic, this rejects rather than treating it as missing.
+ * Creates a topic unless it exists. Resolves with the partition count of an existing topic, or null for a new topic.
+ * Rejects if the user may not describe the topic, instead of treating the topic as missing.
  */
 export async function ensureTopic(admin: Admin, topic: NewTopic): Promise<number | null> {
   try {
@@ -40,8 +40,8 @@ export async function denialFor(admin: Admin, topic: string, signal?: AbortSigna
 export async function isWriteDenied(admin: Admin, topic: string, signal: AbortSignal): Promise<boolean> {
   try {
     const operations = await admin.authorizedTopicOperations(topic, { signal })
-    // The request succeeded, so the user has `describe`. A list without it means that the broker does not report
-    // authorized operations.
+    // The request succeeded, so the user must have `describe`. If the list lacks even that operation, the broker does
+    // not report authorized operations, and a missing `write` proves nothing.
     return operations !== null && operations.includes('describe') && !operations.includes('write')
   } catch (error) {
     return error instanceof AuthorizationError

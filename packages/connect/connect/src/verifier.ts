@@ -1,8 +1,8 @@
 import type { Data, SinkRecord, SourceRecord } from './record.ts'
 
 /**
- * A check that the worker polls. It returns what is still pending, such as `the connector is at 0/16B3748`, or null
- * when the wait is over.
+ * A condition that the worker polls until it holds. The function returns null once the condition holds. Until then, it
+ * returns a description of the current state, such as `the connector is at 0/16B3748`.
  */
 export type Wait = () => Promise<string | null>
 
@@ -16,13 +16,16 @@ export interface SourceVerifier {
   /** Returns a wait that ends when all changes now in the database's log are visible to queries. */
   visibility(): Promise<Wait>
   /**
-   * Returns a wait that ends when the committed offsets cover all currently visible changes, and no snapshot is in
-   * progress.
+   * Returns a {@link Wait} that ends when the committed offsets cover all changes that are visible now, and no snapshot
+   * is in progress.
    */
   delivery(): Promise<Wait>
   /** The reason why the connector cannot repair its topics, or null if it can. */
   readonly repairProblem: string | null
-  /** The placeholder for a value that a change has not touched, if it is not `__debezium_unavailable_value`. */
+  /**
+   * The text that change records contain in place of an unchanged value that the database did not send. Default:
+   * `__debezium_unavailable_value`.
+   */
   readonly placeholder?: string
   /** Normalizes a JSON value whose text differs between the log and queries. */
   readonly comparedJson?: (text: string) => string
@@ -75,8 +78,8 @@ export interface ComparedColumn {
   /** The column's type, or null if it is unknown. Values of different types cannot be compared. */
   readonly type: string | null
   /**
-   * For a table's column, returns a reason why two differing values may still be equivalent, or null if they really
-   * differ.
+   * Called if a column's value differs between the topic and the table. Returns a reason why the difference may be
+   * harmless, or null if it is real. Used only on the table's columns.
    */
   readonly doubt?: (inTopic: string | null, inTable: string | null) => string | null
 }

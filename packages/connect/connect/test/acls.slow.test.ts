@@ -90,7 +90,8 @@ class Pipeline implements AsyncDisposable {
   async feed(subjectTopic = `in${this.id}`): Promise<void> {
     const value = String(++this.numbers.available)
     const { admin } = schemaRegistry({ url: cluster.registry, connection: cluster.connection })
-    // Give each subject a distinct schema, because a user may read a schema through any subject that has it.
+    // Give each subject a distinct schema. A user may read a schema through any subject that contains it, so a shared
+    // schema would hide a missing ACL.
     const schema = JSON.stringify({ type: 'string', 'connect.doc': subjectTopic })
     const header = Buffer.alloc(6)
     header.writeInt32BE(await admin.register(`${subjectTopic}-value`, { schema }), 1)
@@ -133,8 +134,8 @@ class Pipeline implements AsyncDisposable {
         'group.id': `workers${this.id}`,
         'offset.storage.partitions': '1',
         'status.storage.partitions': '1',
-        // Use a short session: a member that is denied its group cannot leave it, so its successor must wait for the
-        // timeout.
+        // Use a short session timeout. A member that loses access to its group cannot even leave the group, so its
+        // successor must wait for the old session to expire.
         'session.timeout.ms': '10000',
         'metadata.max.age.ms': '1000',
         'schema.registry.url': cluster.registry,
@@ -183,7 +184,10 @@ async function revoke(acl: Acl): Promise<void> {
   await cluster.addApplication({ kind: 'producer', user: 'barrier', topics: ['barrier'] })
 }
 
-/** The ACLs to revoke, one per test. For setups after the first, only the ACLs that they use differently are listed. */
+/**
+ * The ACLs to revoke, one per test. The first setup tests all its ACLs. The other setups test only the ACLs that they
+ * use differently from the first.
+ */
 const CASES = SETUPS.flatMap((setup) =>
   applications(setup, '')
     .flatMap(aclsFor)

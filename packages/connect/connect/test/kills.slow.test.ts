@@ -23,7 +23,6 @@ afterAll(async () => {
   rmSync(directory, { recursive: true })
 })
 
-/** Starts a worker as a process, and resolves when it is ready. */
 function startProcess(properties: Readonly<Record<string, string>>): Promise<WorkerProcess> {
   return startWorkerProcess(cluster, properties, (child) => children.add(child))
 }

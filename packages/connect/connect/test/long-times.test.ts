@@ -1,5 +1,5 @@
-// Users configure a year, or Java's maximum value, to mean "never". A Node timer with such a delay would fire
-// immediately.
+// Tests very long delays. Users configure a year, or Java's maximum value, to mean "never", but a Node timer with such
+// a delay fires immediately.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type TestCluster, text } from '@millrace/testing'
 import { afterAll, beforeAll, expect, it } from 'vitest'

@@ -1,5 +1,5 @@
-// Tests work in progress when a worker loses its tasks or its leadership. Pauses are simulated by advancing the wall
-// clock. `process-pause.slow.test.ts` pauses real processes.
+// Tests what happens to unfinished work when a worker loses its tasks or its leadership. These tests simulate a process
+// pause by advancing the wall clock, whereas `process-pause.slow.test.ts` pauses real processes.
 import { setImmediate as turn, setTimeout as sleep } from 'node:timers/promises'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import type { SinkClosing, SinkContext, SourceConnector } from '../src/connector.ts'
@@ -52,7 +52,8 @@ it('a source that has lost its task does not write the offsets that it could not
   items.push({ topic: 'values', value: NOTHING, sourcePartition: {}, sourceOffset: { id: 1 } })
   await expect.poll(() => writes.mock.calls.length).toBeGreaterThan(0)
   simulatePause()
-  // Restart the task, so that it checks its lease before the next heartbeat response arrives.
+  // Restart the task. This makes the worker notice that its group membership may have expired, before the next
+  // heartbeat response can confirm it.
   lost?.restart()
   await expect.poll(() => worker.assignments.runner('list', 0) === lost).toBe(false)
   await cluster.start(3)

@@ -22,7 +22,7 @@ const OFFSET = { ts_usec: 1_766_563_200_000_001, id: 9_007_199_254_740_993n, tex
 
 const found: (SourceMap | null)[] = []
 
-/** A source that writes one record, and records the offset that it would resume from. */
+/** A source that emits one record. At each start, it adds its stored offset to `found`. */
 const places: SourceConnector = {
   kind: 'source',
   name: 'places',

@@ -6,8 +6,8 @@ import { VISIT_INTERVAL_MS } from '../src/worker/paused-sink.ts'
 import { ask, create, startCluster, startTestWorker } from './workers.ts'
 
 /**
- * Intercepts a paused sink's waits between joins of its group. Each wait adds a function to the returned list, and
- * calling it ends the wait.
+ * Lets a test end the waits between a paused sink's periodic joins of its group. For each wait, a function is added to
+ * the returned list. Calling that function ends the wait.
  */
 function interceptWaits(intervalMs: number): (() => void)[] {
   const waits: (() => void)[] = []

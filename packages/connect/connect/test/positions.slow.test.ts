@@ -1,5 +1,5 @@
-// Tests that a source's offset advances only after its records are written, and only the task that owns the source
-// advances it.
+// Tests that a source's offset advances only after its records are written, and that only the task that currently owns
+// the source can advance the offset.
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'

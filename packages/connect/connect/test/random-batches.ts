@@ -10,7 +10,10 @@ export function batchSeeds(count: number): readonly number[] {
   return Array.from({ length: count * inject('depth') }, (_, at) => first + at)
 }
 
-/** Delivers the records in random batches to tasks that crash at random, and resume at the committed offsets. */
+/**
+ * Delivers the records in random batches to a series of sink tasks. Tasks crash at random, and each new task resumes at
+ * the committed offsets.
+ */
 export async function putInRandomBatches(
   records: readonly RecordToPut[],
   draw: Draw,

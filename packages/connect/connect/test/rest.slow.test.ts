@@ -27,7 +27,10 @@ const recorded = readFileSync(new URL('golden/worker.json', import.meta.url), 'u
 const directory = mkdtempSync(join(tmpdir(), 'connect-rest-'))
 const { answers, topics } = JSON.parse(recorded.replaceAll('/folder', directory)) as Recorded
 
-/** The requests whose responses differ, each with the reason. "It" refers to Kafka Connect. */
+/**
+ * The requests to which Kafka Connect responds differently from Millrace, each with the reason. In the reasons, "it" is
+ * Kafka Connect.
+ */
 const DIFFERENT: Readonly<Record<string, string>> = {
   'GET /connectors/none/tasks-config': 'It no longer has this request.',
   'GET /connectors/source/tasks-config': 'It no longer has this request.',

@@ -3,7 +3,10 @@ import { expect, it } from 'vitest'
 import type { SinkConnector, SinkTask } from '../src/connector.ts'
 import { runSink } from '../src/harness/run-sink.ts'
 
-/** A task that can buffer only one record until its offset is committed. */
+/**
+ * A task with room for only one record. It accepts the next record only after the previous record's offset is
+ * committed.
+ */
 class SmallTask implements SinkTask<object> {
   private next = 0
   private committedUpTo = 0

@@ -52,7 +52,7 @@ export function workerProperties(
   }
 }
 
-/** A test cluster, or only addresses, such as those of a proxy. */
+/** What a test worker connects to: a test cluster, or just bootstrap addresses, such as those of a proxy. */
 type Target = Pick<TestCluster, 'bootstrap'> & Partial<Pick<TestCluster, 'addApplication'>>
 
 /**

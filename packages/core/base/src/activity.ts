@@ -28,7 +28,10 @@ export interface ClientActivity extends ClientName {
   readonly throttledMs: number
 }
 
-/** A quota that has throttled clients. A null user or client ID means that the quota is shared by all of them. */
+/**
+ * A quota that has throttled clients. If `user` is null, all users share the quota. If `clientId` is null, all client
+ * IDs share it.
+ */
 export interface ExceededQuota {
   readonly quota: string
   readonly user: string | null

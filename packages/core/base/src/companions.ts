@@ -11,7 +11,7 @@ const PROGRESS_SUFFIX = '.sent-back'
 /** The name prefix of a group's retry topic, which holds its delayed retries. The group's name follows the prefix. */
 export const RETRY_PREFIX = '__retry.'
 
-/** The topic in which records wait until they are due in `target`. */
+/** Returns the name of the topic in which records scheduled for `target` wait until they are due. */
 export function scheduleTopic(target: string): string {
   return SCHEDULE_PREFIX + target
 }
@@ -50,8 +50,8 @@ export function ownerOf(topic: string): string | null {
 }
 
 /**
- * Returns the name that a companion gets when its owner topic is copied under the new name `owner`. If the topic is not
- * a companion, returns `owner`.
+ * Returns the new name of a companion topic when the topic that it belongs to is copied under the name `owner`. If
+ * `companion` is not a companion topic, returns `owner`.
  */
 export function companionFor(companion: string, owner: string): string {
   return companionsOf(owner)[companionsOf(ownerOf(companion) ?? companion).indexOf(companion)] ?? owner
@@ -65,14 +65,17 @@ export function deletedWith(topic: string): readonly string[] {
   return [scheduleTopic(topic)]
 }
 
-/** Returns the companions that hold a topic's records. They inherit the topic's ACLs, durability and size limit. */
+/**
+ * Returns the companion topics that hold a topic's scheduled and undeliverable records. These companions inherit the
+ * topic's ACLs, durability settings and record size limit.
+ */
 export function inheritingCompanions(topic: string): readonly string[] {
   return [scheduleTopic(topic), undeliverableTopic(topic)]
 }
 
 /**
- * Returns the topic whose ACLs apply. That is the owner for schedule and undeliverable topics, and otherwise the topic
- * itself.
+ * Returns the topic whose ACLs govern access to the given topic. For a schedule topic or undeliverable topic, this is
+ * the topic that it belongs to. Every other topic uses its own ACLs.
  */
 export function authorizingTopic(topic: string): string {
   const hasDeadLetters = topic.startsWith(UNDELIVERABLE_PREFIX) && progressSource(topic) === null
@@ -94,7 +97,7 @@ export function isDeliveryTopic(topic: string): boolean {
 
 /**
  * Whether a topic is subject to Kafka's rule that names must not differ only in "." and "_". Retry topics and their
- * companions are exempt, because `a.b` and `a_b` are distinct groups.
+ * companions are exempt, because they are named after groups, and groups called `a.b` and `a_b` may both exist.
  */
 export function mayCollide(topic: string): boolean {
   return !isRetryTopic(ownerOf(topic) ?? topic)
@@ -112,7 +115,7 @@ export function isListedAsInternal(topic: string): boolean {
   return isInternalTopic(topic) || isUnlisted(topic)
 }
 
-/** Why records cannot be scheduled for a topic; null if they can. */
+/** Returns the reason why records cannot be scheduled for a topic, or null if they can. */
 export function scheduleTargetProblem(target: string): string | null {
   if (isInternalTopic(target) || authorizingTopic(target) !== target) return 'it is an internal topic'
   if (topicNameProblem(target) !== null) return topicNameProblem(target)
@@ -131,7 +134,10 @@ export interface OwnerSettings {
   readonly minInSync?: string | undefined
 }
 
-/** Returns the settings without which a companion would lose records. The controller refuses to change them. */
+/**
+ * Returns the settings that a companion topic must have in order not to lose records. The controller refuses to change
+ * these settings.
+ */
 export function fixedConfigs(topic: string): Readonly<Record<string, string>> {
   // A schedule topic must be compacted, because retention would delete waiting records. A retry topic must not be,
   // because compaction would keep only the last retry of each key.
@@ -140,8 +146,8 @@ export function fixedConfigs(topic: string): Readonly<Record<string, string>> {
 }
 
 /**
- * Whether a topic must have exactly one partition. This applies to schedule topics, where a cancellation must follow
- * its record in the same log.
+ * Whether a topic must have exactly one partition. Schedule topics must, because a cancellation has to be in the same
+ * log as the record that it cancels.
  */
 export function hasOnePartition(topic: string): boolean {
   return scheduleTarget(topic) !== null
@@ -162,8 +168,8 @@ export function companionConfigs(
 }
 
 /**
- * Returns a companion's settings after its owner's have changed. Size limits never shrink, because the companion may
- * still hold large records.
+ * Returns a companion topic's new settings after the settings of its owner topic have changed. Size limits never
+ * shrink, because the companion may still hold large records.
  */
 export function inheritConfigs(
   companion: string,
@@ -192,11 +198,11 @@ export function scheduleTopicConfigs(maxMessageBytes: number): Record<string, st
   return {
     'cleanup.policy': 'compact',
     'message.timestamp.type': 'CreateTime',
-    // Roll segments often, so that delivered records are compacted away soon. A scheduler reads the whole log at
-    // startup.
+    // Roll segments often, so that delivered records are compacted away soon. The log should stay short because a
+    // scheduler reads all of it at startup.
     'segment.bytes': String(Math.min(Math.max(64 << 20, 2 * maxMessageBytes), 2 ** 31 - 1)),
     'segment.ms': '3600000',
-    // Keep tombstones for a day. A mirror or scheduler that is disconnected for longer would miss them.
+    // Keep tombstones for a day, so that a mirror or scheduler can be disconnected for that long without missing any.
     'delete.retention.ms': '86400000',
     'max.message.bytes': String(Math.min(Math.max(1 << 20, maxMessageBytes) + OVERHEAD_BYTES, 2 ** 31 - 1)),
   }

@@ -2,10 +2,11 @@
 export const OFFSETS_TOPIC = '__consumer_offsets'
 
 /**
- * The leader epoch that marks the first commit of an offset mirrored from another cluster. Each later mirrored commit
- * lowers the epoch by one, and can replace only its predecessor.
+ * Group offsets that are mirrored from another cluster are marked with special leader epochs. The first mirrored commit
+ * uses this value, and each later one uses the previous epoch minus one. A mirrored commit can replace only the commit
+ * directly before it in this sequence.
  *
- * Clients that fetch the offset see the epoch -1, unless they send this number as their member epoch.
+ * OffsetFetch reports these epochs as -1, unless the client sends this constant as its member epoch.
  */
 export const MIRRORED_OFFSET_EPOCH = -1000
 
@@ -33,8 +34,8 @@ export const CHANGES_TOPIC = '__changes'
 export const SCHEMAS_TOPIC = '_schemas'
 
 /**
- * The feature name under which clients see the metadata level. It is not `metadata.version`, because Kafka's tools
- * would interpret that as a Kafka release.
+ * The feature name under which clients see the metadata level. The name `metadata.version` is avoided, because Kafka's
+ * tools would interpret the level as a Kafka release.
  */
 export const METADATA_LEVEL_FEATURE = 'millrace.version'
 
@@ -43,7 +44,7 @@ export function isInternalTopic(name: string): boolean {
   return INTERNAL_TOPICS.has(name) || name === CHANGES_TOPIC
 }
 
-/** What is wrong with a topic name; null if it is valid. The rules are Kafka's. */
+/** Returns the reason why a topic name is invalid under Kafka's rules, or null if it is valid. */
 export function topicNameProblem(name: string): string | null {
   if (name.length === 0) return 'a topic name must not be empty'
   if (name === '.' || name === '..') return `a topic must not be named "${name}"`
@@ -65,8 +66,8 @@ export const NODE_USER = '(node)'
 export const CLIENT_SOFTWARE = 'millrace-ts'
 
 /**
- * Returns advice for a missing topic that clients use. It mentions undeleting, because a recreated topic would lack the
- * records and offsets.
+ * Returns advice for the case that clients use a topic that does not exist. The advice mentions undeleting, because
+ * simply recreating a deleted topic would not bring back its records and offsets.
  */
 export function missingTopicFix(name: string): string {
   return `Create the topic first if it is new. If it was deleted by mistake, bring it back instead: millrace topic undelete ${name}`

@@ -1,11 +1,12 @@
-/** A broker as the planner sees it. A broker without a rack is treated as being alone in its rack. */
+/** A broker's ID and rack. The planner treats each broker without a rack as a separate rack. */
 export interface RackedBroker {
   readonly id: number
   readonly rack: string | null
 }
 
 /**
- * Breaks ties between brokers that are equally good for rack spread. Negative if `a` should get a replica before `b`.
+ * A comparator that breaks ties between brokers that would spread a partition across racks equally well. It returns a
+ * negative number if `a` should get the replica rather than `b`.
  */
 export type BrokerOrder<B> = (a: B, b: B) => number
 
@@ -49,8 +50,8 @@ export class ReplicaPlanner<B extends RackedBroker = RackedBroker> {
   }
 
   /**
-   * Returns the best broker for a replica that moves off `from`, or for an additional replica. Returns null if every
-   * open broker already has one.
+   * Returns the best broker for a replica that moves off the broker `from`, or for an additional replica if `from` is
+   * omitted. Returns null if every broker that accepts new replicas already has a replica of this partition.
    */
   target(replicas: Replicas, order: BrokerOrder<B>, from = -1): B | null {
     let best: B | null = null
@@ -70,8 +71,8 @@ export class ReplicaPlanner<B extends RackedBroker = RackedBroker> {
   }
 
   /**
-   * Replaces each broker in `leaving` with another, at the same position in the list. Returns null if there are too few
-   * brokers. The leaving brokers must not be open for new replicas.
+   * Returns the replica list with each broker in `leaving` replaced by a new broker at the same position. Returns null
+   * if there are too few brokers. The planner must have been told that the leaving brokers accept no new replicas.
    */
   replace(replicas: Replicas, leaving: Replicas, order: BrokerOrder<B>): Replicas | null {
     const staying = replicas.filter((id) => !leaving.includes(id))
@@ -92,7 +93,10 @@ export class ReplicaPlanner<B extends RackedBroker = RackedBroker> {
     return grown
   }
 
-  /** Returns a move for the first replica in `movable` that can improve the rack spread, or null if none can. */
+  /**
+   * Returns a replica move that spreads the partition more evenly across racks, or null if there is no such move. The
+   * replicas in `movable` are tried in order.
+   */
   spread(replicas: Replicas, order: BrokerOrder<B> = () => 0, movable = replicas): ReplicaMove | null {
     for (const from of movable) {
       const peers = this.rackPeers(replicas, from)
@@ -108,14 +112,15 @@ export class ReplicaPlanner<B extends RackedBroker = RackedBroker> {
   }
 
   /**
-   * Assigns partitions to the open brokers round-robin. It ignores their current placement, so a repeated call gives
-   * the same result. A partition gets null if there are too few brokers for its replicas.
+   * Assigns partitions round-robin to the brokers that accept new replicas. The partitions' current replicas are
+   * ignored, so a repeated call gives the same result. A partition gets null if there are fewer brokers than its
+   * replication factor.
    */
   distribute(partitions: readonly { readonly partition: number; readonly factor: number }[]): (Replicas | null)[] {
     const ring = this.alternatingRacks()
     const positions = new Map(ring.map((broker, at) => [broker, at]))
-    // Count how often each broker is used at each replica position, because racks of unequal size would skew a plain
-    // rotation.
+    // Count how often each broker is chosen as second replica, third replica and so on, in order to prefer the least
+    // used broker. Plain round-robin would be uneven if the racks differ in size.
     const uses: Map<B, number>[] = []
     return partitions.map(({ partition, factor }) => {
       if (factor > ring.length) return null

@@ -6,7 +6,10 @@ declare const MILLRACE_COMMIT: string | undefined
 /** The version of Millrace. `npm version` copies it from the root's `package.json`. */
 export const VERSION: string = '0.2.0'
 
-/** The abbreviated commit of this code. It is "unknown" where tests and the simulator import the sources. */
+/**
+ * The abbreviated commit hash of this build. It is "unknown" in tests and the simulator, which import the sources
+ * directly.
+ */
 export const COMMIT: string = typeof MILLRACE_COMMIT === 'string' ? MILLRACE_COMMIT : 'unknown'
 
 /** Adds the metric that tells which version a process runs. */

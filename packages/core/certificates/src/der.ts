@@ -64,7 +64,7 @@ export function readChildren({ tag, content }: DerValue): readonly DerValue[] {
   return parts
 }
 
-/** The bytes of an OCTET STRING. Older programs write it in several parts. */
+/** Returns the bytes of an OCTET STRING. Older programs split the string into several parts, which are joined here. */
 export function readOctets(value: DerValue): Buffer {
   return (value.tag & CONSTRUCTED) === 0 ? value.content : Buffer.concat(readChildren(value).map(readOctets))
 }

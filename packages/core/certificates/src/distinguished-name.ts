@@ -23,8 +23,8 @@ export function formatSubject({ raw, subject }: X509Certificate): string {
   try {
     return readChildren(readSubjectName(raw)).toReversed().map(relativeName).join(',')
   } catch {
-    // Fall back to the subject from OpenSSL, which accepts more encodings. It has one name component per line, with the
-    // same escapes.
+    // Fall back to the subject as parsed by OpenSSL, which accepts more encodings than our parser. That text has one
+    // name component per line, already escaped as required.
     return subject.split('\n').toReversed().join(',')
   }
 }

@@ -15,8 +15,8 @@ export interface KeyPair {
 /** The subject and validity period of a certificate. */
 export interface Subject {
   /**
-   * The common name. Only letters, digits, spaces, dots, hyphens and underscores, so that ACLs and mapping rules for it
-   * stay simple.
+   * The certificate's common name. It may contain only letters, digits, spaces, dots, hyphens and underscores, so that
+   * it is easy to match in ACLs and principal mapping rules.
    */
   readonly name: string
   /** Host names and IP addresses of a server. */

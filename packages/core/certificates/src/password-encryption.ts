@@ -120,7 +120,7 @@ export function pbkdf2(derivation: DerValue, password: string, length: number | 
 const PURPOSES = { key: 1, iv: 2, mac: 3 } as const
 
 interface Pkcs12Derivation {
-  /** The password, or null for none. That is not the same as an empty password. */
+  /** The password, or null if there is none. Having no password is not the same as having an empty password. */
   readonly password: string | null
   readonly salt: Buffer
   readonly iterations: number

@@ -42,7 +42,8 @@ export function readPkcs12(file: Uint8Array, password: string): Pkcs12Content {
   )
   const keyBag = bags.find(({ type }) => type === SHROUDED_KEY_BAG || type === KEY_BAG)
   const certificates = bags.filter(({ type, value }) => type === CERTIFICATE_BAG && isX509(value))
-  // The certificate with the key's ID is the node's own. The other certificates are its issuers.
+  // Put the node's own certificate first. It is the one with the same key ID as the private key, and the other
+  // certificates are its issuers.
   const isOwn = ({ keyId }: Bag): number => Number(keyId === keyBag?.keyId)
   return {
     key: keyBag === undefined ? null : pem('PRIVATE KEY', readKey(keyBag, password)),

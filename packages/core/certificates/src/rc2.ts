@@ -1,6 +1,6 @@
 /**
- * Decrypts RC2 (RFC 2268) in CBC mode, which OpenSSL and Node have dropped. It is needed only to read PKCS12 files from
- * Java before 17 and OpenSSL before 3, which encrypt certificates with it.
+ * Decrypts RC2 (RFC 2268) in CBC mode. OpenSSL and Node have dropped this cipher, but Java before 17 and OpenSSL before
+ * 3 use it for the certificates in PKCS12 files. Reading such files is its only use here.
  */
 export function decryptRc2(key: Uint8Array, iv: Uint8Array, encrypted: Uint8Array): Buffer {
   if (encrypted.length === 0 || encrypted.length % 8 !== 0) throw new RangeError('it is incomplete')

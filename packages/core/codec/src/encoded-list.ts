@@ -20,8 +20,8 @@ export class EncodedList<T> {
   }
 
   /**
-   * Returns the list as a stand-in for the array in a message. The message must be encoded once, in this list's
-   * version. The elements cannot be read back.
+   * Returns this list typed as an array, for use as a field of a message. The result is only good for encoding: its
+   * elements cannot be read. Encode the message only once, and in the version that this list was created for.
    */
   asField(): readonly T[] {
     return this as unknown as readonly T[]

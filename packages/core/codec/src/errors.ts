@@ -1,8 +1,9 @@
 import { MillraceError } from '@millrace/base'
 
 /**
- * Invalid bytes: the peer has a bug or is hostile, or the data is damaged. Decoding throws no other error. Its code is
- * `PROTOCOL_VIOLATION` and it is never retriable: the connection that sent the bytes is closed.
+ * Thrown for bytes that cannot be decoded, because the peer has a bug or is hostile, or the data is damaged. Decoding
+ * throws no other error. The code is `PROTOCOL_VIOLATION`. The error is never retriable, and the connection that sent
+ * the bytes is closed.
  */
 export class DecodeError extends MillraceError {
   /** The path of the field, such as `topics[3].partitions[0].records`; empty for the whole value. */
@@ -48,7 +49,10 @@ export class EncodeError extends Error {
 /** The value needs a field that the requested version lacks. */
 export class AbsentFieldError extends EncodeError {}
 
-/** Prepends a step to the path of a DecodeError or EncodeError, and returns it. Other errors are returned unchanged. */
+/**
+ * Prepends a field name or array index to the path of a DecodeError or EncodeError, and returns the error. Other errors
+ * are returned unchanged.
+ */
 export function prependPath(error: unknown, step: string | number): unknown {
   if (error instanceof DecodeError || error instanceof EncodeError) error.enter(step)
   return error

@@ -5,8 +5,8 @@ import { decodeUtf8 } from './utf8.ts'
 /** Limits for the memory that decoding needs. */
 export interface DecodeLimits {
   /**
-   * The maximum number of array elements and tagged fields, including nested ones. A 2-byte element decodes to a
-   * 100-byte object, so without a limit a valid frame could take 50 times its size in memory.
+   * The maximum total number of array elements and tagged fields in a message, at any depth. A 2-byte element decodes
+   * to a 100-byte object, so without a limit a valid frame could take 50 times its size in memory.
    */
   readonly maxElements: number
 }

@@ -73,8 +73,8 @@ export function decodeRecord<const S extends RecordSchema<unknown>>(
 }
 
 /**
- * Encodes the version as an int16, then the value, as in Kafka's logs of groups and transactions and in consumer
- * subscriptions.
+ * Encodes the version as an int16, followed by the value. Kafka uses this format in its group and transaction logs, and
+ * for consumer subscriptions.
  */
 export function encodeVersioned<T>(schema: Schema<T>, version: number, value: T): Uint8Array {
   const writer = new Writer()
@@ -96,8 +96,9 @@ export function decodeVersioned<T>(
 }
 
 /**
- * Encodes a key for Kafka's group and transaction logs: the record type as an int16, then the key, which has only one
- * version. Kafka calls this type the key's version.
+ * Encodes a record key for Kafka's group and transaction logs: the record type as an int16, followed by the key's
+ * fields. Kafka calls that int16 the key's "version", but it identifies the type, and each type of key has only one
+ * version.
  */
 export function encodeKey<T>(schema: RecordSchema<T>, value: T): Uint8Array {
   const writer = new Writer()
@@ -107,7 +108,8 @@ export function encodeKey<T>(schema: RecordSchema<T>, value: T): Uint8Array {
 }
 
 /**
- * Decodes the result of {@link encodeKey}; null if the type is unknown, because a newer version may have written it.
+ * Decodes the result of {@link encodeKey}. For an unknown record type, returns null instead of throwing, because a
+ * newer release may have written the record.
  */
 export function decodeKey<const S extends RecordSchema<unknown>>(
   registry: RecordRegistry<S>,

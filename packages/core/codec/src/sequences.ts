@@ -45,7 +45,8 @@ export function nullable<T>(type: Type<T>): Type<T | null> {
 }
 
 /**
- * Allows null from `version` on; in earlier versions it is an error. For strings, bytes, records, arrays and structs.
+ * Makes a type nullable from `version` on. In earlier versions, null is an error. Only strings, bytes, records, arrays
+ * and structs can be nullable.
  */
 export function nullableSince<T>(version: number, type: Type<T>): Type<T | null> {
   const nullableType = type as Type<T> & { withNull?: (since: number) => Type<T | null> }

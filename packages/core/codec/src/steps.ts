@@ -15,7 +15,10 @@ interface List {
   readonly inner: Plan | null
 }
 
-/** A struct in one version, with its arrays of structs by name. */
+/**
+ * Describes how to process one version of a struct in steps. `lists` has the struct's fields that are arrays of
+ * structs, by field name.
+ */
 interface Plan {
   readonly layout: Layout
   readonly lists: ReadonlyMap<string, List>
@@ -38,7 +41,10 @@ export function encodedList<T>(schema: Schema<unknown>, version: number, path: r
   return new EncodedList(list.element as Codec<T>)
 }
 
-/** Like `decodeFrom`, but yields between the elements of arrays of structs whenever it has read `stepBytes`. */
+/**
+ * Like `decodeFrom`, but yields after about every `stepBytes` of input. It can yield only between two elements of an
+ * array of structs.
+ */
 export function* decodeInSteps<T>(
   schema: Schema<T>,
   version: number,

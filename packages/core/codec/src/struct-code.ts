@@ -55,8 +55,8 @@ export function layoutCodec(layout: Layout, minBytes: number): Codec<Value> {
 }
 
 /**
- * Returns a codec that loops over the fields. It is slower than generated code, because all structs share it and V8
- * must look up every property.
+ * Returns a codec that loops over the fields. It is slower than generated code, because all structs share the same
+ * loop, so V8 must look up every property by name.
  */
 function interpret({ blank, present, absent, section }: Layout): StructCode {
   return {

@@ -7,8 +7,8 @@ import type { TaggedField } from './tags.ts'
 import type { Binding, Codec, Field, FieldMap, StructOf, Type } from './type.ts'
 
 /**
- * Named fields in the order of the protocol. Tagged fields are written at the end of flexible versions, in the order of
- * their tags.
+ * Declares a struct, with its fields in wire order. In flexible versions, the tagged fields are written after all other
+ * fields, sorted by tag.
  */
 export function struct<const F extends FieldMap>(fields: F): Type<StructOf<F>> {
   checkFields(fields)

@@ -14,7 +14,10 @@ export interface Binding {
   readonly version: number
   /** Whether the version is flexible: it has compact lengths, and a tag section at the end of every struct. */
   readonly flexible: boolean
-  /** Whether this is the value of a tagged field, where a nullable struct begins with a varint instead of an int8. */
+  /**
+   * Whether the value is the content of a tagged field. In a tagged field, a nullable struct begins with a varint
+   * instead of an int8.
+   */
   readonly tagged: boolean
 }
 

@@ -2,11 +2,14 @@ import { concatBytes, LONG_MAX, LONG_MIN } from '@millrace/base'
 import { EncodeError } from './errors.ts'
 import { encodeUtf8, isAsciiText } from './utf8.ts'
 
-/** Byte fields of at least this length become separate parts without a copy. Copying shorter ones is faster. */
+/**
+ * Byte fields of at least this length are not copied, but become separate parts of the output. For shorter fields,
+ * copying is faster.
+ */
 const REFERENCE_FROM = 1024
 /**
- * The size of a writer's first buffer. It comes from a shared pool, because an allocation costs more than encoding most
- * messages.
+ * The size of a writer's first buffer. The buffer comes from a shared pool, because allocating one would take longer
+ * than encoding a typical message.
  */
 const FIRST_BYTES = 256
 const SLAB_BYTES = 8 * 1024
@@ -25,9 +28,9 @@ function allocate(size: number): Memory {
 }
 
 /**
- * Encodes values as parts for one vectored write. Small values are written into buffers, and large byte fields are
- * inserted between them without a copy, so they must not change until the parts are sent. Call {@link Writer.parts}
- * once, at the end.
+ * Encodes values as parts for one vectored write. Small values are copied into buffers. Large byte fields become
+ * separate parts without a copy, so the caller must not modify those bytes until the parts are sent. Call
+ * {@link Writer.parts} once, at the end.
  */
 export class Writer {
   private readonly done: Uint8Array[] = []
@@ -40,8 +43,8 @@ export class Writer {
   /** The end of this writer's memory in `buffer`, which other writers share. */
   private end: number
   /**
-   * The nesting depth of tagged fields. Inside one, all bytes are copied, because the size prefix is inserted
-   * afterwards.
+   * The current nesting depth of tagged fields. Inside a tagged field, even large byte fields are copied into the
+   * buffer, because the field's size has to be inserted before its content afterwards.
    */
   private depth = 0
 
@@ -217,8 +220,8 @@ export class Writer {
   }
 
   /**
-   * Reserves `length` bytes and returns their position. May replace `buffer` and `view`, so these must be read
-   * afterwards.
+   * Reserves `length` bytes and returns their position. This may replace `buffer` and `view`, so callers must access
+   * those fields only after the call.
    */
   private reserve(length: number): number {
     const at = this.at

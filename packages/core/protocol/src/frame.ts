@@ -8,14 +8,16 @@ import { ApiVersionsApi } from './messages/18-api-versions.ts'
 import type { ApiVersionsResponse } from './messages/18-api-versions.ts'
 
 /**
- * Responses have a higher limit than requests, because they may list every partition of a large cluster, and a client
- * trusts its broker. A partition with five replicas counts as 11 elements, or more while replicas are offline.
+ * The maximum number of array elements in a response. It is higher than for requests, because a response may list every
+ * partition of a large cluster, and a client trusts its broker. A partition with five replicas counts as 11 elements,
+ * or more while replicas are offline.
  */
 const RESPONSE_LIMITS: DecodeLimits = { maxElements: 20_000_000 }
 
 /**
- * The maximum number of array elements in a request, including nested ones. Each costs the broker a few microseconds.
- * The limit must still let Kafka's tools list all of a broker's groups or topics in one request.
+ * The maximum total number of array elements in a request, at any depth. It is limited because each element costs the
+ * broker a few microseconds. But it must be high enough for Kafka's tools, which may name all of a broker's groups or
+ * topics in one request.
  */
 export const MAX_REQUEST_ELEMENTS = 100_000
 const REQUEST_LIMITS: DecodeLimits = { maxElements: MAX_REQUEST_ELEMENTS }
@@ -26,8 +28,8 @@ export interface DecodedRequest {
   /** The request body, or null if `header.supported` is false or `refusal` is set. */
   readonly value: unknown
   /**
-   * The error for a request that is valid so far, but has more than {@link MAX_REQUEST_ELEMENTS} elements. Otherwise
-   * null.
+   * The error, if decoding stopped because the request has more than {@link MAX_REQUEST_ELEMENTS} elements but was
+   * valid up to that point. Null for all other requests.
    */
   readonly refusal: DecodeError | null
   /** The end of the body in the frame. */
@@ -113,7 +115,7 @@ export function decodeResponse<R>(
   return { correlationId, value }
 }
 
-/** Like {@link decodeResponse} for any API but ApiVersions. It yields whenever it has read `stepBytes`. */
+/** Like {@link decodeResponse}, but yields after about every `stepBytes` of input. It does not support ApiVersions. */
 export function* decodeResponseInSteps<R>(
   api: Api<unknown, R>,
   version: number,
@@ -129,7 +131,7 @@ export function* decodeResponseInSteps<R>(
 
 /**
  * Encodes the response to an ApiVersions request whose version is unsupported. The response uses version 0, and lists
- * only the supported ApiVersions versions (KIP-511).
+ * only the version range of ApiVersions itself, so that the client can retry with a supported version (KIP-511).
  */
 export function encodeUnsupportedApiVersions(correlationId: number): Uint8Array[] {
   const [minVersion, maxVersion] = ApiVersionsApi.advertised

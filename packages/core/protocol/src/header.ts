@@ -76,7 +76,7 @@ export function writeRequestHeader(
   writer.int16(api.key)
   writer.int16(version)
   writer.int32(correlationId)
-  // The client id has its classic form even in header version 2, so that an older broker can read it.
+  // The client ID is never a compact string, not even in header version 2, so that an older broker can read it.
   if (clientId === null) writer.int16(-1)
   else writer.text(clientId, false)
   if (requestHeaderVersion(api, version) === 2) writer.uint8(0)

@@ -67,7 +67,7 @@ import { BackUpClusterApi } from './messages/backup.ts'
 import { DebugNodeApi } from './messages/debug.ts'
 import { RestoreClusterApi, RestoreMetadataApi } from './messages/restore.ts'
 
-/** All declared APIs, by key. A broker advertises those that it also handles. */
+/** All declared APIs, ordered by key. A broker advertises only the APIs that it has a handler for. */
 export const APIS: readonly Api[] = Object.freeze([
   ProduceApi,
   FetchApi,

@@ -16,7 +16,7 @@ function unused({ name, versions, flexible, fields }: Schema<unknown>): Schema<u
   return message({ name, versions, fields, ...(flexible !== null && { flexible }) })
 }
 
-/** Returns the result of `run` (including its key order) or its error, as comparable text. */
+/** Returns the result or error of `run` as text, so that comparisons also detect a different order of object keys. */
 function outcome(interpretedStructUses: number, run: () => unknown): string {
   using _ = overrideLimits({ interpretedStructUses })
   try {

@@ -113,9 +113,9 @@ function checkProducer(records: Uint8Array): BatchVerdict | null {
 }
 
 /**
- * Checks the batch's timestamp type. As in Kafka, a CreateTime topic accepts a LogAppendTime batch if it has a
- * timestamp. `maxTimestamp` needs no further check, because the broker replaces it with the largest record timestamp or
- * the append time.
+ * Checks the batch's timestamp type. As in Kafka, a CreateTime topic accepts a batch marked LogAppendTime, provided
+ * that the batch's `maxTimestamp` is set. That value needs no further check, because the broker replaces it with the
+ * largest record timestamp or the append time.
  */
 function checkTimestampType(records: Uint8Array, limits: ProduceLimits): BatchVerdict | null {
   if (!header.isLogAppendTime(records, 0)) return null
@@ -182,7 +182,10 @@ function walkRecords(batch: Uint8Array, section: Uint8Array, limits: ProduceLimi
   return problems.verdict() ?? { error: ErrorCode.NONE, maxTimestamp }
 }
 
-/** Collects the records with the same error code as the first error, because a response has one code for the batch. */
+/**
+ * Collects the errors of individual records. A response has only one error code per batch, so only errors with the same
+ * code as the first error are kept.
+ */
 class RecordProblems {
   private error: ErrorCode = ErrorCode.NONE
   private readonly found: RecordError[] = []

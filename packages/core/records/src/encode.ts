@@ -5,7 +5,10 @@ import { varintBytes, varlongBytes, writeVarint, writeVarlong } from './varint.t
 
 const text = new TextEncoder()
 
-/** A record to be written. `offsetDelta` is by default its position in the batch; after compaction it can be larger. */
+/**
+ * A record to be written. Its `offsetDelta` defaults to the record's index in the batch, but can be larger in a
+ * compacted batch.
+ */
 export interface NewRecord {
   /** The timestamp in milliseconds. */
   readonly timestamp: number
@@ -29,8 +32,8 @@ export interface BatchOptions extends Partial<
   /** The compression level for gzip or zstd. Defaults to the codec's default. */
   readonly level?: number
   /**
-   * The base of the records' timestamp deltas. Defaults to the first record's timestamp. If `deleteHorizon` is set,
-   * this is the delete horizon.
+   * The timestamp that the records' timestamp deltas are relative to. Defaults to the first record's timestamp. If the
+   * `deleteHorizon` flag is set, this field holds the time of the delete horizon.
    */
   readonly baseTimestamp?: number
 }

@@ -140,8 +140,8 @@ export function clearLogAppendTime(bytes: Uint8Array, at: number): void {
   clearBit(bytes, at, LOG_APPEND_BIT)
 }
 /**
- * Clears the delete horizon that a client set, because tombstones could be removed too early otherwise. Updates the
- * CRC.
+ * Clears the delete horizon flag, and updates the CRC. A delete horizon that a client has set could make compaction
+ * remove tombstones too early.
  */
 export function clearDeleteHorizon(bytes: Uint8Array, at: number): void {
   clearBit(bytes, at, DELETE_HORIZON_BIT)
@@ -183,7 +183,9 @@ export function clearProducer(bytes: Uint8Array, at: number): void {
   setProducer(bytes, at, { producerId: NONE, producerEpoch: NONE, baseSequence: NONE })
 }
 
-/** The producer of a batch; all fields are {@link NONE} if it is not idempotent. */
+/**
+ * The header fields that identify a batch's producer. All of them are {@link NONE} if the producer is not idempotent.
+ */
 export interface ProducerFields {
   readonly producerId: number
   readonly producerEpoch: number

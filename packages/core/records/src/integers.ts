@@ -22,8 +22,8 @@ export function readUint32(bytes: Uint8Array, at: number): number {
 }
 
 /**
- * A signed 64-bit integer at `at`, as the nearest double. It is exact within ±2^53; the caller must check that if it
- * matters.
+ * Reads the signed 64-bit integer at `at`, and rounds it to the nearest double. The result is exact only within ±2^53,
+ * so callers that need an exact value must check the range.
  */
 export function readInt64(bytes: Uint8Array, at: number): number {
   return readInt32(bytes, at) * TWO_32 + (readInt32(bytes, at + 4) >>> 0)

@@ -30,7 +30,7 @@ export class RecordFilter {
   private bytes = 0
   private maxTimestamp = -1
 
-  /** `batch` is one complete batch, `section` its decompressed records. */
+  /** `batch` is one complete batch, and `section` is its decompressed records section. */
   constructor(batch: Uint8Array, section?: Uint8Array) {
     this.batch = batch
     this.reader = new RecordReader(batch, 0, section)
@@ -72,8 +72,8 @@ export class RecordFilter {
   }
 
   /**
-   * The base timestamp of the filtered batch. It is -1 if no remaining record has a timestamp, because a search by time
-   * would mistake the old base for the first record's timestamp.
+   * The base timestamp of the filtered batch. It becomes -1 if no remaining record has a timestamp. If it kept its old
+   * value, a search by time would mistake that value for the first record's timestamp.
    */
   private get currentBase(): number {
     const { batch } = this

@@ -17,8 +17,8 @@ const MIN_RECORD_BYTES = 7
 const MIN_HEADER_BYTES = 2
 const text = new TextDecoder()
 /**
- * A cache of the last decoded header key of each length, for short ASCII keys. The records of a topic usually repeat
- * the same keys.
+ * Caches short ASCII header keys, because the records of a topic usually repeat the same keys. Index `n` holds the most
+ * recently decoded key of length `n`.
  */
 const lastKeys: string[] = Array.from({ length: 65 }, () => '')
 
@@ -28,8 +28,8 @@ function headerKey(bytes: Uint8Array, at: number, length: number): string {
   if (length === lastKey.length) while (same < length && bytes[at + same] === lastKey.charCodeAt(same)) same++
   if (same === length && length > 0) return lastKey
   const key = text.decode(bytes.subarray(at, at + length))
-  // Cache only keys with one character per byte, because the lookup compares characters with bytes. An invalid byte
-  // decodes to U+FFFD, which cannot cause a false match.
+  // Cache only keys that have one character per byte, because the lookup compares characters with bytes. A key with an
+  // invalid byte can pass this test. That is harmless, because the byte decodes to U+FFFD, which equals no byte value.
   if (key.length === length && length < lastKeys.length) lastKeys[length] = key
   return key
 }
@@ -51,9 +51,9 @@ export interface BatchRecord {
 }
 
 /**
- * Reads the records of one batch without allocating memory for each. `next` moves to the next record, and the getters
- * return views of its bytes. Throws {@link InvalidBatch} if the bytes are invalid: a wrong length, a wrong number of
- * records, or bytes after the last one.
+ * Reads the records of one batch without allocating memory per record. `next` moves to the next record, and the getters
+ * return views of that record's bytes. Throws {@link InvalidBatch} for a wrong length, a wrong number of records, or
+ * extra bytes after the last record.
  */
 export class RecordReader {
   /** Offset of the current record minus the batch's base offset. */
@@ -80,8 +80,8 @@ export class RecordReader {
   private recordEnd = 0
 
   /**
-   * `section` is the decompressed records section. It is required if the batch at `at` is compressed. With
-   * `roundsTimes` a timestamp beyond 2^53 is rounded; otherwise it is an error.
+   * `section` is the decompressed records section, which is required if the batch at `at` is compressed. A timestamp
+   * beyond 2^53 is an error, unless `roundsTimes` allows rounding it.
    */
   constructor(bytes: Uint8Array, at: number, section?: Uint8Array, { roundsTimes = false } = {}) {
     assert(

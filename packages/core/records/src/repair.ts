@@ -12,13 +12,13 @@ import {
 } from './header.ts'
 
 /**
- * Repairs a complete batch that compaction in an earlier release left unreadable. Returns whether it did. There are two
- * cases:
+ * Repairs a complete batch that compaction in an earlier release left unreadable. Returns whether the batch was
+ * changed. There are two cases:
  *
  * - An empty batch that is still marked as compressed, which clients fail to decompress.
  * - A delete horizon that overflowed 2^63 because `delete.retention.ms` had its maximum value. The overflow also
- *   negated the timestamp deltas. Only the header is repaired, so the records' timestamps end up mirrored around the
- *   largest one.
+ *   negated the timestamp deltas. Only the header is repaired, so a record that was 5 ms older than the batch's newest
+ *   record now appears to be 5 ms newer.
  *
  * A batch with a CRC mismatch is left unchanged, so that the corruption is still detected.
  */

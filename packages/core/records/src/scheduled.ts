@@ -1,6 +1,6 @@
-// The format of a record that waits in a schedule topic. Its key is the schedule ID, and its headers say when and how
-// to deliver it. Any Kafka client can write it, so docs/develop/delayed-delivery.md documents it, and it must not
-// change.
+// The format of a record that waits in a schedule topic. The key is the schedule ID, and the headers say when and how
+// to deliver the record. Any Kafka client can write such records, so the format must not change. It is documented in
+// docs/develop/delayed-delivery.md.
 import { durationText } from '@millrace/base'
 import type { BatchRecord, RecordHeader } from './record-reader.ts'
 

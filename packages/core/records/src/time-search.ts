@@ -13,7 +13,10 @@ import {
 } from './header.ts'
 import { RecordReader } from './record-reader.ts'
 
-/** The maximum decompressed size of a batch to search. For a larger batch, the search returns its first offset. */
+/**
+ * The largest batch, by decompressed size, whose records are searched. For a larger batch, the search returns the
+ * batch's first offset.
+ */
 const INFLATE_LIMIT_BYTES = 64 * 1024 * 1024
 /** Returns whether a record matches the search. */
 export type RecordPredicate = (timestamp: number, offset: number) => boolean
@@ -60,7 +63,8 @@ export function findRecord(
 
 /**
  * Whether the header lacks `maxTimestamp` although the records have timestamps. This happens in compressed batches that
- * older releases stored unmodified. Only the first record's timestamp is then known, and later ones may be larger.
+ * older releases stored unmodified. The header then gives only the first record's timestamp, and later records may have
+ * larger timestamps.
  */
 export function hasUnknownMaximum(bytes: Uint8Array, at: number): boolean {
   const isCompressed = codec(bytes, at) !== 'none' && recordCount(bytes, at) > 0

@@ -5,8 +5,8 @@ import { InvalidBatch } from './errors.ts'
 const TENTH_BYTE = 2 ** 35
 
 /**
- * Reads zig-zag varints from a buffer, one after another. Throws {@link InvalidBatch} at `end`, or if a number is too
- * long.
+ * Reads zig-zag varints from a buffer, one after another. Throws {@link InvalidBatch} if a read goes past `end`, or if
+ * a number is too long.
  */
 export class VarintReader {
   readonly bytes: Uint8Array
@@ -56,8 +56,8 @@ export class VarintReader {
       low |= (byte & 0x7f) << shift
       if (byte < 0x80) return (low >>> 1) ^ -(low & 1)
     }
-    // Collect the bits above the lowest 28 separately. With its sign bit, the whole zig-zag value may not fit into a
-    // double's 53 bits.
+    // Accumulate the bits above the lowest 28 in a separate number. The zig-zag value has an extra bit for the sign, so
+    // it may not fit into a double's 53 bits even if the decoded value does.
     let high = 0
     for (let scale = 1; scale <= TENTH_BYTE; scale *= 128) {
       const byte = this.byte()
@@ -125,7 +125,7 @@ export function writeVarlong(into: Uint8Array, at: number, value: number): numbe
   return at
 }
 
-/** The zig-zag number without its lowest bit, which is the sign. */
+/** Returns a number's zig-zag encoding shifted right by one bit, which drops the sign bit. */
 function zigzagMagnitude(value: number): number {
   return value < 0 ? -value - 1 : value
 }

@@ -32,7 +32,10 @@ const record = (timestamp = NOW, key: Uint8Array | null = Uint8Array.of(1)): New
 const batch = (options: BatchOptions = {}, ...records: NewRecord[]): Uint8Array =>
   encodeBatch(records.length === 0 ? [record(), record()] : records, options)
 
-/** Modifies a batch and recomputes its CRC, so that any error comes from the modification. */
+/**
+ * Modifies a batch and recomputes its CRC, so that validation fails because of the modification rather than a CRC
+ * mismatch.
+ */
 function changed(change: (bytes: Uint8Array) => void, bytes = batch()): Uint8Array {
   change(bytes)
   writeInt32(bytes, 17, computeCrc(bytes, 0))

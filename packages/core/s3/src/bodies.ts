@@ -2,8 +2,8 @@ import { setImmediate } from 'node:timers/promises'
 import { concatChunks } from './parts.ts'
 
 /**
- * How many bytes of a body are read per event loop turn. Node would read up to 2 MiB per socket, delaying all other
- * requests.
+ * The maximum number of body bytes to read per event loop turn. Without this limit, Node reads up to 2 MiB per socket
+ * in one turn, which delays all other requests.
  */
 const TURN_BYTES = 128 * 1024
 
@@ -27,8 +27,8 @@ export async function readAll(body: AsyncIterable<Uint8Array>, maxBytes = Infini
 }
 
 /**
- * Reads a body into `into` in small steps. It retains none of the socket's buffers, so minor garbage collections can
- * free them.
+ * Copies a body into the buffer `into` in small steps. No references to the socket's buffers are kept, so a minor
+ * garbage collection can free those buffers.
  */
 export async function readInto(body: AsyncIterable<Uint8Array>, into: Uint8Array): Promise<Body> {
   let bytes = 0

@@ -36,8 +36,8 @@ export class S3Bucket {
   }
 
   /**
-   * Uploads an object of unknown size, reading one part ahead of the parts in flight. An object that fits into one part
-   * takes a single request.
+   * Uploads an object of unknown size as a multipart upload. The next part is read while the earlier parts are in
+   * flight. An object that fits into one part is sent with a single request instead.
    */
   async upload(key: string, content: ObjectContent, options: RequestOptions = {}): Promise<void> {
     const sent: Promise<CompletedPart>[] = []

@@ -20,8 +20,9 @@ export const PROVIDER_CLIENT: Pick<S3ClientConfig, 'requestHandler'> = {
 }
 
 /**
- * Disables the socket timeout, for callers that set their own deadlines. Some services are silent for minutes while
- * they complete a multipart upload. Credential requests cannot be cancelled, so `clientConfig` keeps their timeouts.
+ * Client settings that disable the socket timeout, for callers that set their own deadlines. Some S3 services send
+ * nothing for minutes while they complete a multipart upload. Credential requests keep their timeouts (see
+ * `clientConfig`), because the caller cannot cancel them.
  */
 export const CALLER_DEADLINES: S3ClientConfig & { readonly clientConfig: S3ClientConfig } = {
   requestHandler: { ...TIMEOUTS, socketTimeout: 0 },
@@ -29,8 +30,8 @@ export const CALLER_DEADLINES: S3ClientConfig & { readonly clientConfig: S3Clien
 }
 
 /**
- * Creates an S3 client with timeouts, whose requests succeed only on a complete response from S3. `given` overrides the
- * defaults.
+ * Creates an S3 client with timeouts and response validation: a request succeeds only if its response is complete and
+ * really comes from S3. `given` overrides the default settings.
  */
 export function createClient(given: S3ClientConfig, credentialsTimeoutMs: number = CREDENTIALS_MS): S3Client {
   const chain = new DefaultChain(() => client.config, credentialsTimeoutMs)
@@ -52,8 +53,8 @@ export function createClient(given: S3ClientConfig, credentialsTimeoutMs: number
   const failed = (error: S3Error): never => {
     if (isUnauthenticated(error)) chain.reset()
     for (const field of Object.keys(error)) if (SECRET_FIELD.test(field)) Reflect.deleteProperty(error, field)
-    // Always set `$metadata`, which distinguishes a failed request from a corrupt object. The SDK omits it if the
-    // request was never sent.
+    // Callers check for `$metadata` to tell a failed request from a corrupt object. The SDK omits this field if the
+    // request was never sent, so add it here.
     throw Object.assign(error, { $metadata: error.$metadata ?? {} })
   }
   client.middlewareStack.add((next) => (args) => next(args).catch(failed), { step: 'initialize' })

@@ -25,8 +25,8 @@ export function withDeadline(provider: Provider, timeoutMs: number): Provider {
 }
 
 /**
- * Exposes the inner provider's `invalidate` on its wrapper, because the SDK needs it to retry after a rejected token.
- * It is looked up lazily, since a credential chain has it only after its first call.
+ * Exposes the inner provider's `invalidate` method on the wrapper. The SDK needs this method to retry after a token was
+ * rejected. The lookup is lazy, because a credential chain has no such method until the chain has been called once.
  */
 function forwardInvalidation(wrapper: Provider, inner: () => object | null): Provider {
   return Object.defineProperty(wrapper, 'invalidate', {
@@ -41,8 +41,8 @@ function forwardInvalidation(wrapper: Provider, inner: () => object | null): Pro
 const CHAIN_EXHAUSTED = /from any providers|not a valid container metadata service hostname/
 
 /**
- * Recognizes a failure of the container's credential endpoint. The credential chain discards that error, so an outage
- * would look like missing credentials.
+ * Returns a clearer error if the container's credential endpoint has failed. The credential chain discards the
+ * endpoint's own error, so an outage would otherwise look like missing credentials.
  */
 function asContainerFailure(error: Error): Error {
   const variable = ['AWS_CONTAINER_CREDENTIALS_RELATIVE_URI', 'AWS_CONTAINER_CREDENTIALS_FULL_URI'].find(
@@ -54,7 +54,8 @@ function asContainerFailure(error: Error): Error {
 }
 
 /**
- * AWS's default credential chain. It caches credentials, files and pending calls, so it is replaced after any failure.
+ * Wraps AWS's default credential chain. The chain caches credentials, files and pending calls, so this class creates a
+ * new chain after any failure to get rid of that state.
  */
 export class DefaultChain {
   /** The provider for the SDK. It is marked `memoized`, so that the SDK does not add a cache that cannot be reset. */

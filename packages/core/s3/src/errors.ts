@@ -53,8 +53,8 @@ export function isUnsupported(error: unknown): boolean {
 }
 
 /**
- * Marks an error as coming from a credential provider, because STS errors have the same names and statuses as S3
- * errors.
+ * Marks an error as coming from a credential provider. Without the mark, an STS error could not be told from an S3
+ * error, because both use the same names and HTTP statuses.
  */
 export function asProviderError(error: unknown): unknown {
   if (error instanceof Error) providerErrors.add(error)
@@ -73,7 +73,7 @@ export function isUnauthenticated(error: unknown): boolean {
 export function toIoCode(error: unknown): IoErrorCode {
   const { name, $metadata } = error as S3Error
   const status = $metadata?.httpStatusCode
-  // Check for a full store first, because its status can look like throttling or a missing permission.
+  // Check for "out of space" errors first, because their HTTP status can look like throttling or a missing permission.
   if (status === 507 || name === 'QuotaExceeded') return 'EOTHER'
   if (status === 401 || status === 403 || name === 'CredentialsProviderError' || isUnauthenticated(error))
     return 'EACCES'

@@ -71,7 +71,8 @@ export class MultipartUpload {
         options,
       )
     } catch (error) {
-      // If the upload is gone, it was either aborted, or completed by an earlier attempt whose response was lost.
+      // If the upload no longer exists, it was either aborted, or completed by an earlier attempt whose response was
+      // lost. Look for the object to tell the two cases apart.
       if (!isGone(error) || !(await this.isStored(options))) throw error
     }
   }
@@ -96,7 +97,7 @@ export class MultipartUpload {
   }
 }
 
-/** Frees the parts of an upload. Succeeds if it has already ended. */
+/** Aborts an upload, which frees its parts. Also succeeds if the upload was already completed or aborted. */
 export async function abortUpload(
   client: S3Client,
   upload: AbortMultipartUploadRequest,

@@ -20,7 +20,10 @@ interface Response {
 
 /** The checks for one operation. Each function returns a description of the problem, or null. */
 interface ResponseChecks {
-  /** The expected XML root element. If unset, the body must be empty, unless it is an object's content. */
+  /**
+   * The expected root element of the XML response. If this is unset, the response must have no body other than an
+   * object's content.
+   */
   readonly root?: string
   head?(response: Response, input: object): string | null
   output?(output: object, input: object): string | null
@@ -93,7 +96,10 @@ async function checkRaw(operation: string, response: Response, input: object): P
     throw invalidResponse(operation, 'is incomplete or does not come from S3')
 }
 
-/** Returns an S3 error document to replace a proxy's error page, which the SDK would report as a syntax error. */
+/**
+ * Returns an S3 error document to use in place of a proxy's error page. The SDK cannot parse such a page, and would
+ * only report a syntax error.
+ */
 function errorDocument(operation: string): string {
   const { name, message } = invalidResponse(operation, 'does not come from S3')
   return `<Error><Code>${name}</Code><Message>${message}</Message></Error>`
@@ -125,7 +131,8 @@ function objectProblem({ headers }: Response, { IfMatch }: GetObjectRequest): st
   if ('x-amz-request-id' in headers || (etag && etag === IfMatch)) return null
   // An ETag alone does not prove that this is S3, since web servers also send one for static pages.
   if (type.startsWith('text/html')) return 'is a web page'
-  // Allow a missing ETag if the listing had none. Gateways omit it for files that other programs wrote.
+  // An empty `IfMatch` means that the object was listed without an ETag, so the response needs no ETag either. S3
+  // gateways omit the ETag for files that other programs wrote.
   return etag || IfMatch === '' ? null : 'has no ETag'
 }
 
@@ -158,7 +165,7 @@ function uploadsProblem(page: ListMultipartUploadsOutput, input: ListMultipartUp
   const { IsTruncated, NextKeyMarker: key, NextUploadIdMarker: id, Uploads = [] } = page
   if (IsTruncated === true && (!key || (key === input.KeyMarker && id === input.UploadIdMarker)))
     return 'is truncated, but has no new marker'
-  // Reject an upload without an ID, because the request to abort it would delete the object instead.
+  // Reject a listed upload that has no ID. An abort request without an upload ID would delete the object itself.
   if (Uploads.some(({ UploadId }) => !UploadId)) return 'has an upload without an ID'
   return prefixProblem(
     Uploads.map(({ Key }) => Key),

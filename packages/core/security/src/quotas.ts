@@ -7,8 +7,8 @@ export type QuotaName =
   | 'connection_creation_rate'
 
 /**
- * The subject of a quota: a user, a client ID, both, or an IP address. An absent field is ignored when matching. A null
- * field is the default, for names without their own quota.
+ * Identifies whom a quota applies to: a user, a client ID, both, or an IP address. An absent field is ignored when
+ * matching. A null field denotes the default quota, which applies to every name that has no quota of its own.
  */
 export interface QuotaEntity {
   readonly user?: string | null

@@ -35,12 +35,15 @@ export interface StandardAuthorizerOptions {
 }
 
 const EVERYTHING = 0xffff
-/** The operations that imply Describe or DescribeConfigs. Denying them does not deny the implied operation. */
+/**
+ * Allowing one of these operations also allows Describe (or DescribeConfigs, for the second constant). This does not
+ * apply to deny rules: denying Read, for example, does not deny Describe.
+ */
 const DESCRIBES = bits(Operation.READ, Operation.WRITE, Operation.DELETE, Operation.ALTER)
 const DESCRIBES_CONFIGS = bits(Operation.ALTER_CONFIGS)
 /**
- * Decisions are cached only for names up to this length, the maximum for a topic. Clients can send names of up to 32
- * KB.
+ * The maximum length of a resource name whose decisions are cached. Every valid topic name fits. The limit is needed
+ * because clients can send names of up to 32 KB.
  */
 const MAX_NAME = 249
 /** The cache size limit per caller. A decision about a topic takes about 200 bytes. */
@@ -72,8 +75,10 @@ class Decisions {
 
 /**
  * Authorizes by ACLs, like Kafka's authorizer of the same name: deny takes precedence over allow, and the default is to
- * deny. Decisions are cached until an ACL changes. All connections of a principal from one address share them, and when
- * they take too much memory, the oldest are evicted.
+ * deny.
+ *
+ * Decisions are cached until an ACL changes. Connections with the same principal and address share their cached
+ * decisions. When the cache takes too much memory, its oldest entries are evicted.
  */
 export class StandardAuthorizer implements Authorizer {
   private readonly acls: Acls
@@ -120,7 +125,8 @@ export class StandardAuthorizer implements Authorizer {
     const key = type * 100 + operation
     const kept = decisions.onAny.get(key)
     if (kept !== undefined) return kept
-    // As in Kafka, an arbitrary name ("hardcode") represents the resources that have no ACL of their own.
+    // First check whether the caller may access resources that have no ACL of their own. As in Kafka, the arbitrary
+    // name "hardcode" stands in for such a resource.
     const allowed =
       this.isAllowed(caller, operation, type, 'hardcode') || this.hasAllowedPattern(caller, operation, type)
     decisions.onAny.set(key, allowed)
@@ -182,8 +188,8 @@ export class StandardAuthorizer implements Authorizer {
   }
 
   private decide(caller: Caller, type: ResourceType, name: string): number {
-    // A schedule topic is authorized by its target topic's ACLs alone, because the scheduler writes to the target with
-    // node privileges.
+    // For a schedule topic, use only the ACLs of its target topic. The scheduler delivers records to the target with
+    // the node's privileges, so access to the schedule topic amounts to access to the target.
     const acls = this.acls.matching(type, type === ResourceType.TOPIC ? authorizingTopic(name) : name)
     if (acls.length === 0) return this.withoutAcls
     let allowed = 0

@@ -25,7 +25,10 @@ export interface ConfigKey {
    * `log.retention.ms`, `log.retention.minutes`.
    */
   readonly brokerKeys: readonly BrokerDefault[]
-  /** Returns null if the text is valid. Otherwise returns the requirement, worded to follow "KEY=VALUE: ". */
+  /**
+   * Returns null if the text is valid. Otherwise returns what a valid value must look like, as a phrase that an error
+   * message appends to "KEY=VALUE: ".
+   */
   problem(text: string): string | null
 }
 

@@ -13,7 +13,10 @@ interface Pair {
   readonly lesser: string
   readonly greater: string
   readonly orEqual: boolean
-  /** Whether one setting's default adapts to the other's value. If so, they conflict only when both are set. */
+  /**
+   * Whether the default of one setting in the pair adapts to the value of the other. If so, the two can conflict only
+   * when both are set explicitly.
+   */
   readonly defaultAdapts: boolean
 }
 

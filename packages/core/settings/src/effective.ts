@@ -12,7 +12,10 @@ export interface TopicConfig {
   readonly deleteRetentionMs: number
   readonly fileDeleteDelayMs: number
   readonly indexIntervalBytes: number
-  /** The local retention limit, or -1 for unlimited. A configured -2 is resolved to the limit of the whole log. */
+  /**
+   * The local retention limit, or -1 for unlimited. A configured value of -2 has already been replaced with the value
+   * of `retention.bytes` or `retention.ms`.
+   */
   readonly localRetentionBytes: number
   readonly localRetentionMs: number
   readonly maxCompactionLagMs: number
@@ -60,7 +63,7 @@ export function unknownSetting(name: string, known: Iterable<string>, owner: str
 }
 
 /**
- * What is wrong with the value of a broker setting; null if it is valid. Unknown settings are accepted, as in Kafka.
+ * Returns why a broker setting's value is invalid, or null if it is valid. Unknown settings are accepted, as in Kafka.
  */
 export function brokerConfigProblem(name: string, value: string): string | null {
   const key = BROKER_KEYS.get(name)
@@ -71,7 +74,10 @@ export function brokerConfigProblem(name: string, value: string): string | null 
   return restriction === null ? null : `${name}: ${restriction}`
 }
 
-/** Returns a broker setting's configured value if it is valid. Otherwise returns its default, or an empty string. */
+/**
+ * Returns a broker setting's configured value if that value is valid. Otherwise returns the setting's default, or an
+ * empty string if there is no default.
+ */
 export function brokerConfigValue(properties: Properties, name: string): string {
   const key = BROKER_KEYS.get(name)
   const value = properties.get(name)

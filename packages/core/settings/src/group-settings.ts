@@ -59,8 +59,8 @@ export function effectiveShareSettings(overrides: Properties, brokerProperties: 
 }
 
 /**
- * Returns the effective value of a group setting. It can differ from the configured value if the broker's limits have
- * changed since.
+ * Returns the effective value of a group setting. The value is clamped to the broker's current limits, which may have
+ * changed since the group was configured.
  */
 export function groupConfigValue(key: ConfigKey, overrides: Properties, brokerProperties: Properties): string {
   const { value } = topicConfigValue(key, overrides, brokerProperties)
@@ -107,8 +107,9 @@ interface Bound {
 }
 
 /**
- * Returns the broker's minimum and maximum for a group setting. A bound that is not explicitly configured is widened to
- * include the broker-wide value.
+ * Returns the minimum and maximum that the broker allows for a group setting. If the broker's own value for the setting
+ * lies outside a default bound, that bound is widened to include the value. An explicitly configured bound is never
+ * widened.
  */
 function brokerBounds(name: string, brokerProperties: Properties): readonly [min: Bound, max: Bound] {
   const ofAll = `group.${name}`

@@ -12,7 +12,8 @@ export type InertKey = readonly [
 
 /**
  * Broker settings that have no effect in Millrace, because their feature is absent or not yet supported. They are
- * accepted in server.properties and shown by tools. One comes from earlier releases, and the rest from Kafka 4.4.
+ * accepted in server.properties and shown by tools. All are Kafka 4.4 settings, except for one that remains from
+ * earlier releases.
  */
 export const INERT_BROKER_KEYS: readonly InertKey[] = [
   ['add.partitions.to.txn.retry.backoff.max.ms', int({ min: 0 }), '100'],

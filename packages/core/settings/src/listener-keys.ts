@@ -70,8 +70,8 @@ export function isMeantForSecurity(name: string): boolean {
 }
 
 /**
- * Returns the known setting closest to a misspelled name, or null if none is within `maxDistance` edits. The prefixed
- * settings of `listeners` are also considered.
+ * Returns the known setting closest to a misspelled name, or null if none is within `maxDistance` edits. The candidates
+ * include the `listener.name.NAME.*` settings of the given `listeners`.
  */
 export function nearestBrokerKey(name: string, listeners: readonly string[] = [], maxDistance?: number): string | null {
   const others = function* (names: readonly string[]): Iterable<string> {

@@ -31,8 +31,8 @@ export function isConnectionLimit(name: string): boolean {
 }
 
 /**
- * The default connection limits of a listener. They exceed normal use, but keep connections from exhausting a node's
- * memory.
+ * The default connection limits of a listener. They are high enough for normal use, and low enough to keep connections
+ * from exhausting a node's memory.
  */
 export const USUAL_CONNECTIONS = { 'max.connections': 20_000, 'max.connections.per.ip': 10_000 } as const
 

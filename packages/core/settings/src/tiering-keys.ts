@@ -10,7 +10,10 @@ const storageUrl: ValueRule = {
       : 'must be s3://BUCKET/PREFIX or file:///DIRECTORY, without credentials',
 }
 
-/** The bucket and prefix of a `remote.log.storage.url`, without the options, which may differ between brokers. */
+/**
+ * Returns the bucket and prefix of a `remote.log.storage.url`. The URL's options are stripped, because they may differ
+ * between brokers.
+ */
 export function storageLocation(url: string): string {
   return url.trim().replace(/\/*([?#].*)?$/, '')
 }

@@ -342,8 +342,8 @@ const EXTENSIONS: readonly (readonly string[])[] = [
 const KAFKA_TOPIC_KEYS = keysWithout(EXTENSIONS.flat())
 
 /**
- * Returns the settings to report for a topic, omitting the extensions that it does not use. Tools copy reported
- * settings to Apache Kafka, which rejects unknown ones.
+ * Returns the settings to report for a topic. The settings in `EXTENSIONS` are omitted unless the topic uses them,
+ * because tools copy the reported settings to Apache Kafka, which rejects settings that it does not know.
  */
 export function listedTopicKeys(own: ReadonlyMap<string, string>): ReadonlyMap<string, ConfigKey> {
   const unused = EXTENSIONS.filter((names) => !names.some((name) => own.has(name)))

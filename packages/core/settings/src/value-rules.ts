@@ -4,7 +4,10 @@ import type { ConfigType } from './config-key.ts'
 /** A setting's type and validation rule. */
 export interface ValueRule {
   readonly type: ConfigType
-  /** Returns null if the text is valid. Otherwise returns the requirement, worded to follow "KEY=VALUE: ". */
+  /**
+   * Returns null if the text is valid. Otherwise returns what a valid value must look like, as a phrase that an error
+   * message appends to "KEY=VALUE: ".
+   */
   problem(text: string): string | null
 }
 
@@ -87,8 +90,8 @@ export function parseBoolean(value: string): boolean {
 }
 
 /**
- * Parses an integer; returns NaN for any other text. Numbers that are too large for a
- * double become `LONG_MAX` or `LONG_MIN`, which mean "no limit".
+ * Parses an integer, or returns NaN for any other text. Values outside JavaScript's safe integer range become
+ * `LONG_MAX` or `LONG_MIN`, which mean "no limit".
  */
 export function parseInteger(value: string): number {
   const trimmed = value.trim()

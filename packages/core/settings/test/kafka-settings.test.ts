@@ -61,8 +61,8 @@ const OTHER_DEFAULTS: Readonly<Record<string, string>> = {
 }
 
 /**
- * Settings that Kafka makes dynamic so that a listener's security can change, but that are static in Millrace. Millrace
- * reads them at startup, and reloads the files that they name when those files change.
+ * Listener and security settings that are dynamic in Kafka but static in Millrace. Millrace reads the settings only at
+ * startup, although it does reload a referenced file, such as a keystore, when the file changes.
  */
 const FIXED_HERE = new Set([
   'listeners',

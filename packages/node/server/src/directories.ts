@@ -55,8 +55,8 @@ export type WithTimeout = <T>(path: string, work: Promise<T>) => Promise<T>
  */
 const IGNORED_FILES: readonly string[] = ['nodes', `${META}.tmp`, DIRECTORY_LOCK, REMOTE_CACHE, ...SYSTEM_FILES]
 /**
- * Errors that are safe to ignore when syncing a directory, because this process cannot have created anything in such a
- * directory.
+ * Errors that mean that a directory is inaccessible, read-only or missing. This process cannot have created anything in
+ * such a directory, so a failure to sync it is safe to ignore.
  */
 const NOT_WRITABLE: ReadonlySet<IoErrorCode> = new Set<IoErrorCode>(['EACCES', 'EROFS', 'ENOENT'])
 /** Errors caused by the process (too many open files, out of memory) rather than by a directory. */
@@ -129,8 +129,8 @@ class DirectoryStart {
   private known: readonly KnownDirectory[] = []
   private clusterId: Uuid | null = null
   /**
-   * Whether any directory is already formatted for this node. If so, an unformatted directory may hold a metadata log
-   * that was moved there.
+   * Whether any directory is already formatted for this node. If so, a metadata log in an unformatted directory is
+   * accepted, because the operator may have moved it there.
    */
   private isFormatted = false
 
@@ -242,8 +242,8 @@ class DirectoryStart {
   }
 
   /**
-   * Fails if the directory's disk is not mounted. Such a directory looks empty, but must not be formatted and filled
-   * with second copies of the disk's replicas.
+   * Fails if the directory's disk is not mounted. The directory then looks empty, but formatting it would create second
+   * copies of the replicas that are on the unmounted disk.
    */
   private async checkMounted({ path, mountPoint }: KnownDirectory): Promise<void> {
     if (mountPoint === null) return
@@ -366,9 +366,9 @@ export async function writeClusterId(
 }
 
 /**
- * Syncs all directories above `path`. A power failure could otherwise remove a new directory with everything in it,
- * even if its files were synced. Directories that this process may not open or that are read-only are skipped, because
- * it cannot have created anything in them.
+ * Syncs all ancestor directories of `path`. A power failure could otherwise remove a new directory with all its files,
+ * even files that were synced. Inaccessible and read-only ancestors are skipped, because this process cannot have
+ * created anything there.
  */
 async function syncNames(disk: Disk, path: string): Promise<void> {
   for (let dir = path; parentPath(dir) !== dir; dir = parentPath(dir)) {
@@ -383,7 +383,6 @@ async function exists(disk: Disk, path: string): Promise<boolean> {
   return new Promise((resolve) => disk.list(path, (error) => resolve(error?.code !== 'ENOENT')))
 }
 
-/** Creates the directory if it does not exist, and returns its entries. */
 async function listOrCreate(disk: Disk, path: string): Promise<readonly DirEntry[]> {
   await fromCallback<void>((done) => disk.mkdir(path, done))
   return fromCallback<readonly DirEntry[]>((done) => disk.list(path, done))

@@ -25,7 +25,10 @@ export class DirectoryMarks {
     return this.directories
   }
 
-  /** The cluster ID from whichever directory has one. The metadata log's directory may be new and lack it. */
+  /**
+   * The cluster ID, taken from any directory that has it. Checking only the metadata log's directory is not enough,
+   * because that directory may be new and have no cluster ID yet.
+   */
   get clusterId(): Uuid | null {
     return this.directories.find(({ clusterId }) => clusterId !== null)?.clusterId ?? null
   }
@@ -42,8 +45,8 @@ export class DirectoryMarks {
     for (const { path } of unmarked) {
       const write = writeClusterId(world, { path, nodeId: config.nodeId, clusterId: id }, isRunning).catch(
         (error: unknown) => {
-          // Report the failure from a timer, because a fatal error may throw and nothing would handle this promise's
-          // rejection.
+          // Report the failure from a timer. The report may call `world.fatal`, which can throw, and throwing here
+          // would cause an unhandled rejection.
           if (isRunning()) world.timers.after(0, () => this.clusterIdNotWritten(path, error))
         },
       )
@@ -52,8 +55,9 @@ export class DirectoryMarks {
   }
 
   /**
-   * Marks the metadata log's directory as finalized, so that Millrace 0.1 refuses it with a clear message. This is not
-   * needed for safety: without the mark, 0.1 stops at the first unknown record.
+   * Records in the metadata log's directory that an upgrade has been finalized, so that Millrace 0.1 refuses the
+   * directory with a clear message. The mark is not needed for safety, because 0.1 would stop at the first unknown
+   * record anyway.
    */
   learnFinalization(): void {
     const { world, config, isRunning } = this.deps
@@ -66,8 +70,8 @@ export class DirectoryMarks {
   }
 
   /**
-   * Handles a failure to write the cluster ID. A broker can lose one of several log directories, but not the one with
-   * the metadata log.
+   * Handles a failure to write the cluster ID to a directory. The failure is fatal if the directory holds the metadata
+   * log, is the only log directory, or belongs to another node or cluster. Otherwise the failure is only logged.
    */
   private clusterIdNotWritten(path: string, error: unknown): void {
     const { world, config } = this.deps

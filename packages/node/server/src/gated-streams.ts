@@ -1,16 +1,16 @@
 import type { ByteHandler, ByteStream, ByteStreams, Timer, World } from '@millrace/base'
 
 /**
- * How long a connection waits for a starting broker. This is shorter than client timeouts, because some clients never
- * recover if a broker accepts a connection and does not respond.
+ * How long a client connection is held open while the broker starts. The connection is closed before the client times
+ * out, because some clients never recover if a broker accepts a connection and does not respond.
  */
 const MAX_WAIT_US = 1_000_000
 
 type Acceptor = Pick<ByteStreams, 'listen'>
 
 /**
- * Streams that accept client connections immediately, but do not read from them until `open` is called. Binding early
- * detects a port that is already in use.
+ * Streams that accept client connections immediately, but do not read from them until `open` is called. This lets a
+ * node bind its ports early in startup, and so find out quickly if a port is already in use.
  */
 export interface GatedStreams {
   readonly streams: ByteStreams

@@ -33,7 +33,7 @@ export interface ListenerInput {
 
 type Protocols = ReadonlyMap<string, SecurityProtocol>
 
-/** The security protocols. A listener named after one of them uses it by default. */
+/** The security protocols. A listener that is named after a protocol uses that protocol by default. */
 const PROTOCOLS: readonly string[] = [
   'PLAINTEXT',
   'SSL',
@@ -175,7 +175,8 @@ class ListenerReader {
     const interBroker = this.interBroker(clients, protocols)
     const input = { settings: this.settings, clients, peer, protocols, used, interBroker }
     const security = readSecurity(input, this.report)
-    // Count `ssl.client.auth=required` as used, because an inter-node TLS listener always requires certificates.
+    // Do not report `ssl.client.auth=required` as an unused setting if the inter-node listener uses TLS. That listener
+    // always requires client certificates, so the setting is honored.
     if (usesTls(peer.protocol) && /^required$/i.test(this.text('ssl.client.auth').trim())) used.add('ssl.client.auth')
     const names = clients.map((listener) => listener.name.toLowerCase())
     const unused: string[] = []

@@ -68,8 +68,8 @@ export function parseAddresses(text: string): { addresses: readonly Address[]; p
 }
 
 /**
- * Reads `http.listener`, `schema.registry.listener` and `console.listener`: `host:port`, or `:port` for all interfaces.
- * Returns null if it is neither.
+ * Parses the value of `http.listener`, `schema.registry.listener` or `console.listener`. The format is `host:port`, or
+ * `:port` for all interfaces. Returns null for any other text.
  */
 export function parseHttpListener(text: string): Address | null {
   const address = parseAddress(text)

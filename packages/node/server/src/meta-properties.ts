@@ -3,12 +3,12 @@ import { directoryPath } from '@millrace/settings'
 import { fromCallback } from './from-callback.ts'
 import { parseProperties } from './properties.ts'
 
-/** The file that marks a directory as a log directory and has its ids. */
+/** The file that marks a directory as a log directory, and stores the cluster, node and directory IDs. */
 export const META = 'meta.properties'
 const FORMAT = 'millrace-1'
 /**
- * The format name that marks a finalized directory. Millrace 0.1 refuses this unknown format before opening anything,
- * and shows the name in its error.
+ * The format name of a directory after an upgrade has been finalized. Millrace 0.1 does not know this format, so it
+ * refuses the directory before opening anything. Its error quotes the name, which is worded to explain the refusal.
  */
 const FINALIZED_FORMAT = 'millrace-2 (finalized by Millrace 0.2)'
 
@@ -105,8 +105,8 @@ export async function writeMeta(disk: Disk, path: string, nodeId: number, meta: 
 }
 
 /**
- * Marks the metadata log's directory as finalized. It must not run concurrently with another write to that
- * meta.properties.
+ * Records in the meta.properties of the metadata log's directory that an upgrade has been finalized. Do not call this
+ * while another write to that file is in progress.
  */
 export async function markFinalized(disk: Disk, path: string, nodeId: number): Promise<void> {
   const meta = await readMeta(disk, path, nodeId)

@@ -10,13 +10,15 @@ import type { NodeConfig } from './node-config.ts'
  * Finds the log directory that holds a controller's metadata log, without modifying anything. This is usually
  * `config.metadataDir`.
  *
- * If the settings have changed, the log is used where it is, because starting with an empty log would lose the cluster.
- * Rejects if the log's directory is no longer configured.
+ * After a change of settings, the metadata log may be in another log directory. That directory is then returned,
+ * because starting with an empty log would lose the cluster's metadata. Rejects if the directory with the log is no
+ * longer configured at all.
  */
 export async function findMetadataLog({ disk, log }: World, config: NodeConfig): Promise<string> {
   const { metadataDir, logDirs, nodeId } = config
   const others = logDirs.filter((path) => path !== metadataDir)
-  // Also keep the configured directory if its disk is unreadable. `openDirectories` reports that failure later.
+  // Use the configured directory if it has the metadata log, and also if its disk is unreadable. `openDirectories`
+  // reports the disk failure later.
   if ((await hasMetadataLog(disk, metadataDir)) ?? true) return metadataDir
   const [found, another] = await withMetadataLog(disk, others)
   if (found !== undefined && another !== undefined)
@@ -50,8 +52,8 @@ export async function findClusterEvidence(
 }
 
 /**
- * Returns an error if the node must not bootstrap a new cluster, because a directory has or may have data. Returns null
- * if all are empty.
+ * Returns an error if the node must not bootstrap a new cluster, because a directory has data or is unreadable. Returns
+ * null if all directories are empty, or if any of them already has a cluster ID.
  */
 async function bootstrapBlocker(disk: Disk, directories: readonly FormattedDirectory[]): Promise<MillraceError | null> {
   if (directories.some(({ clusterId }) => clusterId !== null)) return null

@@ -65,7 +65,7 @@ export interface ReadConfig {
   readonly withoutEffect: readonly string[]
   /** Warnings about valid settings that weaken the node's security, each with a suggested fix. */
   readonly warnings: readonly string[]
-  /** The known settings that were set, each with its effective value. */
+  /** The recognized settings that are explicitly configured, each with its effective value. */
   readonly settings: ReadonlyMap<string, Property>
 }
 
@@ -139,7 +139,7 @@ class Reader {
     this.set.set(key, { ...entry, key })
   }
 
-  /** Stores the entry if it is a supported per-listener setting, and returns whether it was. */
+  /** Stores the entry and returns true if it is a supported per-listener setting. Returns false for any other entry. */
   private takeForListener(entry: Property): boolean {
     const parts = listenerKey(entry.key)
     if (parts === null) return false
@@ -154,8 +154,8 @@ class Reader {
   }
 
   /**
-   * Returns the message for an unknown key. Listener names are collected from all entries, because they may come later
-   * in the file.
+   * Returns the error message for an unknown key. Suggesting a correction needs the listener names. These are read from
+   * the raw entries, because the listeners may be declared later in the file than the unknown key.
    */
   private unknownKey(key: string): string {
     const named = this.entries.filter((entry) => entry.key === 'listeners' || entry.key === 'controller.listener.names')
@@ -317,8 +317,8 @@ class Reader {
   }
 
   /**
-   * Returns the address of the registry or console. They run only on brokers, because only a broker can act as a client
-   * over inter-node connections.
+   * Returns the address of the registry or console, or null if this node does not run that service. Both services
+   * access the cluster as clients over inter-node connections, which only a broker can do.
    */
   private service(
     key: 'schema.registry.listener' | 'console.listener',

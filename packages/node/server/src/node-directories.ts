@@ -7,7 +7,8 @@ import type { NodeConfig } from './node-config.ts'
 const SECONDS = 20
 
 /**
- * Opens the directories of a node, and finds the one with its metadata log. A directory whose disk hangs is offline.
+ * Opens a node's directories, and finds the directory that holds the metadata log. A directory whose disk hangs is
+ * treated as offline.
  */
 export async function openNodeDirectories(
   world: World,
@@ -25,8 +26,8 @@ export async function openNodeDirectories(
 }
 
 /**
- * Throws if the metadata log's directory has failed. A controller that ran without its votes and entries could help
- * undo committed changes.
+ * Throws if the metadata log's directory has failed. A controller must not start without its stored Raft votes and log
+ * entries, because the quorum could then lose committed changes.
  */
 function checkMetadataDirectory(directories: readonly FormattedDirectory[], metadataDir: string): void {
   const failure = directories.find(({ path }) => path === metadataDir)?.failure ?? null
@@ -39,8 +40,8 @@ function checkMetadataDirectory(directories: readonly FormattedDirectory[], meta
 }
 
 /**
- * Rejects with an `IoError` if work on the directory `path` times out because its disk hangs. A process pause counts as
- * only one tick of the timeout.
+ * Rejects with an `IoError` if work on the directory `path` times out because the disk hangs. The timeout is counted in
+ * one-second ticks, so a long pause of the process counts as one tick and is not mistaken for a hung disk.
  */
 export function withDiskTimeout<T>(timers: Timers, path: string, work: Promise<T>): Promise<T> {
   return new Promise((resolve, reject) => {

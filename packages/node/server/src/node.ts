@@ -68,8 +68,8 @@ export interface StartOptions {
    */
   readonly lock?: LockDirectory
   /**
-   * Set this if no other node can know this one yet. It can then create a cluster immediately, without waiting to be
-   * contacted.
+   * Set this only if the node is certain not to be a member of an existing cluster. The node can then create a cluster
+   * immediately, instead of first waiting to see whether other nodes contact it.
    */
   readonly isNew?: boolean
   /** Opens a client for the source cluster of a migration. By default, it uses `migration.source.config`. */
@@ -83,8 +83,8 @@ export interface StartOptions {
 }
 
 /**
- * Starts a node: checks or formats its directories, binds its listeners and starts its roles. Rejects with a
- * `MillraceError` that describes how to correct the problem; nothing is left running then.
+ * Starts a node: checks or formats its directories, binds its listeners and starts its roles. If startup fails, nothing
+ * is left running, and the promise rejects with a `MillraceError` that describes how to correct the problem.
  */
 export async function startNode(world: World, config: NodeConfig, options: StartOptions = {}): Promise<Node> {
   const log = options.log ?? new NodeLog({ output: world.log, clock: world.clock, config })
@@ -171,7 +171,8 @@ class RunningNode implements Node {
     }
     this.controller?.start()
     const broker = this.broker
-    // `started` also resolves if the node is stopped early, so check that it has caught up.
+    // Admit clients only if the node has really caught up, because `started` also resolves when the node is stopped
+    // during startup.
     if (broker !== null) this.ready = started(broker).then(() => (this.hasCaughtUp ? gate.open() : undefined))
     this.ready.then(
       () => (this.hasCaughtUp ? this.startServices(options) : undefined),
@@ -237,8 +238,8 @@ class RunningNode implements Node {
   }
 
   /**
-   * Starts the listener for embedded clients, such as the schema registry. This happens on first use, because most
-   * clusters have none.
+   * Starts the listener for embedded clients, such as the schema registry. The listener starts on first use, because
+   * most clusters have no embedded clients.
    */
   private serveNodes(purpose: 'kafka' | 'kafkaUser'): void {
     const { broker, kafkaServer, servedNodes } = this
@@ -278,7 +279,10 @@ class RunningNode implements Node {
     this.services.start({ world: this.worldFor('services'), openCluster, changed, broker, openSource, supervisor })
   }
 
-  /** Opens cluster access on first use, because most nodes have no embedded service and need not load its packages. */
+  /**
+   * Returns the `NodeCluster` through which embedded services access the cluster. It is created on first use, so that
+   * nodes without such services (the usual case) do not load the packages for it.
+   */
   openCluster(): Promise<NodeCluster> {
     this.cluster ??= this.createCluster().catch((error: unknown) => {
       // Let the next call retry, because the keystore and credential files may be fixed later.
@@ -323,8 +327,8 @@ class RunningNode implements Node {
       await this.bind('http.listener', http.bind, (done: Done<Address>) => endpoint.start(http.bind, done))
       this.http = endpoint
     } catch (error) {
-      // On a controller-only node, a bind failure is not fatal. Older releases ignored `http.listener` there, so the
-      // setting may clash with a broker on the same machine.
+      // On a controller-only node, a bind failure is not fatal. Older releases ignored `http.listener` on such nodes,
+      // so an existing configuration may name a port that a broker on the same machine already uses.
       if (broker !== null) throw error
       world.log.error({ error }, 'this controller runs without its HTTP endpoint')
     }

@@ -21,8 +21,8 @@ interface StartDeps extends Omit<HttpServiceHostDeps, 'config'> {
 }
 
 /**
- * The embedded services of a node: HTTP servers other than the operator endpoint, topic mirroring and the scheduler.
- * They never block startup or shutdown.
+ * Hosts the embedded services of a node: the schema registry, the console, topic mirroring and the scheduler. These
+ * services never block the node's startup or shutdown.
  */
 export class ServiceHost {
   /** The scheduler, or null until the node serves clients. */
@@ -41,7 +41,7 @@ export class ServiceHost {
     this.config = { registry, console }
   }
 
-  /** The topics that this node mirrors, or null until it serves clients. */
+  /** The topics that this node mirrors, or null until the node has begun to serve clients. */
   get migration(): NodeCopies | null {
     return this.mirrors?.view() ?? null
   }
@@ -135,8 +135,9 @@ function sourceFromFile(file: string | undefined): Pick<NodeMigrationDeps, 'open
     },
     async sourceVersion() {
       const { connectionOptions } = await import('@millrace/client')
-      // Hash both the options and the file's text. The options include the certificates, but hide some secrets inside
-      // functions.
+      // Hash both the parsed options and the file's text, because neither reveals every change. Only the options
+      // include the contents of certificates. Some secrets appear only in the text, because the options hold them in
+      // functions, which JSON omits.
       return hash('sha256', JSON.stringify(await connectionOptions(path)) + (await readFile(path, 'utf8')))
     },
   }

@@ -1,4 +1,4 @@
-// The exports for programs that supervise or run the service process. They do not load the broker.
+// The entry point for programs that supervise or run the service process. Importing it does not load the broker's code.
 export { Channel, type ChannelMessage } from './services/channel.ts'
 export { NODE_SERVICES, runServices } from './services/runner.ts'
 export type { RunningService, ServiceContext } from './services/service.ts'

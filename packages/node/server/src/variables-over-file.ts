@@ -20,7 +20,7 @@ export function withVariables(file: readonly Property[], all: readonly Property[
   const variables = all.filter(({ key, value }) => NOT_SET[key] !== value)
   const [own, given] = [byKey(file), byKey(variables)]
   const id = given.get('node.id') ?? given.get('broker.id')
-  // If a variable sets the node ID, drop both `node.id` and `broker.id` from the file, because they must agree.
+  // `node.id` and `broker.id` must agree. If a variable sets either of them, drop both from the file's settings.
   const rest = id === undefined ? file : file.filter(({ key }) => key !== 'node.id' && key !== 'broker.id')
   const pair = new ListenerSettings(own, given)
   const listeners = pair.listeners()
@@ -56,14 +56,16 @@ class ListenerSettings {
   }
 
   /**
-   * Adjusts `listeners`. As in Kafka's Docker images, a node listens on all interfaces at the ports that a variable
-   * advertises, unless the file already defines those listeners. The inter-node listener is kept.
+   * Adjusts `listeners`. If an environment variable advertises listeners that the file does not define, the node
+   * listens at the advertised ports on all interfaces, as in Kafka's Docker images. The file's inter-node listener is
+   * kept.
    */
   listeners(): Property | null {
     const advertised = this.given.get('advertised.listeners')
     const ofFile = listSetting(this.own, 'listeners')
-    // If the file has no listeners, `KAFKA_ADVERTISED_LISTENERS` always determines them. The `MILLRACE_` variable does
-    // so only if it names a listener other than the default PLAINTEXT.
+    // If the file sets no `listeners`, they are derived from the advertised listeners. With
+    // `KAFKA_ADVERTISED_LISTENERS`, this always happens. With `MILLRACE_ADVERTISED_LISTENERS`, it happens only if the
+    // variable names a listener other than the default PLAINTEXT.
     const known = ofFile.length > 0 || advertised?.origin?.startsWith('KAFKA_') === true ? ofFile : ['PLAINTEXT']
     const isKnown = listSetting(this.given, 'advertised.listeners').every((item) => has(known, listenerName(item)))
     const chosen = this.given.get('listeners') ?? (advertised === undefined || isKnown ? undefined : advertised)
@@ -97,7 +99,8 @@ class ListenerSettings {
     if (map === undefined) return null
     const known = parseList(map.value).map((item) => item.split(':', 1).join().toUpperCase())
     const ofFile = listSetting(this.own, key)
-    // If the file has no protocol map, its controller listener is PLAINTEXT unless it is named after a protocol.
+    // If the file has no protocol map, the file's controller listener implicitly uses PLAINTEXT (unless the listener is
+    // named SSL or SASL_SSL). Add that mapping to the map from the environment.
     const byName = ofFile.length > 0 ? [] : listSetting(this.own, 'listeners').map(listenerName)
     const plain = byName.filter((name) => this.forNodes.includes(name) && !/^(SASL_)?SSL$/.test(name))
     const missing = [...ofFile, ...plain.map((name) => `${name}:PLAINTEXT`)].filter(
@@ -108,9 +111,10 @@ class ListenerSettings {
 }
 
 /**
- * Adjusts `controller.quorum.voters` if the file lists this node as the only voter. A changed node ID or port is copied
- * into the entry, or the node would wait for a voter that no longer exists. The entry is dropped if the variables
- * describe a different node and give the controllers' addresses.
+ * Adjusts `controller.quorum.voters` if the file lists this node as the only voter. If environment variables change the
+ * node's ID or port, the voter is changed to match, because the node would otherwise wait for a voter that does not
+ * exist. If the variables describe a different node and set `controller.quorum.bootstrap.servers`, the voter is
+ * removed.
  */
 function voter(own: Settings, given: Settings, listeners: Property | null): Property | null {
   const all = new Map([...own, ...given, ...(listeners === null ? [] : ([[listeners.key, listeners]] as const))])
@@ -121,14 +125,15 @@ function voter(own: Settings, given: Settings, listeners: Property | null): Prop
   const [first, ...others] = parseVoters(entry.value).voters
   if (first === undefined || others.length > 0 || !LOCAL.includes(canonicalAddress(first.address.host))) return null
   if (listSetting(given, 'controller.quorum.bootstrap.servers').length > 0) {
-    // Voters take precedence over bootstrap servers. Drop the file's voter unless it is this node, or the node would
-    // look for its controllers on this machine.
+    // The variables set bootstrap servers, but the file's voter would take precedence over them and make the node look
+    // for its controller on this machine. So drop that voter, unless the voter is this node.
     return isController(all) && id === before ? null : { ...entry, value: '' }
   }
   const port = controllerPort(all)
   // An invalid node ID is reported elsewhere.
   if (!/^\d+$/.test(id ?? '') || !isController(all) || port === null) return null
-  // If both the ID and the port differ, this may be a second node on this machine that joins the first one's cluster.
+  // Leave the voter unchanged if both the node ID and the port differ from the file's. This may be a second node on the
+  // same machine, which is meant to join the first node's cluster.
   const isFurther = id !== before && port !== first.address.port && port !== first.address.port + PEER_PORT_OFFSET
   if (String(first.id) !== before || first.address.port !== controllerPort(own) || isFurther) return null
   return { ...entry, value: entry.value.trim().replace(/^\d+(@.*:)\d+$/, `${id}$1${port}`) }

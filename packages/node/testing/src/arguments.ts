@@ -13,11 +13,14 @@ const { flag, numberAtLeast, objectOf, oneOf, optional, text, recordOf, integerA
 export const check = argument.createChecker(process)
 
 /**
- * How long a test cluster waits by default. The tests of this repository change it, because they also run on busy
+ * The default timeouts of a test cluster. This repository's own tests raise them, because those tests also run on busy
  * machines.
  */
 export const DEFAULTS = {
-  /** The default timeout. It expires before the usual 5 s test timeout, so that its error is reported. */
+  /**
+   * The default timeout for waits. It is shorter than the usual 5 s timeout of test runners, so that a test fails with
+   * the cluster's error message rather than the runner's.
+   */
   timeoutMs: 4_000,
   /** How long a started node may take to become ready. No option overrides this. */
   readyMs: 20_000,
@@ -68,8 +71,8 @@ const parts = objectOf<RecordFormats<unknown, unknown>>('the formats of key and 
   value: optional(encoder),
 })
 /**
- * Rejects a bare format passed instead of `{ value: format }`. It would otherwise be ignored, and the records written
- * as JSON.
+ * Validates record formats. Passing `format` instead of `{ value: format }` is rejected, because the format would be
+ * silently ignored and the records written as JSON.
  */
 const formats: argument.Validator = { ...parts, fits: (value) => parts.fits(value) && !encoder.fits(value) }
 const timeout = { timeoutMs: optional(numberAtLeast(0)) }

@@ -59,7 +59,10 @@ interface Incarnation {
 
 const POLL_INTERVAL_MS = 5
 
-/** A node with the state that survives a process exit: its disk and its network faults. */
+/**
+ * A node of a test cluster, together with the state that survives restarts of the node: its disk and its network
+ * faults.
+ */
 export class ClusterNode {
   readonly id: number
   readonly clients = new ClientNetwork(new TcpStreams())

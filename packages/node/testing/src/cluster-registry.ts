@@ -8,7 +8,8 @@ interface ClusterRegistryOptions {
   readonly connection: ConnectionOptions
   readonly closeTimeoutMs: number
   /**
-   * Returns a running node whose users and ACLs the registry applies. Null if the registry requires no authentication.
+   * A function that returns a running node, from which the registry takes its users and ACLs. Null if the registry
+   * requires no authentication.
    */
   readonly authorizingNode: (() => Node) | null
 }

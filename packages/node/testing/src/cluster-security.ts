@@ -60,7 +60,7 @@ const SCRAM_MECHANISMS = ['SCRAM-SHA-256', 'SCRAM-SHA-512'] as const
 export class ClusterSecurity {
   /** Whether clients need TLS and SASL. */
   readonly isSecured: boolean
-  /** The settings of every node. They override those of the test. */
+  /** The security settings for every node. They override any settings that the test passes. */
   readonly nodeProperties: Properties
   private readonly bootstrap: string[]
   private readonly users: Properties
@@ -148,8 +148,8 @@ export class ClusterSecurity {
   }
 
   /**
-   * Creates the application's user if needed, and grants its ACLs. Skips either step if the cluster lacks
-   * authentication or authorization.
+   * Creates the application's user if needed, and grants its ACLs. No user is stored if the cluster has no
+   * authentication, and no ACLs are created if it has no authorizer.
    */
   async addApplication(admin: Admin, application: TestApplication): Promise<TestLogin> {
     const { user = `${application.kind}-${++this.applications}` } = application

@@ -8,8 +8,8 @@ import { groupProgress, progressText } from './group-progress.ts'
 /** How long to wait for a state. */
 export interface WaitOptions {
   /**
-   * The timeout in milliseconds, after which the call rejects and says what is missing. Default: the cluster's
-   * `timeoutMs`.
+   * The timeout in milliseconds. When it expires, the call rejects with an error that says what it was still waiting
+   * for. Default: the cluster's `timeoutMs`.
    */
   readonly timeoutMs?: number
 }
@@ -146,8 +146,8 @@ export class ClusterStates {
   }
 
   /**
-   * Polls until there is a result. Cluster errors such as an unknown topic may be transient, so they are only kept for
-   * the timeout message.
+   * Polls until there is a result. A cluster error, such as an unknown topic, may be transient, so it does not end the
+   * wait. The error is reported only if the wait times out.
    */
   private async until<T>(
     what: string,

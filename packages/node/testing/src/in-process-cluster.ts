@@ -32,7 +32,10 @@ import { createTopics, sendAll, type TestRecord } from './test-topics.ts'
 
 /** How long clients may take to close. This is short because the nodes are about to be killed anyway. */
 const CLIENT_CLOSE_TIMEOUT_MS = 5_000
-/** The request timeout. It is below the default 4 s wait, to leave time for another node if one is paused. */
+/**
+ * The request timeout. It is shorter than the default 4 s timeout for waits, so that a request to a paused node can
+ * still be retried on another node.
+ */
 const REQUEST_TIMEOUT_MS = 1_500
 /**
  * How long to wait for nodes to serve clients again after a clock jump. The wait is limited because a node that cannot

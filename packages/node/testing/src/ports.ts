@@ -4,8 +4,8 @@ import { createServer } from 'node:net'
 
 /**
  * The start of the port range for test clusters. The range is below the ephemeral ports (32768 and up), so an outgoing
- * connection cannot take a restarting node's port. Other low ports are left for a test's other servers, which also
- * restart.
+ * connection cannot take a restarting node's port. The remaining ports below 32768 are left for other servers that a
+ * test restarts.
  */
 const FIRST_PORT = 12_000
 const LAST_PORT = 20_000
@@ -42,8 +42,9 @@ export async function reservePorts(count: number): Promise<ReservedPorts> {
 }
 
 /**
- * Reserves a TCP port, or returns null if it is in use or reserved. The lock is a UDP socket with the same port number:
- * it does not block TCP, only one process can hold it, and it is released when that process dies.
+ * Reserves a TCP port, or returns null if the port is in use or already reserved. A UDP socket with the same port
+ * number serves as the lock. That socket does not interfere with TCP, can be bound by only one process, and is released
+ * when the process dies.
  */
 export async function reservePort(port: number): Promise<Socket | null> {
   const socket = await tryBind(port)

@@ -66,7 +66,10 @@ class Requests implements ByteHandler {
 
 const BASE_TIMESTAMP_AT = 27
 
-/** The record batches of a produce request, as views. Empty if it cannot be decoded: the node then rejects it. */
+/**
+ * Returns the record batches of a produce request, as views into `frame`. Returns an empty list for a malformed
+ * request, which the node will reject anyway.
+ */
 function findBatches(frame: Uint8Array): readonly Uint8Array[] {
   const { topicData = [] } = (decodeFrame(frame)?.value ?? {}) as Partial<ProduceRequest>
   return topicData.flatMap(({ partitionData }) =>

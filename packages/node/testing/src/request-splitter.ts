@@ -8,11 +8,14 @@ const START_BYTES = 6
 /** A part of a connection's bytes. It is valid only as long as the chunk that it came from. */
 export interface Piece {
   readonly bytes: Uint8Array
-  /** Whether the piece is exactly one wanted request, with its length prefix. */
+  /** Whether the piece is one complete request of an API that `isWanted` accepts, including the length prefix. */
   readonly isRequest: boolean
 }
 
-/** Finds the requests of some APIs in the bytes of a connection. All other bytes pass without being buffered. */
+/**
+ * Extracts the requests of selected APIs from a connection's byte stream. All other bytes are passed through without
+ * buffering.
+ */
 export class RequestSplitter {
   private readonly isWanted: (apiKey: number) => boolean
   /** How many more bytes of the current request pass through unbuffered. */

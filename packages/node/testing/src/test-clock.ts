@@ -55,7 +55,10 @@ interface Waiting {
   timer: Timer
 }
 
-/** Timers that fire immediately when the clock is advanced past their deadline, in the order in which they are due. */
+/**
+ * Timers that follow the test clock. Advancing the clock immediately fires all timers that have become due, in deadline
+ * order.
+ */
 export class TestTimers implements Timers {
   readonly end: () => void
   private readonly clock: TestClock

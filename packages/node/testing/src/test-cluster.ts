@@ -11,11 +11,11 @@ import type { TestRecord, TestTopic } from './test-topics.ts'
 export interface TestClusterOptions extends SecurityOptions {
   /** The number of nodes, each of which is controller and broker. Three survive the loss of one. Default 1. */
   readonly nodes?: number
-  /** Topics that exist when the cluster is ready, by name, with their first records. */
+  /** The topics to create at startup, keyed by name, with their initial records. */
   readonly topics?: Readonly<Record<string, TestTopic>>
   /**
-   * The path of a file or directory for `millrace apply`. Replication factors are capped at `nodes`, schemas start the
-   * registry, and connectors are skipped.
+   * The path of a cluster file or directory to apply at startup, as with `millrace apply`. Replication factors are
+   * capped at `nodes`, and connectors are skipped. If the file has schemas, the schema registry is started.
    *
    * The file's ACLs are enforced if the `acls` option is set, even to an empty list. Use `login` to connect as the
    * file's users and applications, and `topics` to add records to its topics.
@@ -24,8 +24,8 @@ export interface TestClusterOptions extends SecurityOptions {
   /** Settings of every node, with Kafka's names. They override the defaults of a test cluster. */
   readonly properties?: Readonly<Record<string, string>>
   /**
-   * Gives the cluster the API versions, limits and rejections of another service. `msk-iam` requires TLS and SASL, so
-   * connect with `cluster.connection`.
+   * Makes the cluster imitate another Kafka service, with that service's API versions, limits and errors. `msk-iam`
+   * requires TLS and SASL, so connect with `cluster.connection`.
    */
   readonly imitate?: ImitatedService
   /**
@@ -44,8 +44,8 @@ export interface TestClusterOptions extends SecurityOptions {
   /** Creates the logger of a node. By default, log messages are kept in memory. */
   readonly log?: (node: number) => Logger
   /**
-   * The timeout of `records`, `leader`, `inSync`, `stable` and `caughtUp`. Default 4 s: below the 5 s test timeout of
-   * vitest and jest, so that the error shows what was missing.
+   * The timeout of `records`, `leader`, `inSync`, `stable` and `caughtUp`. The default of 4 s is below the 5 s test
+   * timeout of Vitest and Jest, so that a test fails with an error that says what it was waiting for.
    */
   readonly timeoutMs?: number
 }
@@ -87,8 +87,8 @@ export interface TestCluster extends AsyncDisposable {
   /** @deprecated Use `ca`. */
   readonly authority: string | null
   /**
-   * The connection options of `client`, for the code under test: the addresses, and on a secured cluster the CA and the
-   * credentials.
+   * The options with which the code under test can connect, which are the same that `client` uses. They contain the
+   * addresses and, on a secured cluster, the CA and the credentials.
    */
   readonly connection: TestLogin['connection']
   /** `connection` as Kafka's client settings, for a properties file. */
@@ -99,11 +99,11 @@ export interface TestCluster extends AsyncDisposable {
    */
   readonly http: readonly string[]
   /**
-   * The schema registry's URL (`http://host:port`), or empty without the `registry` option. The registry survives
-   * killed nodes as long as its `_schemas` topic is available.
+   * The schema registry's URL (`http://host:port`), or empty without the `registry` option. The registry keeps working
+   * when nodes are killed, as long as its `_schemas` topic is available.
    *
-   * With the `acls` option, it requires a login and enforces the ACLs, so pass it a user's `connection`. Otherwise it
-   * is open, even with `users`.
+   * With the `acls` option, the registry requires a login and enforces the ACLs, so give the registry client a user's
+   * `connection`. Without `acls`, the registry requires no login, even if `users` is set.
    */
   readonly registry: string
   /**
@@ -122,8 +122,9 @@ export interface TestCluster extends AsyncDisposable {
   /** Returns the connection details of a user created by `users`, `apply` or `addApplication`. */
   login(user: string): TestLogin
   /**
-   * Grants an application's user exactly the ACLs that `aclsFor` returns, creating the user if needed. Resolves when
-   * all running nodes have applied the change. On an unsecured cluster, it only returns the addresses.
+   * Grants an application's user exactly the ACLs that `aclsFor` returns, creating the user if needed. Resolves with
+   * the user's connection options once all running nodes have applied the change. On an unsecured cluster, nothing is
+   * created, and the options contain only the addresses.
    */
   addApplication(application: TestApplication): Promise<TestLogin>
 
@@ -164,11 +165,14 @@ export interface TestCluster extends AsyncDisposable {
   /** Resumes a paused node. It then receives everything that was sent to it. */
   resume(id: number): void
   /**
-   * Creates a network partition between two nodes, or between a node and all clients. `silent`, the default:
-   * connections stay open, but nothing arrives. `broken`: they are closed, and new ones are refused.
+   * Creates a network partition between two nodes, or between a node and all clients. With `silent` (the default),
+   * connections stay open but deliver no data. With `broken`, connections are closed and new ones are refused.
    */
   cut(one: Endpoint, other: Endpoint, how?: Cut): void
-  /** Restores one connection, or all of them. Data sent during a `silent` partition is then delivered. */
+  /**
+   * Ends the network partition between two endpoints, or all network partitions if called without arguments. Data sent
+   * during a `silent` partition is then delivered.
+   */
   heal(one?: Endpoint, other?: Endpoint): Promise<void>
   /**
    * Injects latency into a node, replacing any previous delays: `slow(1, 200)` delays incoming network traffic,

@@ -2,8 +2,8 @@ import { argument, MillraceError } from '@millrace/base'
 import type { Client, Data, ProducerHeaders, ProducerRecord, RecordFormats } from '@millrace/client'
 
 /**
- * A record for a test. Null is a tombstone. Without a format, text and bytes are written as they are, and any other
- * value as JSON.
+ * A record for a test. A null value is a tombstone. If no format is given, strings and bytes are written as they are,
+ * and any other value as JSON.
  */
 export interface TestRecord<V = unknown, K = Data> {
   /** The key, which also chooses the partition. Default: none. */
@@ -17,7 +17,7 @@ export interface TestRecord<V = unknown, K = Data> {
   readonly timestamp?: number
 }
 
-/** A topic that exists when the cluster is ready, with its first records. */
+/** A topic to create when the cluster starts, with its initial records. */
 export interface TestTopic<V = unknown> {
   /** The number of partitions. Default: `num.partitions`, which is 1. */
   readonly partitions?: number

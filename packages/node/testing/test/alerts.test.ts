@@ -83,9 +83,11 @@ beforeAll(async () => {
   for (const sample of await scraped()) labels.set(sample.name, new Set([...Object.keys(sample.labels), ...TARGET]))
   // Prometheus's own metric for whether a scrape succeeded.
   labels.set('up', new Set(TARGET))
-  // Only nodes with TLS export this metric. `node/server/test/security/secure-node.slow.test.ts` covers it.
+  // Add this metric by hand, because only nodes with TLS export it. It is tested in
+  // `node/server/test/security/secure-node.slow.test.ts`.
   labels.set('millrace_certificate_end_timestamp_seconds', new Set(['listener', ...TARGET]))
-  // Prometheus's own metric for alerts, with the labels of their targets.
+  // Prometheus itself generates `ALERTS`. Each of its series has the labels of the scrape target that the alert is
+  // about.
   labels.set('ALERTS', new Set(['alertname', ...TARGET]))
 })
 

@@ -200,7 +200,8 @@ describe('a compacted topic', () => {
       )
       return found[0]?.partitions[0]?.offset
     }
-    // Verify the commits, because a kafkajs consumer that has stopped by itself ignores them without an error.
+    // Check that the commits took effect. If a kafkajs consumer has stopped by itself, it silently ignores requests to
+    // commit.
     expect(await committed()).toBe('79')
     for (const id of [1, 2, 3])
       await eventually(`offsets compacted on node ${id}`, async () =>

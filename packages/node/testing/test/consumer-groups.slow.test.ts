@@ -191,11 +191,13 @@ describe('a consumer group of kafkajs', () => {
     await sleep(100)
     const after = await member(kafka)
     await produce(kafka, 300, 50)
-    // Only records read during the coordinator change may be redelivered, since they may not have been committed.
+    // The new member must receive the 50 new records. It may also receive records 200 to 299 again, because they were
+    // read during the coordinator change and may not have been committed.
     const due = numbered(350).slice(300)
     await eventually('all that was not read is read', () => due.every((value) => after.values.includes(value)) || null)
     expect(after.values.filter((value) => Number(value.slice(1)) < 200)).toEqual([])
-    // Wait for the commits before disconnecting, because kafkajs retries a failed commit only while it runs.
+    // Wait for the commits before disconnecting, because a kafkajs consumer stops retrying a failed commit once it
+    // disconnects.
     await allCommitted(admin, 350)
     await after.consumer.disconnect()
     await cluster.start(coordinator)

@@ -21,7 +21,10 @@ export function queryOf(expr: string): string {
   return expr.replaceAll('$__rate_interval', '40s').replaceAll(/\$(job|group)/g, '.*')
 }
 
-/** Causes a rejected write and a waiting retry, whose metric series appear only after their first event. */
+/**
+ * Causes a rejected write and schedules a delayed retry. The metrics for these events are not exported until the event
+ * has happened once.
+ */
 export async function causeFailures({ client }: TestCluster): Promise<void> {
   await client.admin.createTopics([
     { name: 'small', configs: { 'max.message.bytes': '100' } },

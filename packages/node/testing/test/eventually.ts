@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 
 /**
- * Calls `poll` until it returns something other than null. Limits the number of calls instead
- * of the time, because few calls happen per second on a busy machine.
+ * Calls `poll` until it returns something other than null. `timeoutMs` is converted to a maximum number of calls, so
+ * that a busy machine, on which polling is slower, gets more time.
  */
 export async function eventually<T>(
   what: string,

@@ -9,8 +9,8 @@ const NAME = /^[a-zA-Z_:][a-zA-Z0-9_:]*/
 const LABEL = /^([a-zA-Z_][a-zA-Z0-9_]*)="((?:[^"\\\n]|\\["\\n])*)"(,|(?=\}))/
 
 /**
- * Parses the text format strictly by its specification. Throws for lines that are not samples, samples
- * without a TYPE before them, metric families in several places, and repeated samples.
+ * Parses the Prometheus text format strictly. Throws for a malformed line, a sample without a preceding TYPE line, a
+ * metric family whose lines are not contiguous, or a duplicate sample.
  */
 export function parseExposition(text: string): Sample[] {
   if (!text.endsWith('\n')) throw new Error('the last line has no line feed')

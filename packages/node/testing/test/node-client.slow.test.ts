@@ -4,7 +4,7 @@ import { expect, test } from 'vitest'
 import { NodeClientWorld } from '../../server/src/cluster/node-client.ts'
 import { createTestCluster, type TestCluster } from '../src/index.ts'
 
-/** Creates a client embedded in a node, and closes it when the test ends. */
+/** Creates a client that is embedded in the given node and uses its inter-node connections. */
 function clientIn(cluster: TestCluster, id: number): Client {
   const { broker, config } = cluster.node(id)
   if (broker === null) throw new Error(`node ${id} is no broker`)

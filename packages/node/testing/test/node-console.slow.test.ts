@@ -19,7 +19,7 @@ async function consoleListener(): Promise<{ readonly port: number; readonly prop
 const accept = 'application/json'
 const AUTHORIZER = { 'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer' }
 
-/** Restarts the node, so that its console sees what the test has created without having to retry. */
+/** Restarts the node, so that its console immediately shows what the test has created. */
 async function restart(cluster: TestCluster): Promise<void> {
   await cluster.stop(1)
   await cluster.start(1)

@@ -26,7 +26,7 @@ async function call(url: string, request: string, body?: object): Promise<Answer
   return { status: response.status, body: (await response.json()) as Answer['body'] }
 }
 
-/** Waits for the registry's first response, since it starts after its node begins serving. */
+/** Waits until the registry responds. The registry starts only after its node has begun to serve clients. */
 function begun(url: string): Promise<Answer> {
   return eventually('an answer of the registry', () => call(url, 'GET /').catch(() => null))
 }
@@ -150,7 +150,7 @@ test('the registries of all nodes give the same answers, also after nodes were k
   })
   expect(survived).toMatchObject({ body: { id: 3 } })
   nodes[2]?.kill()
-  // Fast-forward the clock, because the registry waits 8 s for its topic.
+  // Fast-forward the clock, because the registry waits 8 s for the `_schemas` topic before it fails the request.
   const hurry = setInterval(() => clock.advance(500), 20)
   const refused = await call(second, 'POST /subjects/d/versions', { schema: '"float"' }).finally(() =>
     clearInterval(hurry),

@@ -25,8 +25,8 @@ export const QUICK_COORDINATORS = {
 
 /**
  * Creates a client whose classic group members heartbeat every 100 ms instead of every 3 s, so that they notice
- * rebalances quickly. It patches the timers, because the only alternative is a short session, which would expire on a
- * busy machine.
+ * rebalances quickly. This is done by patching the client's timers. The only other way to get frequent heartbeats is a
+ * short session timeout, and such sessions would expire on a busy machine.
  */
 export function quickClient(options: ClientOptions): Client {
   const after: typeof PROCESS.after = (ms, run) => PROCESS.after(ms === 3_000 ? 100 : ms, run)

@@ -28,7 +28,7 @@ function securityOf({ tls, sasl }: Partial<ConnectionOptions> = {}): Partial<Kaf
 }
 
 /**
- * Consumer options that keep a member in its group when a busy machine delays its heartbeats. The fetch wait is short,
- * because `disconnect` waits for it (5 s by default).
+ * Consumer options that keep a member in its group when a busy machine delays its heartbeats. `maxWaitTimeInMs` is
+ * lowered from its default of 5 s, because `disconnect` waits for the pending fetch.
  */
 export const LONG_SESSION = { sessionTimeout: 300_000, rebalanceTimeout: 300_000, maxWaitTimeInMs: 100, retry: RETRY }

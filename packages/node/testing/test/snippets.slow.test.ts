@@ -7,7 +7,10 @@ import { programOf, runProgram } from './run-program.ts'
 /** A scratch directory in which imports resolve, but which the type checker, linter and test runner ignore. */
 const CACHE = fileURLToPath(new URL('../.cache', import.meta.url))
 
-/** A Vitest config that lets Node load the packages itself, as if they were installed in node_modules. */
+/**
+ * A Vitest config in which Node loads the packages instead of Vitest, as happens when they are installed in
+ * node_modules.
+ */
 const CONFIG = String.raw`export default {
   test: { testTimeout: 120_000, hookTimeout: 120_000, server: { deps: { external: [/\/packages\/[^/]+\/[^/]+\/src\//] } } },
 }`

@@ -170,7 +170,8 @@ test('a share group gets the committed records, and its dead letters have their 
   const queue = client.queue({ group: 'jobs', topics: [topic] })
   const running = queue.run({ concurrency: 4 }, async ({ offset }) => {
     if (offsets.push(offset) === committed.length) all.resolve()
-    // Fail this record last, when its chunk has been evicted from the cache.
+    // Fail this record only after all the others have been read. By then it is no longer in the cache, so the broker
+    // has to download it again to write the dead letter.
     if (offset === 5) await all.promise.then(() => Promise.reject(new NonRetriableError('hopeless')))
   })
   const letters = await cluster.records('dlq.jobs', { count: 1 })

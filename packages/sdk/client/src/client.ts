@@ -55,8 +55,8 @@ export interface ClientOptions extends ConnectionOptions {
   /** Called when a request of this client completes or fails. */
   readonly onRequest?: (event: RequestEvent) => void
   /**
-   * Returns more bootstrap addresses, so `bootstrap` may be empty. Called before the first request, and again after no
-   * broker could be reached.
+   * A function that returns additional bootstrap addresses. If it is set, `bootstrap` may be empty. The client calls it
+   * before the first request, and again whenever no broker could be reached.
    */
   readonly discoverBrokers?: DiscoverBrokers
   /**
@@ -67,8 +67,8 @@ export interface ClientOptions extends ConnectionOptions {
   /** The timeout of a SASL exchange. Default: `requestTimeoutMs`. */
   readonly authenticationTimeoutMs?: number
   /**
-   * The minimum time before its expiry at which a SASL session is renewed. Renewal never happens in the first half of a
-   * session. The default of 0 renews after 85 to 95% of the lifetime.
+   * The client renews a SASL session at least this long before the session expires, but never in the first half of the
+   * session's lifetime. With the default of 0, it renews after 85 to 95% of the lifetime.
    */
   readonly reauthenticationMarginMs?: number
 }
@@ -137,8 +137,9 @@ export class Client implements AsyncDisposable {
   }
 
   /**
-   * Creates a producer with its own connections. With `key` and `value`, such as `text` and `json<Order>()`, its
-   * records have these types; without them they are strings or bytes.
+   * Creates a producer with its own connections. The `key` and `value` options take formats, such as `text` or
+   * `json<Order>()`, which determine the types of keys and values. Without a format, keys and values are strings or
+   * bytes.
    *
    * @throws `MillraceError` CONFIG_INVALID for invalid options.
    * @example
@@ -181,8 +182,8 @@ export class Client implements AsyncDisposable {
   }
 
   /**
-   * Creates a worker of a share group, which hands out single records to any number of workers, in no particular order.
-   * It joins the group when it is run.
+   * Creates a queue worker, which is a member of a share group. The group hands out individual records to any number of
+   * workers, in no particular order. The worker joins the group when `run` is called.
    *
    * @throws `MillraceError` CONFIG_INVALID for invalid options.
    * @example
@@ -205,8 +206,8 @@ export class Client implements AsyncDisposable {
   }
 
   /**
-   * Reads raw batches, for tools that mirror topics; otherwise use a consumer. `partitionBytes` is the maximum that a
-   * call returns.
+   * Creates a reader of raw batches. It is meant for tools that mirror topics, and other applications should use a
+   * consumer. `partitionBytes` limits the bytes that one read returns.
    */
   batchReader(partitionBytes?: number): BatchReader {
     const reader: BatchReader = new BatchReader(this.cluster, () => this.consumers.delete(reader), partitionBytes)
@@ -215,8 +216,9 @@ export class Client implements AsyncDisposable {
   }
 
   /**
-   * Connects and authenticates now instead of with the first call, so that a wrong address or password is noticed at
-   * startup. Failures are retried for `retryTimeoutMs`, by default that of the client; 0 tries each address once.
+   * Connects and authenticates now instead of on the first call, so that a wrong address or password is noticed at
+   * startup. Failures are retried for `retryTimeoutMs`, which defaults to the client's setting. With 0, each address is
+   * tried once.
    */
   async connect({ retryTimeoutMs = this.cluster.options.retryTimeoutMs } = {}): Promise<void> {
     const policy = { ...this.cluster.retryPolicy(), timeoutMs: retryTimeoutMs }
@@ -224,8 +226,8 @@ export class Client implements AsyncDisposable {
   }
 
   /**
-   * The metadata of a topic as producers and consumers see it, requested if it is missing or stale. Rejects with
-   * `KafkaError` UNKNOWN_TOPIC_OR_PARTITION if the topic does not exist.
+   * Returns a topic's metadata from the cache that producers and consumers use, fetching it first if it is missing or
+   * stale. Rejects with `KafkaError` UNKNOWN_TOPIC_OR_PARTITION if the topic does not exist.
    */
   async metadata(topic: string, options: MetadataOptions = {}): Promise<TopicMetadata> {
     check('client.metadata', METADATA_OPTIONS, options)
@@ -253,9 +255,11 @@ export class Client implements AsyncDisposable {
   }
 
   /**
-   * Calls `handle` in a `process` span, and returns its result. The span continues a record's trace, or links to the
-   * traces of a batch. Use it in loops and batch handlers; `run` does this automatically. Without `openTelemetry`, it
-   * only calls `handle`.
+   * Calls `handle` in a `process` span, and returns the result. For a single record, the span continues the record's
+   * trace. For a batch, the span links to the traces of its records. Without the `openTelemetry` option, no span is
+   * created.
+   *
+   * Use this method in loops and batch handlers. `run` creates its spans automatically.
    */
   trace<T>(
     record: ConsumedRecord<unknown, unknown> | readonly ConsumedRecord<unknown, unknown>[],

@@ -51,7 +51,10 @@ export class CloseDeadline {
     return this.timers.size > 0
   }
 
-  /** Sets a caller's deadline. The earliest one applies, and it replaces the default. */
+  /**
+   * Adds the deadline of one `close` call, and cancels the default deadline. If several calls set a deadline, the
+   * earliest applies.
+   */
   add(timeoutMs: number): void {
     if (this.isOver) return
     this.fallback?.cancel()

@@ -11,8 +11,8 @@ const { listOf, numberAtLeast, optional, orNull, text } = argument
  */
 export interface ConnectionOptions {
   /**
-   * `host:port` of one or more brokers, from which the client learns the others. Name several, so that it can start
-   * while one is down.
+   * The `host:port` of one or more brokers, from which the client discovers the rest. List several, so that the client
+   * can start while one broker is down.
    */
   readonly bootstrap: readonly string[]
   /** The name of this client in the logs and metrics of the brokers. Default `millrace`. */
@@ -22,18 +22,24 @@ export interface ConnectionOptions {
    * fails, and is retried like any other connection error. Raise it for a distant cluster. Default 3 s.
    */
   readonly connectTimeoutMs?: number
-  /** How long the client waits for each response, in milliseconds. A fetch gets `maxWaitMs` more. Default 30 s. */
+  /**
+   * How long the client waits for each response, in milliseconds. For a fetch, `maxWaitMs` is added to this timeout.
+   * Default 30 s.
+   */
   readonly requestTimeoutMs?: number
   /** How long admin calls and metadata requests are retried after retriable errors. Default 30 s. */
   readonly retryTimeoutMs?: number
   /** The metadata of topics in use is refreshed after this time, to find new partitions. Default 5 minutes. */
   readonly metadataMaxAgeMs?: number
   /**
-   * The rack or availability zone of this process. Consumers read from a replica in it, if the brokers have a
-   * `replica.selector.class`.
+   * The rack or availability zone of this process. If the brokers have a `replica.selector.class`, consumers read from
+   * a replica in the same rack.
    */
   readonly rack?: string | undefined
-  /** The default for the option `maxRequestBytes` of all producers, including those of dead letters and streams. */
+  /**
+   * The default `maxRequestBytes` for all producers, including the internal producers that write dead letters and the
+   * output of streams.
+   */
   readonly maxRequestBytes?: number
   /** Enables TLS. `true` trusts Node's default CAs. */
   readonly tls?: boolean | TlsOptions | null | undefined

@@ -155,8 +155,8 @@ export function reactionTo(code: number): Reaction {
 }
 
 /**
- * Whether a request of any type may succeed on retry. Group membership errors are excluded: only a member can handle
- * them.
+ * Whether a request that failed with this error code may succeed on retry, whatever its API. Group membership errors do
+ * not count, because they need an action by the member, such as rejoining.
  */
 export function isRetriableCode(code: number): boolean {
   const reaction = reactionTo(code)

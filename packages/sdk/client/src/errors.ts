@@ -93,8 +93,8 @@ export interface SendError extends Error {
 
 /** Sets `maybeWritten` on an error. */
 export function sendError(error: Error, maybeWritten: boolean): SendError {
-  // The batches of one request can share an error object, so never overwrite `true`. Like `cause`, the property is not
-  // enumerable, so it does not affect equality checks.
+  // The batches of one request can share an error object, so never change `maybeWritten` from true back to false. Like
+  // `cause`, the property is not enumerable, so it does not affect equality checks.
   const value = maybeWritten || (error as Partial<SendError>).maybeWritten === true
   return Object.defineProperty(error, 'maybeWritten', { value, configurable: true }) as SendError
 }
@@ -104,7 +104,7 @@ export class BatchError extends Error {
   override readonly name: string = 'BatchError'
   /** Whether all items that failed may succeed later. */
   readonly retriable: boolean
-  /** The result for each item, in the order of the call: an `Error`, or what the call returns for it. */
+  /** The outcome for each item, in input order: either an `Error` or the item's result. */
   readonly outcomes: readonly unknown[]
   readonly fix: string | null
 

@@ -77,8 +77,8 @@ function openSocket({ host, port }: Address, tls: TlsConnector | null, handler: 
     },
   }
   const socket = tls === null ? connect(options) : connectTls({ ...options, ...tls.to({ host, port }) })
-  // Enable keep-alive only after connecting. If the system rejects the option, as Wine does, setting it earlier would
-  // fail the connection.
+  // Enable keep-alive only after connecting. Some systems, such as Wine, reject the option, and a rejection during the
+  // connect would fail the connection.
   socket.once('connect', () => socket.setKeepAlive(true, KEEP_ALIVE_MS))
   socket.once(tls === null ? 'connect' : 'secureConnect', () => handler.opened())
   return socket

@@ -9,8 +9,8 @@ export interface ThrownText {
 }
 
 /**
- * Converts any thrown value to text, and never throws. Even an error's fields can hold any type, for example after
- * `Object.assign(error, body)`.
+ * Converts any thrown value to text, and never throws. It does not assume that an error's `name`, `message` and `stack`
+ * are strings, because code such as `Object.assign(error, body)` can overwrite them.
  */
 export function describeThrown(thrown: unknown): ThrownText {
   if (!(thrown instanceof Error)) return { name: typeof thrown, message: readText(() => thrown), stack: '' }

@@ -6,9 +6,15 @@ import type { TlsConnector } from './security/tls.ts'
  * through this interface, so a simulator can run it in virtual time.
  */
 export interface ClientWorld {
-  /** The principal to name in messages when it does not come from credentials, as for a client inside a node. */
+  /**
+   * The principal to show in error messages. Set it if the principal cannot be derived from credentials, as for a
+   * client that runs inside a node.
+   */
   readonly principal?: string | undefined
-  /** An identity token shared by all worlds of one process. By default, each world counts as a separate process. */
+  /**
+   * An object that identifies the process: `ClientWorld` instances with the same object belong to the same process. By
+   * default, each instance counts as a separate process.
+   */
   readonly process?: object
   /** The current time on a monotonic clock, in milliseconds. */
   now(): number
@@ -73,8 +79,8 @@ export function sleep(world: ClientWorld, ms: number, signal?: AbortSignal): Pro
 }
 
 /**
- * Calls `callback` after this time, once pending input has been read: after a process pause, timers fire before I/O is
- * processed.
+ * Calls `callback` after `ms`, but only once pending input has been read. After a process pause, a plain timer would
+ * fire before the responses that arrived during the pause are processed.
  */
 export function afterPendingIo(
   world: Pick<ClientWorld, 'after' | 'afterReading'>,

@@ -6,8 +6,8 @@ import { TICK_MS } from './promises.ts'
 const SPEED = 10
 
 /**
- * A monotonic clock for clients and their timeouts that a test can skip forward. The wall clock and intervals stay
- * real.
+ * A monotonic clock that a test can skip forward, which also fires the clients' timeouts. The wall clock and interval
+ * timers still use real time.
  */
 export class FakeTime {
   readonly world: ClientWorld = { ...PROCESS, now: () => this.now(), after: (ms, run) => this.after(ms, run) }
@@ -28,8 +28,8 @@ export class FakeTime {
   }
 
   /**
-   * Makes time pass ten times as fast, so `within(100, …)` allows one second of client time. Time is skipped on event
-   * loop ticks, so none is skipped while the process is descheduled.
+   * Makes the clients' time pass ten times as fast, so `within(100, …)` allows one second of client time. An interval
+   * timer adds the extra time, so the clock does not race ahead while a busy machine stalls the process.
    */
   hurry(): void {
     this.ticker ??= setInterval(() => this.skip((SPEED - 1) * TICK_MS), TICK_MS)

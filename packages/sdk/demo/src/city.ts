@@ -60,8 +60,8 @@ export const SPEED = 10
 /** Calls of `tick` per simulated second. */
 export const TICKS = 10
 /**
- * There is one new rider per second for this many drivers. A ride takes about a minute, so a third of the drivers are
- * busy.
+ * One new rider appears each second for every `DRIVERS_PER_RIDER` drivers. A ride takes about a minute, so about a
+ * third of the drivers are busy.
  */
 const DRIVERS_PER_RIDER = 200
 const RETRY_TICKS = 2 * TICKS
@@ -70,7 +70,8 @@ const FARTHEST_BLOCKS = 5
 const MAX_WAITS = 200
 
 /**
- * A city with drivers and riders. It has no clock and no I/O: the same seed and the same responses give the same city.
+ * A simulated city with drivers and riders. It has no clock and does no I/O, so its state depends only on the seed and
+ * the responses to its ride requests.
  */
 export class City {
   /** The waiting times of recent riders until pickup, in seconds. */
@@ -100,8 +101,8 @@ export class City {
   }
 
   /**
-   * Advances by a tenth of a second, and returns what the phones send. In each tick, a tenth of the drivers move one
-   * second's distance.
+   * Advances the simulation by a tenth of a second, and returns the new positions and ride requests. The drivers take
+   * turns: each driver moves on every tenth tick, by the distance covered in one second.
    */
   tick(): { readonly positions: readonly Position[]; readonly requests: readonly RideRequest[] } {
     const positions: Position[] = []

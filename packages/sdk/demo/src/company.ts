@@ -34,14 +34,14 @@ export interface Summary {
     readonly waiting: number
     readonly driving: number
     readonly done: number
-    /** The median wait of the last riders for their driver; null before the first pickup. */
+    /** The median time that recent riders waited for their driver, or null before the first pickup. */
     readonly waitSeconds: number | null
     /** The route of the last rider who was assigned a driver; null before the first one. */
     readonly latest: string | null
   }
   /** The price factors of the districts. */
   readonly surge: Readonly<Record<string, number>>
-  /** The lag of each group, in positions; null if it is unavailable. */
+  /** Each group's consumer lag on the positions topic, in records, or null if it is unavailable. */
   readonly lag: Readonly<Record<Reader, number | null>>
 }
 
@@ -151,7 +151,10 @@ export class RideCompany {
     }
   }
 
-  /** The lag of a group, in positions; null if it is unavailable, or if the group does not exist yet. */
+  /**
+   * Returns a group's consumer lag on the positions topic, in records. Returns null if the lag is unavailable or the
+   * group does not exist yet.
+   */
   async fetchLag(reader: Reader): Promise<number | null> {
     const found = await this.client.admin.groups.lag(reader, { timeoutMs: LAG_TIMEOUT_MS }).catch(() => null)
     const partitions = found?.partitions.filter(({ topic }) => topic === POSITIONS)
@@ -198,7 +201,9 @@ export class RideCompany {
     await this.client.close()
   }
 
-  /** Starts the remaining services after the first ride, so that their startup does not delay it. */
+  /**
+   * Waits for the first ride before starting the remaining services, so that their startup does not delay that ride.
+   */
   private async startOthers(): Promise<void> {
     const latest = performance.now() + MAX_DELAY_MS
     while (this.city.latest === null && performance.now() < latest) await sleep(POLL_INTERVAL_MS)

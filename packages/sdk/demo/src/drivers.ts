@@ -16,8 +16,8 @@ const MAX_DUE = 2 * TICKS
 export async function drivers({ signal, city, onDelivery, ...connection }: DriversOptions): Promise<void> {
   await using client = createClient({ ...connection, clientId: 'drivers' })
   const positions = client.producer({ key: text, value: json<Position>(), onDelivery })
-  // Make the batches large, because the dispatch service runs one transaction per batch. Riders can wait half a second,
-  // and their requests have no keys, so they all share a batch.
+  // Linger for half a second to get large batches, because the dispatch service runs one transaction per batch. Riders
+  // can tolerate that delay. Ride requests have no key, so they all go into the same batch.
   const requests = client.producer({ value: json<RideRequest>(), lingerMs: 500 })
   const answers = client.consumer({ assign: [{ topic: RIDES }], value: json<Answer>() })
 

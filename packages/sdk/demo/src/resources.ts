@@ -38,7 +38,7 @@ export async function createTopics(admin: Admin): Promise<void> {
   )
 }
 
-/** Deletes what the demo has created, for a cluster that keeps running without it. */
+/** Deletes the demo's topics and groups, to clean up a cluster that outlives the demo. */
 export async function deleteTopics(admin: Admin): Promise<void> {
   const { topics, groups } = await existing(admin)
   await admin.groups.deleteAll(groups)

@@ -57,7 +57,10 @@ export interface SurgeOptions extends ServiceOptions {
   readonly stateDir: string
 }
 
-/** Runs the stream. Prices may be slightly off after a crash, so it does not use transactions. */
+/**
+ * Runs the surge pricing stream. It does not use transactions, because slightly wrong prices after a crash are
+ * acceptable.
+ */
 export async function surge({ signal, onRead, stateDir, ...connection }: SurgeOptions): Promise<void> {
   const worker = await surgeApp(onRead).run({ ...connection, clientId: 'surge', stateDir, guarantee: 'atLeastOnce' })
   if (!signal.aborted) await Promise.race([once(signal, 'abort'), worker.finished])

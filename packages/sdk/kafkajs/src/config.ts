@@ -26,7 +26,7 @@ export interface KafkaConfig {
   connectionTimeout?: number
   /** How long authentication may take, including the provider's time, in milliseconds. Default and minimum 10000. */
   authenticationTimeout?: number
-  /** How many milliseconds before its end a SASL session is renewed. Default 10000. */
+  /** How long before a SASL session expires the client re-authenticates, in milliseconds. Default 10000. */
   reauthenticationThreshold?: number
   /** How long the client waits for each response, in milliseconds. Default 30000. */
   requestTimeout?: number
@@ -48,8 +48,8 @@ export interface KafkaConfig {
 /** The value used for "no timeout". It is small enough that sums of timeouts still fit into an int32. */
 const WEEK_MS = 604_800_000
 /**
- * The minimum authentication timeout. KafkaJS never interrupts an authentication, so existing applications may set a
- * timeout that their token provider exceeds.
+ * The lower bound for `authenticationTimeout`. KafkaJS never interrupts an authentication, so an existing application
+ * may work with a timeout that is too short for its token provider. Enforcing that timeout would break the application.
  */
 const MIN_AUTHENTICATION_MS = 10_000
 

@@ -19,7 +19,7 @@ import {
 } from './errors.ts'
 import { timedOutRequest } from './request-events.ts'
 
-/** The old names of error codes that Kafka has renamed. Applications still compare `type` with them. */
+/** The old names of error codes that Kafka has renamed. Applications still compare `error.type` with the old names. */
 const FORMER_NAMES: Readonly<Partial<Record<number, string>>> = {
   [ErrorCode.UNKNOWN_SERVER_ERROR]: 'UNKNOWN',
   [ErrorCode.NOT_LEADER_OR_FOLLOWER]: 'NOT_LEADER_FOR_PARTITION',
@@ -67,8 +67,8 @@ export function protocolError(errorCode: number, message?: string): KafkaJSProto
 }
 
 /**
- * Translates an error of the client, and keeps its message and advice in `detail` and `fix`. Other errors are returned
- * unchanged.
+ * Converts an error of the native client to a KafkaJS error. The original message is kept in `detail`, and the
+ * suggested remedy in `fix`. Other errors are returned unchanged.
  */
 export function toKafkaJSError(error: unknown): Error {
   if (error instanceof BatchError || (error instanceof TimeoutError && error.cause)) return toKafkaJSError(error.cause)

@@ -4,7 +4,7 @@ import type { Untyped } from './types.ts'
 
 /** The event object that a listener receives. */
 export interface InstrumentationEvent<Payload> {
-  /** A sequence number. It is declared as a string, as in kafkajs. */
+  /** The event's sequence number. Its declared type is `string`, to match KafkaJS's declarations. */
   id: string
   type: string
   timestamp: number
@@ -62,7 +62,8 @@ type Listener = (event: InstrumentationEvent<Untyped>) => unknown
 let nextId = 0
 
 /**
- * The listeners of a producer, consumer or admin client. Their errors are logged, and never reach the code that emits.
+ * Emits the events of a producer, consumer or admin client. An error in a listener is logged, and does not propagate to
+ * the caller of `emit`.
  */
 export class Emitter {
   private readonly role: Role
@@ -87,7 +88,7 @@ export class Emitter {
     return () => void (this.subscriptions = this.subscriptions.filter((other) => other !== added))
   }
 
-  /** Whether the event has a listener, so that its payload is worth building. */
+  /** Whether the event has a listener. Callers use this to avoid building a payload that nobody receives. */
   has(type: string): boolean {
     return this.subscriptions.some((subscription) => subscription.type === type)
   }

@@ -13,7 +13,8 @@ import { TransactionOffsets } from './transaction-offsets.ts'
 const CONTEXT = Symbol('context')
 
 function context(kafka: Kafka): KafkaContext {
-  // Detect a tracer by its replacement of the factory methods, on the prototype or in a subclass.
+  // Tracing libraries instrument KafkaJS by replacing factory methods such as `producer`, on the prototype or in a
+  // subclass. A replaced method therefore means that a tracer is attached.
   const hasTracer = kafka.producer !== OWN_FACTORY
   return { ...(Reflect.get(kafka, CONTEXT) as KafkaContext), hasTracer }
 }

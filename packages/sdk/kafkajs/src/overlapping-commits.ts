@@ -1,9 +1,9 @@
-// Tracks automatic commits that overlap the next batch. That batch's transaction must wait for such a commit, which
-// could otherwise overwrite the transaction's offsets.
+// Tracks automatic commits that are still in flight when the next batch starts. A transaction in that batch must wait
+// for these commits, or a late commit could overwrite the transaction's newer offsets.
 
 /**
- * Maps each commit in flight to its group. The map is process-wide, because the producer may belong to another `Kafka`
- * instance, as in NestJS.
+ * Maps each commit in flight to its group ID. The map is process-wide, because the consumer and the transactional
+ * producer may come from different `Kafka` instances, as in NestJS.
  */
 const groups = new Map<Promise<void>, string>()
 

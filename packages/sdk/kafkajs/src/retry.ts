@@ -13,7 +13,7 @@ export interface RetryOptions {
   factor?: number
   /** The longest backoff between two retries, in milliseconds. Default 30000. */
   maxRetryTime?: number
-  /** Decides whether a consumer restarts after its retries have failed. Default: it does. */
+  /** Decides whether a consumer restarts after it has exhausted its retries. By default, it restarts. */
   restartOnFailure?: (error: Error) => Promise<boolean>
 }
 

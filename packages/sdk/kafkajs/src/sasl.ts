@@ -43,7 +43,7 @@ export type SaslAuthenticationRequest = {
   /** Returns the bytes of the message for the broker. */
   encode: () => Promise<Buffer> | Buffer
 }
-/** Reads a message of the broker, which also begins with its length. */
+/** Decodes a SASL message from the broker. The message begins with its length as an int32. */
 export type SaslAuthenticationResponse<T> = {
   /** Extracts the payload from the bytes of the broker's reply. */
   decode: (bytes: Buffer) => Promise<Buffer> | Buffer
@@ -135,7 +135,10 @@ function singleMessage(mechanism: string, fields: () => readonly (string | undef
   })
 }
 
-/** SASL/OAUTHBEARER (RFC 7628). Unlike the native mechanism, it takes the extensions from each token. */
+/**
+ * Runs a SASL/OAUTHBEARER exchange (RFC 7628). The native client's implementation is not used, because KafkaJS token
+ * providers can return different SASL extensions with each token.
+ */
 async function* tokenExchange(
   sasl: SASLMechanismOptions<'oauthbearer'> & { authorizationIdentity?: string },
 ): SaslExchange {
@@ -153,7 +156,8 @@ interface Round {
 }
 
 /**
- * Adapts a KafkaJS authentication provider, which calls a function per round trip, to the native client's generator.
+ * Wraps a KafkaJS authentication provider in the generator that the native client expects. Each time the provider calls
+ * `saslAuthenticate`, the generator yields one message.
  */
 async function* providerExchange(
   sasl: Mechanism,

@@ -71,8 +71,9 @@ export class Session {
   }
 
   /**
-   * Connects to the cluster. Repeated calls send a request only if a connection was lost, because applications call
-   * this before every send and as a health check.
+   * Connects to the cluster. Repeated calls must be cheap, because applications call `connect` before every send. They
+   * must also detect an outage, because applications use `connect` as a health check. So a repeated call sends a
+   * request only if a connection has been lost.
    */
   async connect(): Promise<void> {
     if (this.lostAtConnect !== this.client.metrics().connectionsLost) await this.reachCluster()
@@ -98,7 +99,10 @@ export class Session {
     }
   }
 
-  /** Translates a call's error. A retriable error means that the native client has exhausted its retries. */
+  /**
+   * Converts a call's error to a KafkaJS error. A retriable error is wrapped in `KafkaJSNumberOfRetriesExceeded`,
+   * because the native client throws it only after exhausting its retries.
+   */
   failure(error: unknown): Error {
     const translated = toKafkaJSError(error)
     if (translated === error || !(translated instanceof KafkaJSError && translated.retriable)) return translated

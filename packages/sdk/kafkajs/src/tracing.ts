@@ -1,5 +1,5 @@
-// Falls back to the native client's spans when no tracer has attached. Tracers patch `require`, so they miss
-// `import()`, bundles and pnpm aliases.
+// Falls back to the native client's spans when no tracing library has instrumented this package. Those libraries hook
+// into `require`, so they miss a package that is loaded with `import()`, bundled, or installed under a pnpm alias.
 //
 // A bundle cannot load `@opentelemetry/api`, so the SDK is read from the global registry that all 1.x copies of that
 // package share.

@@ -15,8 +15,8 @@ export class TransactionOffsets {
   }
 
   /**
-   * Forgets a group's offsets when other commits may have overwritten them. At worst, an offset is then committed
-   * twice.
+   * Forgets the offsets that transactions committed for a group. Call it when another commit may have overwritten them.
+   * Forgetting is always safe: at worst, the same offset is committed twice.
    */
   forget(group: string): void {
     this.byGroup.delete(group)

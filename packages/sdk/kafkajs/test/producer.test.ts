@@ -137,7 +137,8 @@ describe('a transaction', () => {
     await failed.send(one('small', 'a'))
     await expect(failed.send(one('small', 'x'.repeat(500)))).rejects.toMatchObject({ type: 'MESSAGE_TOO_LARGE' })
     await expect(failed.commit()).rejects.toMatchObject({ name: 'KafkaJSProtocolError' })
-    // `abort` must reject too, or a handler that only aborts in its `catch` would count as successful.
+    // `abort` must reject too. Otherwise a handler that catches the error and calls `abort` without rethrowing would
+    // appear to have succeeded.
     await expect(failed.abort()).rejects.toMatchObject({ type: 'MESSAGE_TOO_LARGE' })
     const next = await producer.transaction()
     await Promise.all([next.send(one('small', 'b')), next.commit(), producer.disconnect()])

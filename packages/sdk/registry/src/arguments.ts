@@ -17,15 +17,16 @@ export interface SchemaRegistryOptions extends RegistryConnection {
 
 export interface JsonTextOptions extends SchemaFormatOptions, Pick<AvroOptions, 'bytesWithLength'> {
   /**
-   * The schema language. Defaults to `AVRO` if `schema` is given, and otherwise to that of each record or registered
-   * schema.
+   * The schema language. If `schema` is given, the default is `AVRO`. Without `schema`, the language is taken from the
+   * schema that is fetched from the registry.
    */
   readonly type?: SchemaType
   /** The name of the Protobuf message, as in `protobuf()`. */
   readonly message?: string
   /**
-   * Whether decoding checks a JSON schema's regular expressions, which can take exponential time. If false, a record is
-   * accepted as soon as its validation reaches a pattern. Encoding always checks them. Default true.
+   * Whether decoding validates records against the regular expressions in a JSON schema. Matching can take exponential
+   * time. If false, validation stops at the first regular expression and accepts the record. Encoding always checks
+   * regular expressions. Default true.
    */
   readonly checkPatterns?: boolean
 }

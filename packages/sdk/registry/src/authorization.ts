@@ -6,7 +6,9 @@ import type { RegistryAuth } from './registry-access.ts'
 /** The characters allowed in a header. For anything else, `fetch` would throw an error that quotes the secret. */
 const HEADER_TEXT = /^[\t -~\u0080-\u00ff]*$/
 
-/** The `Authorization` header of a request, if it has credentials. `what` is the prefix of an error message. */
+/**
+ * Returns the `Authorization` header for a request, or no header if `auth` is null. Error messages start with `what`.
+ */
 export async function authorization(
   auth: RegistryAuth | null,
   what: string,
@@ -24,8 +26,8 @@ export async function authorization(
 }
 
 /**
- * Fetches a secret with a timeout. Callers that need a schema share one request, so a hang would block them all
- * forever.
+ * Calls the application's password or token function, with a timeout. All callers that need the same schema share one
+ * registry request, so a function that hangs would block them all forever.
  */
 async function fetchSecret(secret: () => string | Promise<string>, what: string, timeoutMs: number): Promise<string> {
   const late = Promise.withResolvers<never>()

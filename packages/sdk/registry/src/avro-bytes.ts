@@ -20,8 +20,8 @@ export function encodingWithoutLength<T>(encode: Encoder<T>): Encoder<T> {
 }
 
 /**
- * Decodes a top-level `bytes` value without a length prefix. A prefix cannot be auto-detected, because data can look
- * like one.
+ * Returns a decoder for a top-level `bytes` value that was written without Avro's length prefix. The decoder cannot
+ * detect whether a prefix is present, because the first bytes of the data may look like a length.
  */
 export function decodingWithoutLength<T>(decode: Decoder<T>, type: Type): Decoder<T> {
   const { precision } = type as Type & { readonly precision?: number }

@@ -94,7 +94,8 @@ export class AvroCompiler {
   }
 
   /**
-   * Compiles the variant of a type that decodes defaults. It reads floats as doubles, to keep their declared digits.
+   * Compiles a variant of `type` for decoding default values. The variant reads floats as doubles, so that a default of
+   * 0.1 is returned exactly as the schema declares it.
    */
   private typeOfDefault(type: AvroType): Type {
     if (this.ofDefaults === undefined) {
@@ -124,8 +125,8 @@ export class AvroCompiler {
 }
 
 /**
- * Makes a type reject values of any other JavaScript type. avsc's int and enum checks coerce the value, which throws
- * for a bigint or a record with a `toString` field.
+ * Wraps an avsc type so that it rejects any value whose `typeof` is not `kind`. Without this guard, avsc's int and enum
+ * checks coerce the value, and the coercion throws for a bigint or for a record with a field named `toString`.
  */
 function onlyFor(kind: 'number' | 'string', type: Type): Type {
   const check: InnerType['_check'] = (value, flags, hook, path) => {

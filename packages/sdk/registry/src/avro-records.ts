@@ -19,7 +19,8 @@ export interface InnerType extends Type {
 }
 
 /**
- * A field of an avsc record. Its default is evaluated lazily, and is not needed to read a record with its own schema.
+ * A field of an avsc record. Its default value is evaluated lazily, so an invalid default does not prevent reading a
+ * record with the schema that wrote it.
  */
 export class RecordField {
   readonly name: string
@@ -49,7 +50,10 @@ export class RecordField {
     return this.known
   }
 
-  /** Returns the field's default, or undefined if it has no valid one. Floats keep their declared digits. */
+  /**
+   * Returns the field's default value, or undefined if the default is missing or invalid. A `float` default is returned
+   * as the schema declares it, without rounding to 32 bits.
+   */
   defaultValue(): unknown {
     if (this.declared === undefined) this.declared = defaultBytes(this.field, 'double')
     return this.declared === null ? undefined : this.typeOfDefault().fromBuffer(this.declared)
@@ -61,8 +65,8 @@ export class RecordField {
   }
 
   /**
-   * Reads this field from an object. Class getters count, but members of `Object.prototype` such as `constructor` do
-   * not.
+   * Reads this field's value from an object. Getters of the object's class are used, but members inherited from
+   * `Object.prototype`, such as `constructor`, are ignored.
    */
   readValue(record: Fields): unknown {
     const { name } = this
@@ -78,8 +82,8 @@ export class RecordField {
 }
 
 /**
- * Returns the properties that make an object with avsc's record prototype a working record type. Records decode to
- * plain objects.
+ * Returns the methods and properties of a record type, to be assigned to an object that has avsc's record prototype.
+ * The resulting type decodes records to plain objects.
  */
 export function recordMethods(record: Type, fields: readonly RecordField[]): object {
   const parts = { t: fields.map(({ type }) => type), f: fields }
@@ -120,7 +124,8 @@ export function recordMethods(record: Type, fields: readonly RecordField[]): obj
 }
 
 /**
- * Returns the object to read the fields from, or null for a value such as a `Date`, which would yield only defaults.
+ * Returns the object from which to read a record's fields. Returns null for a value such as a `Date`, whose content
+ * would be lost because every field would get its default.
  */
 function toRecord(value: unknown, fields: readonly RecordField[]): Fields | null {
   if (typeof value !== 'object' || value === null) return null
@@ -146,7 +151,8 @@ function checker(record: Type, fields: readonly RecordField[]): InnerType['_chec
       path?.pop()
       return isValid
     }
-    // With a hook, do not stop at the first invalid field, so that all of them are reported.
+    // If the caller passed an error hook, check every field instead of stopping at the first invalid one, so that the
+    // hook receives all errors.
     return hook === undefined ? fields.every(fits) : fields.map(fits).every(Boolean)
   }
 }
@@ -166,7 +172,8 @@ function resolved(reader: Type, writer: Type, options: ResolverOptions): unknown
   const bySource = Map.groupBy(targets, ({ source }) => source)
   const steps = recordFields(writer).map((source, index) => {
     const readers = bySource.get(source) ?? []
-    // With aliases, several reader fields can share a source field, so all but the last only peek at it.
+    // Through aliases, several fields of the reader schema can map to the same field of the writer schema. Only the
+    // last of them consumes the value. The earlier ones peek at it.
     const lines = readers.map(
       ({ at }, n) => `const v${at} = r${at}.${n + 1 < readers.length ? '_peek' : '_read'}(tap);`,
     )
@@ -189,8 +196,8 @@ function recordFields(record: Type): readonly RecordField[] {
 }
 
 /**
- * Compiles a function of `tap` and `value`, which is several times faster than looping over the fields. The body can
- * refer to the elements of a list `t` as `t0`, `t1` and so on.
+ * Compiles `body` into a function with the parameters `tap` and `value`. Generated code is several times faster than a
+ * loop over the fields. The elements of `lists` become constants in the body: `lists.t[0]` is `t0`, and so on.
  */
 function compileFunction(lists: Readonly<Record<string, readonly unknown[]>>, body: string): unknown {
   const constants = Object.entries(lists).map(

@@ -1,5 +1,6 @@
-// Avro specifies that a symbol or branch missing from the reader's schema fails only the records that use it. These
-// resolvers implement that, because avsc rejects the whole schema.
+// Schema resolution for enums and unions. If the reader schema lacks one of the writer's enum symbols or union
+// branches, Avro specifies that only the records that use it fail. avsc rejects the whole schema instead, so these
+// resolvers replace avsc's.
 import { errorMessage } from '@millrace/base'
 import type { Type, types as Types } from 'avsc'
 import { SchemaError } from './errors.ts'
@@ -30,7 +31,8 @@ export function createResolver(reader: Type, writer: Type, options: ResolverOpti
     try {
       return createResolver(reader, branch, options)
     } catch (error) {
-      // Prefer the recorded reason, because a reader's union hides why its branches failed.
+      // Prefer the error that `rememberFailure` stored. If the reader's type is a union, the error thrown here does not
+      // say why none of its branches matched.
       const problem = options.problems.get(branch.name) ?? error
       problems.push(problem)
       return { _read: () => refuse(`cannot read the branch ${branch.branchName} of a union: ${errorMessage(problem)}`) }
@@ -51,8 +53,8 @@ export function createResolver(reader: Type, writer: Type, options: ResolverOpti
 }
 
 /**
- * Marks a record resolver as failed. avsc caches a resolver before completing it, so it would otherwise be reused as
- * valid.
+ * Records that building the resolver for a record type has failed. avsc caches a resolver before it is complete, and
+ * would otherwise reuse the half-built resolver.
  */
 export function rememberFailure(reader: Type, writer: Type, options: ResolverOptions, error: unknown): void {
   const key = `${reader.name}:${writer.name}`
@@ -71,7 +73,8 @@ export function updateEnum(this: Types.EnumType, resolver: Resolver, writer: Typ
   const { _update } = this.constructor.prototype as { _update(this: object, ...parts: readonly unknown[]): void }
   if ((this as { readonly default?: string }).default !== undefined)
     return _update.call(this, resolver, writer, options)
-  // Probe with a fake default, which makes avsc compare only the enums' names and not their symbols.
+  // Let avsc check only that the two enums' names match. Giving the enum a fake default makes avsc skip its comparison
+  // of the symbols, which are checked per record below.
   const probe: Partial<Resolver> = {}
   _update.call(Object.create(this, { default: { value: null } }) as object, probe, writer, options)
   if (probe._read === undefined) return

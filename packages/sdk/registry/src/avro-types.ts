@@ -77,12 +77,15 @@ interface Element {
   _skip(tap: Tap): void
 }
 
-/** The limit on zero-length elements such as nulls, because a few bytes could encode any number of them. */
+/**
+ * The maximum number of array elements that take up no bytes, such as nulls. Without a limit, a few bytes of input
+ * could declare an array of any length.
+ */
 const MAX_WITHOUT_BYTES = 10_000
 
 /**
- * Iterates over an array or map with bounds checks. avsc trusts the encoded count, so a corrupt one could loop for
- * hours.
+ * Iterates over an encoded array or map, with bounds checks. avsc trusts the encoded element count, so a corrupt count
+ * could make it loop for hours.
  */
 function eachElement(tap: Tap, next: () => void): void {
   for (let count = tap.readLong(); count !== 0; count = tap.readLong()) {
@@ -130,7 +133,10 @@ const ARRAY = {
   },
 }
 
-/** Replaces lone surrogates in map keys, because avsc bypasses the string type when it writes keys. */
+/**
+ * Replaces lone surrogates in a map's keys. The string type does this for other strings, but avsc does not use that
+ * type to write map keys.
+ */
 function withWellFormedKeys(map: unknown): unknown {
   if (typeof map !== 'object' || map === null || Object.keys(map).every((key) => key.isWellFormed())) return map
   return Object.fromEntries(Object.entries(map).map(([key, value]) => [key.toWellFormed(), value]))
@@ -182,7 +188,7 @@ interface LongType extends Type {
 /** The magnitude up to which avsc's built-in long encoding is exact. */
 const EXACT = 2 ** 51
 
-/** A long type that decodes to a number if that is exact, and to a bigint otherwise. */
+/** Creates an Avro `long` type that decodes safe integers as numbers, and larger values as bigints. */
 function exactLong(avsc: Library): Type {
   const methods = {
     fromBuffer: readLong,
@@ -244,7 +250,8 @@ function dateTypes(avsc: Library): Record<string, LogicalClass> {
 }
 
 /**
- * Decimals are strings, such as "12.50", because a number would not be exact. Numbers and bigints can be written, too.
+ * Creates the `decimal` logical type. Decimals are decoded as strings, such as "12.50", because a number could lose
+ * precision. Encoding also accepts numbers and bigints.
  */
 export function decimalType(avsc: Library): LogicalClass {
   return class extends avsc.types.LogicalType {

@@ -4,7 +4,10 @@ import { isDeepStrictEqual } from 'node:util'
 import { withBuffer } from './avro-bytes.ts'
 import type { InnerType, Library } from './avro-records.ts'
 
-/** The JavaScript kind by which avsc picks a value's union branch. Each type not listed here is its own kind. */
+/**
+ * Maps Avro types to the kind of JavaScript value that represents them. avsc uses a value's kind to pick its union
+ * branch. For an unlisted type, the kind is the type's name.
+ */
 const KINDS: Readonly<Record<string, string>> = {
   int: 'number',
   float: 'number',
@@ -18,8 +21,8 @@ const KINDS: Readonly<Record<string, string>> = {
 }
 
 /**
- * Creates an avsc union. If two branches have the same JavaScript kind, values are wrapped in their branch name, as in
- * `{ long: 5 }`.
+ * Creates an avsc union. If two branches use the same kind of JavaScript value, a value alone cannot identify its
+ * branch. The union's values are then wrapped in the branch name, as in `{ long: 5 }`.
  */
 export function createUnion(avsc: Library, { branches }: UnionType, types: readonly Type[]): Type {
   const indexed = types.map((type, index) => ({ type: type as InnerType, index }))
@@ -58,8 +61,8 @@ export function createUnion(avsc: Library, { branches }: UnionType, types: reado
       return found
     },
     /**
-     * Tries the branch of the writer's own type first. avsc takes the first compatible branch, which could turn bytes
-     * into a string.
+     * Resolves the writer's type against this union, trying the branch of the same type first. avsc takes the first
+     * compatible branch, so it could otherwise read bytes as a string.
      */
     _update(resolver: object, writer: Type, options: object): void {
       const isSame = (type: Type): number => Number(type.branchName === writer.branchName)
@@ -69,11 +72,12 @@ export function createUnion(avsc: Library, { branches }: UnionType, types: reado
 }
 
 /**
- * Whether `type` is a better union branch for a value than `other`. If both match, as a date and a timestamp do for a
- * `Date`, the branch that stores the value without loss wins.
+ * Whether the union branch `type` suits a value better than the branch `other`. A value can be valid for both: a `Date`
+ * fits a date as well as a timestamp. The branch that stores the value without loss then wins.
  */
 function isBetter(type: InnerType, other: InnerType, value: unknown): boolean {
   const keeps = (branch: InnerType): boolean => isDeepStrictEqual(branch._copy(value), value)
-  // Map and record branches always lose, because a `Date` also validates as an empty map or an all-defaults record.
+  // Always prefer `type` if `other` is a map or a record. A `Date` passes validation as an empty map, or as a record
+  // whose fields all have defaults, and its value would be lost.
   return KINDS[other.typeName] === 'object' || !other._check(value) || (!keeps(other) && keeps(type))
 }

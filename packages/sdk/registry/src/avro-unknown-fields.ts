@@ -8,9 +8,10 @@ interface Field {
 const MAX_CACHED_NAMES = 1000
 
 /**
- * Returns a check for an object that omits some of a record's fields. Extra properties are allowed, so the check throws
- * only if a default would silently replace data: when a field appears under an alias or another spelling, or when the
- * whole record is wrapped.
+ * Returns a function that checks an object before its missing fields are filled with defaults. Extra properties are
+ * allowed, unless they appear to hold the missing data. The function therefore throws if a missing field is present
+ * under an alias or in another case style, or if the fields are nested under the record's name, as in
+ * `{ Order: { … } }`.
  */
 export function unknownFieldCheck(
   record: string,
@@ -35,8 +36,9 @@ export function unknownFieldCheck(
 }
 
 /**
- * Whether a key is a field's alias, or its name in another case style. Merely similar names do not count, because
- * `userId` and `userIds`, `id` and `_id`, or `t` and `T` can differ on purpose.
+ * Whether `key` is an alias of the field, or the field's name in another case style, such as `user_id` for `userId`.
+ * Names that are merely similar do not match, because they can be distinct fields: `userId` and `userIds`, `id` and
+ * `_id`, or `t` and `T`.
  */
 function isOtherName(key: string, { name, aliases }: Field): boolean {
   return aliases.includes(key) || (key.length > 2 && snakeCase(key) === snakeCase(name))

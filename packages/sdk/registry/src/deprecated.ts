@@ -1,5 +1,5 @@
-// Deprecated exports, kept for backward compatibility. Each name has its own tag, because editors only recognize a tag
-// directly before the name.
+// Deprecated exports, kept for backward compatibility. The deprecation tag is repeated for each name, because editors
+// recognize it only directly before a name.
 export {
   /** @deprecated This is internal to Millrace, and has moved to `@millrace/registry/internal`. */
   avroTypes,

@@ -3,9 +3,15 @@ export class RegistryError extends Error {
   override readonly name = 'RegistryError'
   /** The status of the HTTP response. */
   readonly status: number
-  /** The registry's own code, such as 40401 for an unknown subject; equal to `status` if it returned none. */
+  /**
+   * The registry's error code, such as 40401 for an unknown subject. If the response has no error code, this is the
+   * HTTP status.
+   */
   readonly code: number
-  /** Whether the same request may succeed later, because the registry was busy or may authorize the user by then. */
+  /**
+   * Whether the same request may succeed later. True if the registry was busy or unavailable, and also if access was
+   * denied, because permissions can change.
+   */
   readonly retriable: boolean
   /**
    * Whether the registry responded with 401 or 403. If so, `isAuthorizationError` is true, and the client does not
@@ -19,8 +25,8 @@ export class RegistryError extends Error {
     this.status = status
     this.code = code
     this.accessDenied = isForbidden(status)
-    // Denied access counts as retriable. Applications blame a non-retriable error on the record, so an expired password
-    // would make them drop records.
+    // Mark denied access as retriable. Applications take a non-retriable error to mean a bad record and skip that
+    // record, so an expired password would make them lose data.
     this.retriable = isTemporary(status) || this.accessDenied
     this.fix = fixFor(status, code)
   }

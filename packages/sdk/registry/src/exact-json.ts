@@ -7,8 +7,8 @@ import { hidesContent, withoutMap } from './maps.ts'
 const LONG_NUMBER = /\d{16}/
 
 /**
- * Parses JSON. Integers that a number does not hold exactly become bigints. `value` is what `JSON.parse` returns, if
- * the caller has it already.
+ * Parses JSON, and returns integers that are too large for a number as bigints. If you have already called
+ * `JSON.parse(text)`, pass its result as `value` to avoid parsing twice.
  */
 export function parseExactly(text: string, value: unknown = JSON.parse(text)): unknown {
   return LONG_NUMBER.test(text) ? JSON.parse(text, exactInteger) : value
@@ -44,7 +44,7 @@ function isPlainJson(value: unknown): boolean {
   return !(value instanceof Map) && !hidesContent(value) && Object.values(value).every(isPlainJson)
 }
 
-/** Whether `toJSON` returns a string, as it usually does for the decimal, ID and time classes of libraries. */
+/** Whether a value's `toJSON` returns a string, as is typical of third-party classes for decimals, IDs and times. */
 function becomesString(value: { readonly toJSON: unknown }): boolean {
   return typeof value.toJSON === 'function' && typeof Reflect.apply(value.toJSON, value, ['']) === 'string'
 }

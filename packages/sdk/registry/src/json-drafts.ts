@@ -6,7 +6,10 @@ export interface KnownDraft {
   readonly draft: '4' | '7' | '2019' | '2020'
 }
 
-/** The keywords whose value is a schema or a list of schemas, and those whose value is an object of schemas. */
+/**
+ * The keywords that contain subschemas. A keyword in `SCHEMAS` holds a schema or a list of schemas. A keyword in
+ * `NAMED_SCHEMAS` holds an object that maps names to schemas.
+ */
 const SCHEMAS = ['items', 'additionalItems', 'additionalProperties', 'not', 'allOf', 'anyOf', 'oneOf']
 const NAMED_SCHEMAS = ['properties', 'patternProperties', 'definitions', 'dependencies']
 /** Detects draft 4, the only draft in which `exclusiveMinimum` and `exclusiveMaximum` are booleans. */

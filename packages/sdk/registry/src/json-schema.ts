@@ -34,8 +34,8 @@ export async function loadJsonSchema<T>({ checkPatterns = true }: { readonly che
     ajv.removeKeyword('id')
     useExactMultiples(ajv)
     if (draft === '4') {
-      // Check only the formats that draft 4 defines, because .NET uses other names in its own way, such as "duration"
-      // for 01:30:00. It also writes dates without a time zone.
+      // Validate only the formats that draft 4 defines. Draft 4 schemas from .NET give other format names a nonstandard
+      // meaning, such as "duration" for 01:30:00. Also accept a `date-time` without a time zone, which .NET writes.
       formats.default(ajv, FORMATS_OF_DRAFT_4)
       ajv.addFormat('date-time', formats.default.get('iso-date-time'))
     } else formats.default(ajv)
@@ -43,8 +43,8 @@ export async function loadJsonSchema<T>({ checkPatterns = true }: { readonly che
       addReferences(ajv, schema, main.$id)
       return ajv.compile(main)
     } catch (error) {
-      // Validate against the meta-schema to locate the error. This runs only after a failure, because it also rejects
-      // harmless schemas.
+      // Validate the schema against the meta-schema to find where the error is. This is done only after compilation has
+      // failed, because the meta-schema also rejects some schemas that work fine.
       const [first] = ajv.validateSchema(main) === false ? (ajv.errors ?? []) : []
       const location = first === undefined ? '' : ` (${first.instancePath} ${first.message})`
       throw new SchemaError(
@@ -62,7 +62,8 @@ export async function loadJsonSchema<T>({ checkPatterns = true }: { readonly che
         return decoder(compile(reader ?? writer, checkPatterns ? regExp : skippedRegExp))
       } catch (error) {
         if (reader !== null) throw error
-        // Registries accept schemas that Ajv cannot compile, so decode their records as JSON without validation.
+        // Registries accept some schemas that Ajv cannot compile. Decode records with such a schema as plain JSON,
+        // without validation.
         return decoder(null)
       }
     },
@@ -97,9 +98,9 @@ function skippedRegExp(_pattern: string, _flags: string): Pick<RegExp, 'test'> {
 skippedRegExp.code = 'skippedRegExp'
 
 /**
- * Adds a schema's references to Ajv. Each is registered under its `$ref` name, resolved against the enclosing schema's
- * `$id`. It is also registered under its own `$id` if that is still free. Copied or generated files often have
- * duplicate IDs.
+ * Registers the schemas that `main` references with Ajv. Each is registered under its `$ref` name, resolved against the
+ * `$id` of the schema that refers to it. Each is also registered under its own `$id`, unless that ID is taken, as often
+ * happens with copied or generated files.
  */
 function addReferences(ajv: Ajv, main: Schema, mainId: string | undefined): void {
   const others: (readonly [string, Schema])[] = []
@@ -138,7 +139,8 @@ function withoutFragment(uri: string): string {
 function encoder<T>(validate: ValidateFunction, id: number): Encoder<T> {
   return (value) => {
     const text = stringifyWhole(value)
-    // Validate the JSON text, as consumers do. Getters, `toJSON`, dates and maps can make it differ from the value.
+    // Validate the serialized JSON rather than the original value, because that is what consumers will validate.
+    // Getters, `toJSON`, dates and maps can make the two differ.
     if (!validate(JSON.parse(text))) throw mismatch('the value does not match its', validate)
     const bytes = Buffer.allocUnsafe(PREFIX_BYTES + Buffer.byteLength(text))
     writePrefix(bytes, id)
@@ -170,8 +172,9 @@ function mismatch(what: string, { errors }: ValidateFunction): SchemaError {
 }
 
 /**
- * Makes `multipleOf` use decimal arithmetic, because Ajv divides doubles and so rejects 19.99 as a multiple of 0.01.
- * Values that pass the double division, such as 0.35000000000000003, stay valid, because other producers write them.
+ * Makes `multipleOf` use decimal arithmetic. Ajv uses floating-point division, and so does not accept 19.99 as a
+ * multiple of 0.01. Values that Ajv does accept, such as 0.35000000000000003, remain valid, because other producers
+ * write them.
  */
 function useExactMultiples(ajv: Ajv): void {
   ajv.removeKeyword('multipleOf').addKeyword({

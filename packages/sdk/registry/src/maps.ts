@@ -1,6 +1,9 @@
 const OBJECT_TAG = '[object Object]'
 
-/** Converts a `Map` to an object with its entries. Other values, and a `Map` that would lose keys, are unchanged. */
+/**
+ * Converts a `Map` to a plain object. Returns the value unchanged if it is not a `Map`, or if converting its keys to
+ * strings would lose information.
+ */
 export function withoutMap<T>(value: T): T {
   if (!(value instanceof Map)) return value
   const object = Object.fromEntries(value) as object
@@ -9,8 +12,8 @@ export function withoutMap<T>(value: T): T {
 }
 
 /**
- * Whether an object has no enumerable properties but may still hold data, like a `Date`, a `Set` or a `Promise`. Only
- * an ordinary object without defined getters is known to be empty.
+ * Whether an object has no enumerable properties but may still hold data. This is true of built-in objects such as a
+ * `Date`, a `Set` or a `Promise`, and of class instances with a value in a getter or a non-enumerable property.
  */
 export function isOpaque(value: unknown): boolean {
   if (typeof value !== 'object' || value === null || isPlain(value) || Array.isArray(value)) return false
@@ -20,7 +23,8 @@ export function isOpaque(value: unknown): boolean {
 }
 
 /**
- * Whether enumerating a value's properties would miss its content. For example, an error may expose only its `code`.
+ * Whether copying a value's enumerable properties would lose data. For example, an `Error` may have an enumerable
+ * `code`, but its `message` is not enumerable.
  */
 export function hidesContent(value: unknown): boolean {
   return isOpaque(value) || (value instanceof Error && value.message !== '' && !Object.keys(value).includes('message'))
@@ -37,7 +41,8 @@ export function hiddenNames(value: object): readonly string[] {
   if (isPlain(value)) return []
   const [own, keys] = [Object.getOwnPropertyNames(value), Object.keys(value)]
   const names = own.length === keys.length ? [] : own.filter((name) => !keys.includes(name))
-  // Include only inherited getters. Inherited data properties are methods, or the defaults of generated classes.
+  // From the prototype chain, take only getters. Other inherited properties are methods, or default values that
+  // generated classes keep on their prototype.
   for (let parent = Reflect.getPrototypeOf(value); parent !== null; parent = Reflect.getPrototypeOf(parent))
     for (const name of getterNames(parent)) if (!Object.hasOwn(value, name) && !names.includes(name)) names.push(name)
   return names

@@ -20,7 +20,8 @@ export function mismatch(expected: string, value: unknown): SchemaMismatch {
 }
 
 /**
- * Like `withoutMap`, for a writer that enumerates properties. Throws a `SchemaMismatch` if that would lose the content.
+ * Prepares a value for an encoder that reads its enumerable properties, converting a `Map` to an object. Throws
+ * `SchemaMismatch` for a value whose data is not in enumerable properties, such as a `Date`.
  */
 export function toEnumerable<T>(value: T): T {
   const object = withoutMap(value)

@@ -60,7 +60,7 @@ export class ProtobufCompiler {
     const { schema } = this
     const extensions = Map.groupBy(schema.extensions, ({ extension, scope }) => schema.resolve(extension.name, scope))
     for (const declared of schema.own()) this.declareType(declared)
-    // The map grows during this loop, because fields add the types that they use.
+    // The map grows during this loop: compiling a field adds the field's type, which the loop then visits too.
     for (const [declared, type] of this.types) {
       if (declared.type.kind === 'enum') continue
       this.addFields(type as Protobuf.Type, declared.type, declared)
@@ -193,8 +193,8 @@ export class ProtobufCompiler {
 }
 
 /**
- * Whether a type is from descriptor.proto. Those messages need special care, because custom options extend them and two
- * files may use the same extension number.
+ * Whether a type comes from descriptor.proto. Such types are left out when all types are compiled for an `Any`. Custom
+ * options extend them, and the extensions of two files could conflict by using the same field number.
  */
 function isOptions({ file }: Declared): boolean {
   return file.package === 'google.protobuf' && file.syntax !== 'proto3'

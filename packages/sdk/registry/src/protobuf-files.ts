@@ -7,8 +7,9 @@ import { resolvedReferences } from './references.ts'
 import type { Schema } from './schemas.ts'
 
 /**
- * A message and its `index` in its file. Producers disagree on whether maps and groups count as messages, so a record
- * may use any index from `least` to `most`.
+ * A message type and its index in the .proto file. Producers compute the index differently, depending on whether they
+ * count maps and groups as nested messages. A record may therefore refer to this message by any index from `least` to
+ * `most`.
  */
 interface Declaration {
   readonly name: string
@@ -27,8 +28,8 @@ export interface ProtobufFile {
 }
 
 /**
- * Parses a schema, which is text or a compiled file in Base64. The standard files of Google and Confluent need no
- * reference.
+ * Parses a Protobuf schema, given as .proto text or as a Base64-encoded file descriptor. The schema may import Google's
+ * and Confluent's standard files without listing them as references.
  */
 export function parseFile(protobuf: Library, schema: Schema, options: ParseOptions = {}): ProtobufFile {
   try {
@@ -93,9 +94,10 @@ export function indexesOf({ messages }: ProtobufFile, path: string): readonly nu
 export type MessageFinder = (indexes: readonly number[], bytes: Uint8Array) => string
 
 /**
- * Resolves message indexes, which are ambiguous: some producers count the hidden messages of maps and groups, and
- * others do not. The result of `messageAt` is used if the payload fits it. Otherwise exactly one other candidate must
- * fit.
+ * Returns a function that finds a record's message type from its message indexes. The indexes can be ambiguous, because
+ * only some producers count the implicit message types of maps and groups. The function prefers the type that
+ * `messageAt` returns. If the payload does not match that type, it must match exactly one of the other types that the
+ * indexes could mean.
  */
 export function messageFinder(protobuf: Library, file: ProtobufFile): MessageFinder {
   const known = new Map<string, { readonly usual: string | null; readonly others: readonly string[] }>()

@@ -46,7 +46,7 @@ function integerMapping(min: number, max: number): Mapping {
   }
 }
 
-/** Maps a 64-bit integer to a number if that is exact, and otherwise to a bigint. */
+/** Maps a 64-bit integer to a number if it is a safe integer, and to a bigint if it is not. */
 function long(unsigned: boolean): Mapping {
   const fits = (value: bigint): boolean => (unsigned ? BigInt.asUintN(64, value) : BigInt.asIntN(64, value)) === value
   return {
@@ -108,8 +108,8 @@ interface Keys {
 }
 
 /**
- * Converts map keys. protobufjs decodes a 64-bit key as an eight-character hash, or as `0` if the entry omits it. For
- * encoding, it accepts decimal strings.
+ * Converts the keys of a Protobuf map. 64-bit keys need special handling: protobufjs decodes them as an eight-character
+ * hash, or as `0` if the map entry has no key, but encodes them from decimal strings.
  */
 export function keyMapping({ util }: Library, type: string): Keys {
   if (!type.endsWith('64')) return { read: (key) => key, write: type === 'string' ? (key) => key : checkedKey(type) }

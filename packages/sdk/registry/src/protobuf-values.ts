@@ -44,8 +44,9 @@ export function holdsNull({ resolvedType, repeated, map }: Field): boolean {
 }
 
 /**
- * Rejects a value that sets several fields of a `oneof`, because readers keep only the last. Earlier fields may hold
- * empty values, as they do in generated classes.
+ * Wraps a message mapping so that it rejects a value that sets several fields of a `oneof`, because readers would keep
+ * only the last of those fields. The value is accepted if all but the last are empty, since generated classes fill
+ * unset fields with empty values.
  */
 function checkingOneofs(type: Type, plain: Mapping): Mapping {
   const oneofs = type.oneofsArray
@@ -69,7 +70,10 @@ function checkingOneofs(type: Type, plain: Mapping): Mapping {
   }
 }
 
-/** Whether a converted value contains only defaults. This includes `0n` as a low/high pair, and an empty message. */
+/**
+ * Whether a value in protobufjs's representation is a default, such as 0, an empty list or a message with only
+ * defaults. A 64-bit zero, represented as a low/high pair, also counts.
+ */
 function isEmpty(value: unknown): boolean {
   if (value instanceof Uint8Array || Array.isArray(value)) return value.length === 0
   return hasFields(value) ? Object.values(value).every(isEmpty) : !value
@@ -104,7 +108,7 @@ interface FieldMapping extends Mapping {
 
 const WRAPPER = /^\.google\.protobuf\.(?:Double|Float|U?Int32|U?Int64|Bool|String|Bytes)Value$/
 
-/** The mappings of all messages of a schema, each made when it is first used. */
+/** The mappings for a schema's message types. Each mapping is created on first use. */
 export class MessageMappings {
   private readonly protobuf: Library
   private readonly form: ProtobufForm

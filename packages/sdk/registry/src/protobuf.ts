@@ -42,8 +42,9 @@ export async function loadProtobuf<T>(
       const type = file.root.lookupType(file.prefix + chosenMessage(file, message))
       const mappings = new MessageMappings(protobuf, form)
       const emptyOf = (inner: Type): unknown => mappings.of(inner).read(inner.decode(Buffer.alloc(0)))
-      // Without the `message` option, a stored value's message type is unknown. Assume the file's first message, but
-      // only if the value's fields match it.
+      // The value's message type is unknown if the file has several messages and the `message` option is not set. In
+      // that case, treat the value as the file's first message, provided that this message has all of the value's
+      // fields.
       const isKnown = message !== undefined || file.messages.length === 1
       const fits = (value: unknown): boolean => Object.keys(value ?? {}).every((name) => name in type.fields)
       return (value) => (isKnown || fits(value) ? resolveProtobuf(type, value, emptyOf) : value)
@@ -101,7 +102,7 @@ let writerClass: (new () => ProtobufWriter) | undefined
  * consumers cannot decode.
  */
 function utf8Writer({ BufferWriter }: Library): new () => ProtobufWriter {
-  // All schemas share one class, so that the methods of protobufjs stay optimized for it.
+  // Share one writer class among all schemas, so that V8 can keep protobufjs's methods optimized for a single class.
   return (writerClass ??= class extends BufferWriter {
     override string(text: string): ProtobufWriter {
       return super.string(text.toWellFormed())
@@ -117,7 +118,8 @@ function decoder<T>(
   form: ProtobufForm,
 ): Decoder<T> {
   const mappings = new MessageMappings(protobuf, form)
-  // Check the name up front, so that an unknown message is a configuration error rather than a record's error.
+  // Check the `message` option now, so that a wrong name is reported as a configuration error instead of as an
+  // undecodable record.
   if (message !== undefined) chosenMessage(read, message)
   const find = messageFinder(protobuf, written)
   // Cache the lookup, because most records of a schema use the same message.
@@ -145,7 +147,8 @@ function decoder<T>(
 }
 
 /**
- * Checks that a record has the expected message type. Protobuf would decode it as any type, with meaningless results.
+ * Checks that a record was written with the expected message type. Protobuf itself does not notice a wrong type, and
+ * would decode the bytes to meaningless values.
  */
 function checkPath(path: string, written: ProtobufFile, read: ProtobufFile, message: string | undefined): string {
   const expected = message === undefined ? null : chosenMessage(read, message)

@@ -2,8 +2,8 @@ import type { ResolvedReference } from '@millrace/schema-model'
 import type { Schema } from './schemas.ts'
 
 /**
- * The references in the parsers' format. Nested ones are converted lazily, because many paths may lead to the same
- * schema.
+ * Converts a schema's references to the form that the schema parsers expect. Nested references are converted lazily,
+ * because eager conversion would repeat a shared schema once for every path that leads to it.
  */
 export function resolvedReferences({ references }: Schema): readonly ResolvedReference[] {
   return references.map(({ name, schema }) => ({

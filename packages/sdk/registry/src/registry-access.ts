@@ -5,8 +5,8 @@ import { passwordOrToken } from '@millrace/client/internal'
 type Secret = string | (() => string | Promise<string>)
 
 /**
- * A user name and password, or a token. A function is called for each request, so that a changed secret needs no
- * restart.
+ * A user name and password, or a token. The password or token can be a function, which is called for each request, so
+ * that you can rotate the secret without a restart.
  */
 export type RegistryAuth = { readonly username: string; readonly password: Secret } | { readonly token: Secret }
 
@@ -18,8 +18,9 @@ export interface RegistryConnection {
    */
   readonly url: string | readonly string[]
   /**
-   * The application's cluster connection options. Unless the registry has its own `tls` and credentials, the cluster's
-   * CA and user are reused. That user's secret is sent only over HTTPS or to localhost.
+   * The options with which the application connects to the Kafka cluster. Their CAs and credentials are also used for
+   * the registry, unless you specify separate ones. The cluster's password or token is sent only over HTTPS or to
+   * localhost.
    */
   readonly connection?: Partial<ConnectionOptions>
   /** The credentials for the registry. Default: those in `url`, or else those of `connection`. */
@@ -31,7 +32,7 @@ export interface RegistryConnection {
   readonly tls?: TlsOptions
   /** Additional headers of each request. */
   readonly headers?: Readonly<Record<string, string>>
-  /** The timeout of a request, and of the function that fetches its secret. Default 10 s. */
+  /** The timeout for each request. It also applies to each call of the password or token function. Default 10 s. */
   readonly requestTimeoutMs?: number
   /** How many times all URLs are retried after a retriable failure. Default 3. */
   readonly retries?: number
@@ -47,8 +48,8 @@ export interface RegistryServer {
 const LOOPBACK = /^(localhost|127(\.\d+){3}|\[::1\])$/
 
 /**
- * Resolves each URL's security options. Throws `MillraceError` CONFIG_INVALID if an option would be ignored, or would
- * expose the secret of `connection`.
+ * Determines the credentials and TLS options for each registry URL. Throws `MillraceError` CONFIG_INVALID if an option
+ * would have no effect, or if the Kafka credentials in `connection` would be sent unencrypted to another host.
  */
 export function registryServers(options: RegistryConnection): readonly RegistryServer[] {
   const urls = (typeof options.url === 'string' ? options.url.split(',') : options.url).map(parseUrl)

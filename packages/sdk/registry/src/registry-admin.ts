@@ -95,7 +95,8 @@ export class RegistryAdmin {
   }
 
   /**
-   * Fetches a page of the latest schemas. Resolves with null if the registry lacks this endpoint, as Redpanda's does.
+   * Fetches one page of the subjects' latest schemas. Resolves with null if the registry lacks this endpoint, which is
+   * the case with Redpanda.
    */
   private latestFrom(offset: number): Promise<readonly Stored[] | null> {
     const path = `/schemas?latestOnly=true&offset=${offset}`
@@ -112,8 +113,8 @@ export class RegistryAdmin {
   }
 
   /**
-   * The schema with this id or GUID, with its references. The result is cached. The id is resolved in the context of
-   * `subject`.
+   * Returns the schema with this ID or GUID, including its references. The result is cached. An ID is looked up in the
+   * schema context to which `subject` belongs.
    */
   schemaWithId(id: number | string, subject?: string): Promise<Schema> {
     return this.schemas.withId(id, subject)
@@ -131,8 +132,8 @@ export class RegistryAdmin {
   }
 
   /**
-   * Lists the subject versions that use this schema ID. If `subject` uses it in any schema context, other subjects may
-   * be omitted.
+   * Lists the subjects and versions that use a schema ID. IDs are unique only within a schema context, so pass
+   * `subject` to search the context in which that subject uses the ID. The result may then omit other subjects.
    */
   async versionsWithId(
     id: number,
@@ -142,7 +143,8 @@ export class RegistryAdmin {
       this.http.request(`cannot list the versions with schema ${id}`, 'GET', `/schemas/ids/${id}/versions${query}`)
     if (subject === undefined) return list()
     const query = `?subject=${encodeURIComponent(subject)}`
-    // Include soft-deleted versions, because they still determine the schema context.
+    // Check whether the subject uses this ID. Include soft-deleted versions, because they also show which schema
+    // context the ID belongs to.
     const own = await list(`${query}&deleted=true`).catch((error: unknown) => {
       if (error instanceof RegistryError && error.status === 404) return []
       throw error
@@ -209,7 +211,9 @@ export class RegistryAdmin {
       .compatibilityLevel
   }
 
-  /** Sets the compatibility level that new versions of a subject must meet, or without a subject the global default. */
+  /**
+   * Sets the compatibility level that new versions of a subject must meet. Without `subject`, sets the global default.
+   */
   async setCompatibility(level: CompatibilityLevel, subject?: string): Promise<void> {
     const end = subject === undefined ? '' : `/${encodeURIComponent(subject)}`
     await this.http.request('cannot set the compatibility level', 'PUT', `/config${end}`, { compatibility: level })

@@ -9,7 +9,10 @@ import { type RegistryConnection, type RegistryServer, registryServers } from '.
 const PAUSE_MS = { first: 100, max: Infinity, jitter: 1 }
 const MEDIA_TYPE = 'application/vnd.schemaregistry.v1+json'
 
-/** The registry's HTTP API. After a retriable failure the next URL is tried, with a backoff after the last one. */
+/**
+ * A client for the registry's HTTP API. After a retriable failure it tries the next URL. When all URLs have failed, it
+ * backs off and starts over.
+ */
 export class RegistryHttp {
   private readonly servers: readonly RegistryServer[]
   private readonly options: RegistryConnection
@@ -22,10 +25,10 @@ export class RegistryHttp {
   }
 
   /**
-   * Sends a request. `what` starts any error message, as in `cannot read schema 7`.
+   * Sends a request. Error messages start with `what`, such as `cannot read schema 7`.
    *
-   * `member` names a property that a genuine registry response has, to detect replies from a proxy. If it is set, only
-   * a response with that property or a 404 with a registry error code is trusted.
+   * Pass `member` to detect responses that come from a proxy instead of the registry. A response is then attributed to
+   * the registry only if its body has the property `member`, or if it is a 404 with a registry error code.
    */
   async request<T>(what: string, method: string, path: string, body?: unknown, member?: 'id' | 'schema'): Promise<T> {
     const rounds = 1 + (this.options.retries ?? 3)

@@ -21,8 +21,8 @@ const SOURCES: Readonly<Record<string, Readonly<Record<string, string>>>> = {
 
 interface Settings {
   /**
-   * The non-empty settings. The `schema.registry.` prefix is stripped from credentials, because Confluent's serializers
-   * accept both forms.
+   * The non-empty settings. Credential settings are stored without the `schema.registry.` prefix, because Confluent's
+   * serializers accept their names with or without it.
    */
   readonly values: ReadonlyMap<string, string>
   readonly invalid: (problem: string, fix: string) => MillraceError

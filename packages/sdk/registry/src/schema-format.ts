@@ -73,7 +73,10 @@ export class SchemaFormat<T> implements Format<T> {
     value: new LoadingCache<string, Encoder<T>>(),
   }
   private readonly decoders = new LoadingCache<SchemaKey, Decoder<T>>()
-  /** Decoders per topic. A subject name function can give each topic its own schema context, with its own IDs. */
+  /**
+   * A decoder cache for each topic. A custom subject name strategy can put topics into different schema contexts, in
+   * which the same ID means different schemas.
+   */
   private readonly decodersOfTopics = {
     key: new Map<string, LoadingCache<SchemaKey, Decoder<T>>>(),
     value: new Map<string, LoadingCache<SchemaKey, Decoder<T>>>(),
@@ -187,8 +190,9 @@ export class SchemaFormat<T> implements Format<T> {
   }
 
   /**
-   * Returns the subject from a custom strategy function, the only strategy that can add a schema context. Returns an
-   * empty string if there is no such function, or if it throws. (It may need a record name that only producers know.)
+   * Returns the subject that a custom `subjectNameStrategy` function chooses. Built-in strategies are ignored, because
+   * their subjects never name a schema context. Returns an empty string if there is no custom function or if it throws,
+   * for example because it needs a record name that only producers know.
    */
   private ownSubject(context: FormatContext, recordName: string | null): string {
     const strategy = this.options.subjectNameStrategy

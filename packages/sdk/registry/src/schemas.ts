@@ -52,8 +52,8 @@ export interface Stored {
 }
 
 /**
- * Reads and registers schemas. Ids are cached, because they never change. Versions are not: a deleted subject restarts
- * at 1.
+ * Reads and registers schemas. Lookups by ID are cached, because an ID always means the same schema. Lookups by version
+ * are not cached, because version numbers restart at 1 after a subject is deleted.
  */
 export class Schemas {
   private readonly http: RegistryHttp
@@ -64,8 +64,9 @@ export class Schemas {
   }
 
   /**
-   * Fetches a schema by ID or GUID. IDs are scoped to a schema context, and GUIDs are not. If `subject` names no
-   * context, the registry searches for one in which the subject has this ID.
+   * Fetches a schema by ID or GUID. A GUID is globally unique, but an ID is unique only within a schema context, which
+   * is taken from `subject`. If `subject` has no context prefix, the registry searches for a context in which that
+   * subject uses the ID.
    */
   withId(id: SchemaKey, subject = ''): Promise<Schema> {
     const read = (path: string): Promise<Stored> =>
@@ -77,8 +78,8 @@ export class Schemas {
     const context = subjectContext(subject)
     return this.byId.load(`${id} ${context || subject}`, async () => {
       const stored = await read(`ids/${id}?subject=${encodeURIComponent(subject)}`).catch((error: unknown) => {
-        // Retry without the subject. Some registries reject an ID that belongs to another subject, as IDs in dead
-        // letters do.
+        // Retry without the subject. Some registries return 404 if the ID is registered under a different subject. That
+        // happens with dead letters, which keep the schema ID from their original topic.
         if (context === '' && error instanceof RegistryError && error.status === 404) return read(`ids/${id}`)
         throw error
       })
@@ -108,8 +109,8 @@ export class Schemas {
   }
 
   /**
-   * Pins unversioned references to their current latest version, which could otherwise change between requests. `owner`
-   * is the schema's subject.
+   * Sets each reference without a version to the latest version of its subject, so that later requests all use the same
+   * version. `owner` is the subject of `schema`.
    */
   async pinReferences(schema: NewSchema, owner: string): Promise<NewSchema> {
     const pin = (references: readonly SchemaReference[] | undefined, owner: string): Promise<SchemaReference[]> =>
@@ -169,7 +170,10 @@ export class Schemas {
     )
   }
 
-  /** Loads all references of a stored schema, each only once. `owner` is the subject under which it was read. */
+  /**
+   * Loads the direct and indirect references of the schema `root`, fetching each only once. `owner` is the subject of
+   * `root`.
+   */
   private async complete(root: Stored, owner: string): Promise<Schema> {
     const versions = new Map<string, Stored | null>()
     const read = async (stored: Stored, owner: string): Promise<void> => {
@@ -222,7 +226,10 @@ function linkReferences(root: Stored, owner: string, versions: ReadonlyMap<strin
   return link(root, owner)
 }
 
-/** Returns a schema's text without the byte order mark that Windows may add, which would make it a different schema. */
+/**
+ * Returns a schema's text, without the byte order mark that Windows editors may add. With the mark, the text would
+ * count as a different schema.
+ */
 function schemaText(schema: string | object): string {
   return typeof schema === 'string' ? schema.replace(/^\uFEFF/, '') : JSON.stringify(schema)
 }

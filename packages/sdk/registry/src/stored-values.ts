@@ -1,4 +1,5 @@
-// Adds missing fields to values that were decoded with an earlier schema. Fields that were since removed are kept.
+// Upgrades stored values that were decoded with an earlier schema, by adding the fields that the current schema
+// introduces. Fields that the current schema no longer has are kept.
 import type { Type, types } from 'avsc'
 import type { Type as Message } from 'protobufjs'
 import type { RecordField } from './avro-records.ts'

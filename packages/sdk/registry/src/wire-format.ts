@@ -2,14 +2,15 @@ import { asBuffer } from '@millrace/base'
 import type { FormatContext } from '@millrace/client'
 import { SchemaError } from './errors.ts'
 
-// Confluent's wire format: the magic byte 0, the 4-byte schema id, then the value. Protobuf has the message indexes in
-// between.
+// Confluent's wire format: the magic byte 0, the 4-byte schema ID, then the payload. For Protobuf, the message indexes
+// come between the schema ID and the payload.
 const MAGIC = 0
 /** The length of the magic byte and the id. */
 export const PREFIX_BYTES = 5
 
 /**
- * The headers that can identify the schema instead of a prefix, usually with the magic byte 1 and the schema's GUID.
+ * The record headers that can carry the schema's identifier, as an alternative to a prefix in the key or value. Such a
+ * header usually holds the magic byte 1, followed by the schema's GUID.
  */
 export const SCHEMA_HEADERS = { key: '__key_schema_id', value: '__value_schema_id' } as const
 const MAGIC_OF_GUID = 1
@@ -42,8 +43,8 @@ function withoutId(bytes: Buffer): SchemaError {
 }
 
 /**
- * Returns the schema ID or GUID from a header or the prefix, or null if there is none. ID 0 counts as none, because no
- * schema has it and plain numeric keys also start with zeros.
+ * Returns the schema ID or GUID from a header or the prefix, or null if there is none. An ID of 0 also gives null: no
+ * schema has that ID, and the zero bytes are more likely the start of a plain numeric key.
  */
 export function schemaKeyOf(bytes: Uint8Array, context: HeaderContext): SchemaKey | null {
   const header = readSchemaHeader(context)
@@ -54,8 +55,8 @@ export function schemaKeyOf(bytes: Uint8Array, context: HeaderContext): SchemaKe
 }
 
 /**
- * Returns the schema ID of a key or value, and its bytes with a five-byte prefix even if the ID came from a header.
- * Throws if there is no schema ID.
+ * Returns the schema ID or GUID of a key or value, along with its bytes. The returned bytes always start with a
+ * five-byte prefix, so a placeholder is added if the ID came from a header. Throws if there is no schema ID.
  */
 export function framed(bytes: Uint8Array, context: HeaderContext): { readonly key: SchemaKey; readonly bytes: Buffer } {
   const buffer = asBuffer(bytes)
@@ -82,7 +83,10 @@ function readSchemaHeader({
   return { key, indexes: header.subarray(GUID_PREFIX_BYTES) }
 }
 
-/** Encodes a message's position in its file. `[2, 0]` means the first message nested in the third top-level message. */
+/**
+ * Encodes the position of a message type in its .proto file. `[2, 0]` means the first message nested in the third
+ * top-level message.
+ */
 export function writeMessageIndexes(indexes: readonly number[]): Buffer {
   // The wire format abbreviates the common case `[0]`, the file's first message, as an empty list.
   const numbers = indexes.length === 1 && indexes[0] === 0 ? [0] : [indexes.length, ...indexes]

@@ -14,7 +14,10 @@ async function through(formatOf: (registry: SchemaRegistry) => Format<unknown>, 
   return await decode(format, await encode(format, value))
 }
 
-/** Each row has a field's name, its type, the value to write, and the expected result if it differs. */
+/**
+ * Each row has a field's name, its type and the value to write. An optional fourth entry is the value that is expected
+ * back, if that differs from the value written.
+ */
 type Rows<Type> = readonly (readonly [name: string, type: Type, written: unknown, read?: unknown])[]
 
 const written = (rows: Rows<unknown>): object => Object.fromEntries(rows.map(([name, , value]) => [name, value]))

@@ -55,7 +55,10 @@ export function sortedJson(value: unknown): string {
   return JSON.stringify(sortKeys(value))
 }
 
-/** Normalizes JSON by sorting its members and shortening its numbers, where that does not change their value. */
+/**
+ * Normalizes JSON: sorts the members of objects, and writes each number in its shortest form unless that would lose
+ * precision.
+ */
 export function normalizedJson(text: string): string {
   const exact = (source: string, value: number): unknown =>
     significantDigits(source) === significantDigits(String(value)) ? exactInteger(source, value) : rawJSON(source)

@@ -5,13 +5,13 @@ export interface ResolvedReference {
   readonly references: readonly ResolvedReference[]
 }
 
-/** A schema that can't be used. The message is for the client that sent it. */
+/** Thrown for a schema that cannot be used. The message is returned to the client that submitted the schema. */
 export class InvalidSchema extends Error {
   override readonly name = 'InvalidSchema'
 }
 
-// Any client may send a schema, so these limits keep one request from blocking the node. They are far above what
-// applications use.
+// Limits on schemas. Any client can submit a schema, and without limits one request could block the node. Real schemas
+// stay far below these values.
 
 /** The maximum length of a schema. A longer one would exceed the brokers' default record size limit. */
 const MAX_CHARACTERS = 1_048_576
@@ -21,8 +21,8 @@ const MAX_REFERENCES = 1000
 const MAX_IN_REFERENCES = 4 * MAX_CHARACTERS
 
 /**
- * The maximum length of a fully qualified name. The registry repeats it at each use of the type, so long names could
- * inflate responses.
+ * The maximum length of a type's fully qualified name. The registry writes out the full name wherever the type is used,
+ * so very long names could make its responses huge.
  */
 const MAX_IN_NAME = 1000
 

@@ -23,7 +23,7 @@ const DELETE_CONCURRENCY = 8
 export function s3({ bucket, prefix = '', client = {} }: S3Options): SnapshotStorage {
   const objects = new S3Bucket(createClient(client), bucket, prefix)
   return {
-    // A put is atomic in S3: the object is visible only when it is complete.
+    // No temporary name is needed, because S3 makes an object visible only when its upload is complete.
     put: (name, content) => objects.put(name, content),
     get: (name) => objects.get(name),
     list: (directory) => listNames(objects, directory),

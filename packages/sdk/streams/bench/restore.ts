@@ -18,8 +18,8 @@ const PARTITIONS = 4
 const VALUE_BYTES = 1000
 const RECORDS = Math.ceil((Number(given.megabytes) * 1e6) / VALUE_BYTES)
 /**
- * The number of records that a worker really processes: once before the changelog is filled, and again after the
- * snapshot.
+ * The number of records that a worker processes in each of two runs: one before the changelog is filled, and one after
+ * the snapshot. All other records are written directly to the changelog.
  */
 const PROCESSED = Math.ceil(RECORDS / 100)
 const AT_ONCE = 2000
@@ -74,7 +74,10 @@ async function caughtUp(worker: Worker): Promise<void> {
   while ((await worker.metrics()).tasks.some(({ inputs }) => inputs.some(({ lag }) => lag !== 0))) await sleep(200)
 }
 
-/** Throws if a key is missing from the state. This includes the last key, which was written after the snapshot. */
+/**
+ * Looks up a sample of the keys, and throws if any is missing from the restored state. The sample includes the last
+ * key, which was written after the snapshot.
+ */
 async function check(worker: Worker): Promise<void> {
   const last = RECORDS + PROCESSED - 1
   const store = worker.store<Uint8Array>('by-key')

@@ -26,7 +26,7 @@ orders
   .filter(({ payment }) => payment === null)
   .to('unpaid')
 
-// Each order with the name of its user, and the price that was valid then.
+// Enrich each order with its user's name, and with the price that was valid at the time of the order.
 orders
   .keyBy((order) => order.userId)
   .join('with-user', users, { kind: 'left' }, (order, user) => ({ ...order, name: user?.name ?? null }))

@@ -1,5 +1,5 @@
-// The part of @huggingface/transformers that support.ts uses. This repository does not install it, because it is large;
-// `npm run e2e -- streams-model` does.
+// Declares the part of @huggingface/transformers that support.ts uses. That package is large, so it is installed only
+// by `npm run e2e -- streams-model`.
 declare module '@huggingface/transformers' {
   export function pipeline(
     task: 'feature-extraction',

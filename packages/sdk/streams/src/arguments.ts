@@ -9,7 +9,10 @@ export const checkOptions = argument.createChecker(process)
 /** An option whose value is checked where it is used. */
 export const any: argument.Validator = { expected: 'a value', fits: () => true, optional: true }
 
-/** The names of the options of a function. The compiler checks that none is missing. */
+/**
+ * Builds a validator for a function's options object. The type of `names` forces the caller to list every option of
+ * `T`.
+ */
 export function optionNames<T extends object>(
   names: { readonly [Name in keyof Required<T>]: argument.Validator },
   unknown: argument.UnknownNames = {},

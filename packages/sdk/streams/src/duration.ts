@@ -5,7 +5,10 @@ type Unit = 'ms' | 's' | 'm' | 'h' | 'd'
 /** Milliseconds, or a number with its unit: `'500ms'`, `'10s'`, `'15m'`, `'1h'`, `'7d'`. */
 export type Duration = number | `${number}${Unit}`
 
-/** Converts to integer milliseconds. Throws `MillraceError` CONFIG_INVALID with `what`, the name of the option. */
+/**
+ * Converts a duration to whole milliseconds. Throws `MillraceError` CONFIG_INVALID if it is invalid. `what` names the
+ * option in the error message.
+ */
 export function durationMs(duration: Duration, what: string): number {
   const ms = typeof duration === 'string' ? parseDurationLiteral(duration) : duration
   if (Number.isSafeInteger(ms) && ms >= 0) return ms

@@ -9,7 +9,10 @@ export interface StreamRecord<K = unknown, V = unknown> {
   readonly headers: readonly RecordHeader[]
 }
 
-/** A user function. The value is its first argument, because most functions need nothing else. */
+/**
+ * A user callback that is called for each record. It receives the value first and the whole record second, because most
+ * callbacks need only the value.
+ */
 export type RecordFunction<K, V, R> = (value: V, record: StreamRecord<K, V>) => R
 
 export const NO_HEADERS: readonly RecordHeader[] = Object.freeze([])
@@ -22,20 +25,23 @@ export interface RowSource extends Pick<StreamRecord, 'timestamp' | 'headers'> {
 }
 
 /**
- * A record on its way through the steps of a task. In a table it is a change: `value` is null after a deletion, and
- * `old` is the value before the change, or null. All rows have the same fields in the same order, so that V8 compiles
- * the steps for one shape.
+ * A record on its way through the steps of a task. A row from a table describes a change: `value` is the new value
+ * (null for a deletion), and `old` is the previous value (null if there was none). All rows have the same fields in the
+ * same order, so that V8 can optimize the steps for a single object shape.
  */
 export class Row<K = unknown, V = unknown> implements StreamRecord<K, V> {
   readonly key: K
   readonly value: V
   readonly timestamp: number
   readonly headers: readonly RecordHeader[]
-  /** Whether the value is null only because a user function failed. Output topics then keep their last value. */
+  /**
+   * Whether the value is null because a user function failed, rather than because the key was deleted. No tombstone is
+   * written for such a row, so output topics keep the key's previous value.
+   */
   readonly isLost: boolean
   /**
-   * The original JSON bytes, kept until a step returns a different value. They preserve numbers that JavaScript would
-   * round.
+   * The JSON bytes from which the value was decoded, or null once a step has replaced the value. Writing these bytes
+   * back preserves numbers that JavaScript would round.
    */
   readonly bytes: Uint8Array | null
   private readonly before: V | null | OldValue<V>
@@ -71,8 +77,9 @@ export class Row<K = unknown, V = unknown> implements StreamRecord<K, V> {
   }
 
   /**
-   * The old value, as computed by the current version's functions. A step that must retract exactly what it emitted
-   * uses `EmittedRows` instead.
+   * The key's value before this change. It may be recomputed with the current user functions, so it can differ from
+   * what an earlier application version emitted. A step that must retract exactly what it emitted uses `EmittedRows`
+   * instead.
    */
   get old(): V | null {
     return this.before instanceof OldValue ? this.before.compute() : this.before
@@ -85,8 +92,8 @@ export function timerRow(key: unknown, timestamp: number): StreamRecord {
 }
 
 /**
- * Copies arrays and plain objects, and shares the rest, such as dates and bytes. `copies` holds the copies so far,
- * because a value can be cyclic.
+ * Deep-copies arrays and plain objects. Other objects, such as dates and byte arrays, are not copied. `copies` maps
+ * each visited object to its copy, so that cycles are handled.
  */
 function deepCopy<T>(value: T, copies: Map<object, object>): T {
   if (typeof value !== 'object' || value === null) return value
@@ -117,11 +124,16 @@ export function refusePromise(value: unknown, what: string): void {
   throw new TypeError(`${what} is a promise. Only mapAsync and predict await promises.`)
 }
 
-/** An old value that is computed lazily, so that the user function runs only for the few steps that need it. */
+/**
+ * A table row's previous value, computed on demand. Computing it calls a user function, and few steps need the result.
+ */
 export class OldValue<V> {
   readonly compute: () => V | null
   readonly timestamp: number
-  /** Returns whether an old value was emitted. If this function is undefined, the result of `compute` decides. */
+  /**
+   * Returns whether the previous value was emitted downstream. If this function is undefined, the value counts as
+   * emitted when `compute` returns something other than null.
+   */
   readonly wasEmitted: (() => boolean) | undefined
 
   constructor(compute: () => V | null, timestamp: number, wasEmitted?: () => boolean) {

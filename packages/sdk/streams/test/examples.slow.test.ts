@@ -5,7 +5,9 @@ import { fileURLToPath } from 'node:url'
 import { expect, it } from 'vitest'
 import { startCluster, stateFolder } from './run/workers.ts'
 
-/** The first lines that a program prints, without its colours and times. */
+/**
+ * Runs an example program and returns its first `count` lines of output, without colours and with timestamps masked.
+ */
 async function output(name: string, { count, broker }: { count: number; broker: string }): Promise<string[]> {
   const program = fileURLToPath(new URL(`../examples/${name}`, import.meta.url))
   const cwd = await stateFolder()

@@ -13,8 +13,8 @@ export function copy(text: string): void {
 }
 
 /**
- * Returns the text that the enclosing copy button copies, or null if there is no such button. An empty URL stands for
- * the current page.
+ * Returns the text to copy for the copy button that contains `target`, or null if `target` is not in a copy button. A
+ * button with an empty `data-copy-address` copies the current page's URL.
  */
 export function copiedAt(target: Element): string | null {
   const { copy: text, copyAddress: address } =

@@ -1,4 +1,4 @@
-// Progressive enhancement of the console's pages. They work without it, but do not refresh automatically.
+// The console's browser script. The pages also work without this script, but then do not refresh automatically.
 import { copiedAt, copy } from './copy.ts'
 import { addKeys } from './shortcuts.ts'
 import { refreshAgain } from './refresh.ts'
@@ -28,7 +28,10 @@ addEventListener('submit', (event) => {
   void visit(addressOf(form, submitter), 'push')
 })
 
-/** Applies filters as the user types, and some selections as soon as they change. */
+/**
+ * Submits a form automatically after input, so that filters apply as the user types. Only forms and fields that are
+ * marked as live are affected.
+ */
 addEventListener('input', ({ target }) => {
   if (!(target instanceof HTMLInputElement || target instanceof HTMLSelectElement)) return
   const { form } = target

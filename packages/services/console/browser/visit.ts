@@ -9,9 +9,10 @@ let asking = new AbortController()
 let awaited: AbortSignal | null = null
 
 /**
- * Navigates without a full page load: unchanged elements stay, with their focus, scroll position and input.
- * `how` selects the effect on the browser history. `open` adds an entry like `push`, but keeps the scroll position. A
- * `refresh` yields to a navigation by the user.
+ * Navigates without a full page load. Unchanged elements keep their focus, scroll position and input.
+ *
+ * `how` selects the effect on the browser history. Both `push` and `open` add an entry, but `open` keeps the scroll
+ * position. A `refresh` is skipped while a navigation by the user is in progress.
  */
 export async function visit(address: string, how: 'push' | 'open' | 'replace' | 'keep' | 'refresh'): Promise<boolean> {
   if (how === 'refresh' && awaited !== null) return false
@@ -75,7 +76,10 @@ function isUntouched(name: string, node: Element): boolean {
   return keepsOpen(name, node)
 }
 
-/** Marks the page as stale after a failed refresh. The old data stays, and its age turns amber. */
+/**
+ * Marks the page as stale after a failed refresh. The old data stays visible, and the label that shows its age turns
+ * amber.
+ */
 function markOld(error: unknown): void {
   const age = document.querySelector('.top > :last-child')
   age?.classList.add('warn')

@@ -4,18 +4,21 @@ import type { SchemaRegistry } from '@millrace/registry'
 
 /** How the console reaches a cluster, and who may use it. */
 export interface ConsoleCluster {
-  /** The client that reads the snapshot behind all pages, so it must see the whole cluster. The console closes it. */
+  /**
+   * The client that reads the cluster snapshot. All pages use that snapshot, so the client must be authorized to see
+   * the whole cluster. The console closes the client.
+   */
   readonly client: Client
   /** The HTTP endpoints of Millrace's nodes; null for clusters that have none. */
   readonly nodes: NodeEndpoints | null
   /**
-   * The schema registry client with the console's own credentials, if any. It is used for users without a
-   * `UserRegistry`.
+   * The schema registry client that uses the console's own credentials. It is the fallback for users who have no
+   * registry client of their own (`UserRegistry`).
    */
   readonly schemas?: SchemaRegistry | null
   /**
-   * `super.users` and `allow.everyone.if.no.acl.found`, which Apache Kafka hides. They are needed only if the registry
-   * does not authorize users itself.
+   * The brokers' values of `super.users` and `allow.everyone.if.no.acl.found`, which Apache Kafka does not reveal to
+   * clients. The console needs them to apply ACLs to subjects if the schema registry does not authorize users.
    */
   readonly authorizerProperties?: ReadonlyMap<string, string>
   readonly authenticator: ConsoleAuth
@@ -51,7 +54,7 @@ export interface UserRegistry {
 }
 
 export type LoginResult =
-  /** A successful login. `client` is authenticated as the user, and the console closes it. */
+  /** A successful login. `client` is authenticated as the user. The console is responsible for closing the client. */
   | { readonly user: string; readonly client: Client; readonly schemas?: UserRegistry | null }
   /** Why authentication failed, in a sentence for the user. */
   | { readonly refusal: string }

@@ -20,7 +20,7 @@ async function consoleWith(authenticator: ConsoleAuth, topics = [topic('orders')
   return started
 }
 
-/** Returns a client without a cluster, for tests that never use it. */
+/** Returns a client that points to no cluster, for tests that need a client but send no requests. */
 function clientOfNothing(): Client {
   return createClient({ bootstrap: ['127.0.0.1:1'], retryTimeoutMs: 1 })
 }

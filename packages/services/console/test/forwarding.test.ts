@@ -4,8 +4,8 @@ import { expect, onTestFinished, test } from 'vitest'
 import { addForwarding } from '../src/server/forwarding.ts'
 
 /**
- * Starts one console per flag, with or without a login. Requests go to node 0, and each page names the node that
- * rendered it.
+ * Starts one console per argument, which says whether that console requires a login. Returns a function that sends a
+ * request to node 0. Each response names the node that rendered it.
  */
 async function start(...logins: readonly boolean[]): Promise<(cookie: string) => Promise<Response>> {
   const urls: URL[] = []

@@ -26,8 +26,8 @@ const OFFLINE: ClientWorld = {
 }
 
 /**
- * Builds a request from a user who sees everything. Its client is offline, so it suits only pages that use the
- * snapshot.
+ * Builds a page request from a user who may see everything. The user's client is offline, so the request works only for
+ * pages that are rendered from the snapshot.
  */
 export function requestFor(snapshot: ClusterSnapshot, change: Partial<PageRequest> = {}): PageRequest {
   const client = createClientIn(OFFLINE, { bootstrap: ['nowhere:1'] })

@@ -47,7 +47,7 @@ export interface Subject {
 /** A cluster condition that needs an operator's attention, with its fix. */
 export interface Finding {
   readonly kind: FindingKind
-  /** `problem`: something does not work now. `warning`: it works, but needs attention. */
+  /** `problem` means that something is failing now. `warning` means that something still works but needs attention. */
   readonly severity: 'warning' | 'problem'
   /** The description, in one or more full sentences. */
   readonly message: string
@@ -59,7 +59,7 @@ export interface Finding {
   readonly subject: Subject | null
   /** When the condition began, in epoch milliseconds, or null if unknown. */
   readonly sinceMs: number | null
-  /** When a predicted problem will occur, in epoch milliseconds, or null if it already has. */
+  /** The time at which the problem is predicted to occur, in epoch milliseconds, or null if it has already occurred. */
   readonly dueMs: number | null
 }
 

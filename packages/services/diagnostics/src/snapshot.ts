@@ -20,8 +20,8 @@ export interface ClusterSnapshot {
   /** The groups, keyed and sorted by name. */
   readonly groups: ReadonlyMap<string, GroupState>
   /**
-   * The findings, worst first. A problem that affects many topics or groups is merged into one finding without a
-   * subject. Their individual findings are in `risk`.
+   * The findings, worst first. A problem that affects many topics or groups appears here as one merged finding without
+   * a subject. Each affected topic or group still has its own finding in its `risk` field.
    */
   readonly findings: readonly Finding[]
   /** The backup status, or undefined if the cluster takes no restore points or hides them from this user. */
@@ -135,7 +135,8 @@ export interface GroupState {
   /** The group's time lag: the estimated age of its oldest unread record, or 0 if it is caught up. */
   readonly behindMs: number | null
   /**
-   * The lag in each topic that has any. It lets the console recompute totals for users who may see only some topics.
+   * The lag per topic, omitting topics without lag. The console uses it to recompute the totals for users who may see
+   * only some topics.
    */
   readonly lagByTopic?: readonly TopicLag[] | undefined
   /**
@@ -144,7 +145,10 @@ export interface GroupState {
   readonly hasHiddenTopics?: boolean
   /** A short reason for the lag, or null if it is unknown or the group is not behind. */
   readonly because: string | null
-  /** The group's delayed retries, which do not count as lag. Undefined if it uses none or they are unknown. */
+  /**
+   * The group's delayed retries, which do not count as lag. Undefined if the group does not use delayed retries, or if
+   * they are unknown.
+   */
   readonly retries?: WaitingRetries | undefined
   /** The finding about this group. */
   readonly risk: Finding | null

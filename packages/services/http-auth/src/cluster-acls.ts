@@ -6,8 +6,9 @@ const LIST_TIMEOUT_MS = 15_000
 const TIMEOUT_MS = 5_000
 
 /**
- * Lists ACLs, or returns null if the cluster has no authorizer and so allows everything. The error code alone is not
- * trusted: this rejects unless every responding broker's settings confirm that there is no authorizer.
+ * Lists ACLs, or returns null if the cluster has no authorizer and so allows everything. A SECURITY_DISABLED error is
+ * not enough to return null: the settings of every responding broker must also show that there is no authorizer.
+ * Otherwise the call rejects.
  */
 export async function listAcls(
   admin: Admin,

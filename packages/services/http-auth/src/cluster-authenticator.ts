@@ -16,8 +16,8 @@ const MAX_CLAIMS = 24
 const AUTHORIZATION_ID = /^[ -+\--<>-~]+$/
 
 /**
- * If the server itself authenticates with a token, it checks passwords with the first of these mechanisms that the
- * cluster has enabled.
+ * The SASL mechanisms for checking user passwords when the server's own connection uses a token. The first mechanism
+ * that the cluster has enabled is used.
  */
 const PASSWORD_MECHANISMS = ['SCRAM-SHA-512', 'SCRAM-SHA-256', 'PLAIN'] as const
 
@@ -28,15 +28,15 @@ export interface ClusterAuthenticatorOptions {
    */
   readonly connection: ConnectionOptions
   /**
-   * The brokers' `sasl.oauthbearer.sub.claim.name`, if it is known. It is needed only for names that the cluster cannot
-   * confirm.
+   * The brokers' `sasl.oauthbearer.sub.claim.name`, if known. The user name in a token is normally confirmed with the
+   * brokers, so this setting is needed only for names that they cannot confirm.
    */
   readonly claim?: string | undefined
 }
 
 /**
- * The user name, or why there is none: the credentials are missing or invalid, or too many authentications are in
- * progress.
+ * The authenticated user's name, or the reason for failure. `needs login` means that the credentials are missing or
+ * invalid. `busy` means that too many authentications are in progress.
  */
 export type AuthenticationResult = { readonly user: string } | { readonly problem: 'needs login' | 'busy' }
 
@@ -57,7 +57,7 @@ export class ClusterAuthenticator {
       })
     this.connection = connection
     const { sasl, tls } = connection
-    // Fall back to PLAIN only over TLS, because it sends the password in clear text.
+    // PLAIN sends the password in clear text, so fall back to it only over TLS.
     this.mechanisms =
       'password' in sasl ? [sasl.mechanism] : PASSWORD_MECHANISMS.filter((mechanism) => mechanism !== 'PLAIN' || tls)
     this.claim = claim
@@ -79,8 +79,8 @@ export class ClusterAuthenticator {
   }
 
   /**
-   * Returns the cached or newly started check, which resolves with the user, or with null for invalid credentials.
-   * Returns null directly if too many checks are in progress.
+   * Checks the credentials, or reuses a cached check. The returned promise resolves with the user name, or with null if
+   * the credentials are invalid. Returns null instead of a promise if too many checks are in progress.
    */
   private cachedUser(login: Login): Promise<string | null> | null {
     const key = createHash('sha256').update(JSON.stringify(login)).digest('base64')
@@ -114,8 +114,9 @@ export class ClusterAuthenticator {
   }
 
   /**
-   * Finds the user of a token. Brokers do not report the principal, but they reject a SASL authorization ID that
-   * differs from it (RFC 7628). So this tries each candidate claim as that ID until one is accepted.
+   * Finds the user name that the brokers derive from a token. Brokers do not report that name, but they reject a login
+   * whose SASL authorization ID is any other name (RFC 7628). So this tries the token's claims as the authorization ID
+   * until one is accepted.
    */
   private async tokenUser(token: string): Promise<string | null> {
     const sasl = { mechanism: 'OAUTHBEARER', token: () => token } as const
@@ -128,8 +129,8 @@ export class ClusterAuthenticator {
         if (names.filter(([, other]) => other === name).length === 1) this.claim = claim
         return name
       }
-      // After the first rejection, check the token itself, so that an invalid token does not cost one attempt per
-      // claim.
+      // After the first rejection, try the token without an authorization ID. If that fails too, the token is invalid,
+      // and the remaining claims need not be tried.
       if (at === 0 && !(await this.authenticate(sasl))) return null
     }
     if (candidates.length === 0 && !(await this.authenticate(sasl))) return null

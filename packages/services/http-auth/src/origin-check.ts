@@ -17,8 +17,8 @@ export interface KnownNames {
   /** The allowed origins, separated by commas; `*` allows all. */
   readonly origin: string
   /**
-   * The fixes to suggest for an unknown host name and for a rejected origin. They differ because each server has its
-   * own settings.
+   * The fixes to suggest for an unknown host name and for a rejected origin. Each server supplies its own texts,
+   * because the servers have different settings.
    */
   readonly advice: { readonly name: string; readonly origin: string }
 }
@@ -54,11 +54,12 @@ export function originProblem(
 }
 
 /**
- * Whether a browser may have sent the request. Browsers may not use arbitrary non-public names such as `connect.kafka`,
- * because an attacker could register one if its top-level domain becomes public.
+ * Whether a browser may have sent the request. Only non-browser clients are allowed to use arbitrary private host names
+ * such as `connect.kafka`. If that top-level domain became public, an attacker could register the name and use it for
+ * DNS rebinding.
  *
- * Browsers always send `Accept-Language`. So does Node's `fetch`, but unlike a browser it sends `Sec-Fetch-Mode`
- * without `Sec-Fetch-Site`.
+ * Browsers always send `Accept-Language`. Node's `fetch` sends it too, but can be recognized because it sends
+ * `Sec-Fetch-Mode` without `Sec-Fetch-Site`.
  */
 export function isFromBrowser(headers: IncomingHttpHeaders): boolean {
   const isOfNode = headers['sec-fetch-mode'] !== undefined && headers['sec-fetch-site'] === undefined
@@ -66,8 +67,8 @@ export function isFromBrowser(headers: IncomingHttpHeaders): boolean {
 }
 
 /**
- * Returns this machine's DNS search domains. Its host name is the short form, but clients may use the fully qualified
- * name.
+ * Returns this machine's DNS search domains. They are needed because the machine knows only its short host name, while
+ * clients may use the fully qualified name.
  */
 export function localDomains(path = '/etc/resolv.conf'): readonly string[] {
   try {
@@ -86,8 +87,8 @@ function parseHostname(host: string): string {
 }
 
 /**
- * Whether a name is under a public top-level domain. All two-letter domains count as country codes, and `example`
- * counts because documentation uses it for public names.
+ * Whether a host name is under a public top-level domain. Every two-letter domain is assumed to be a country code.
+ * `example` is also treated as public, because documentation uses it for public names.
  */
 function isPublic(name: string): boolean {
   const last = name.slice(name.lastIndexOf('.') + 1)

@@ -6,10 +6,10 @@ import { type Acl, AuthorizationError, type Client, KafkaError } from '@millrace
 const CHUNK_SIZE = 50
 
 /**
- * Returns a cluster's ACLs, or null if the brokers' settings confirm that it has no authorizer.
+ * Returns a cluster's ACLs, or null if the brokers' settings confirm that the cluster has no authorizer.
  *
- * SECURITY_DISABLED alone does not prove that. Brokers also return it before their authorizer is enabled, and earlier
- * releases return it to other nodes' clients.
+ * A SECURITY_DISABLED error is not proof enough. Brokers also return that error before their authorizer is enabled, and
+ * earlier releases return it to the clients of other nodes.
  */
 export async function listAcls({ admin }: Client): Promise<readonly Acl[] | null> {
   try {
@@ -30,8 +30,8 @@ export async function listAcls({ admin }: Client): Promise<readonly Acl[] | null
 }
 
 /**
- * Finds which of these unlisted topics the user may not describe, since listings silently omit those. Returns the
- * missing ACL for each.
+ * Checks which of these topics are absent from the topic listing because the user may not describe them. Maps each such
+ * topic to a message that names the missing ACL.
  */
 export async function deniedTopics({ admin }: Client, names: readonly string[]): Promise<ReadonlyMap<string, string>> {
   const denied = new Map<string, string>()

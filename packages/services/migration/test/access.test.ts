@@ -39,8 +39,8 @@ class Site {
 }
 
 /**
- * After an initial poll at both sites, makes a change at site a, lets the sites in `polls` poll, and then corrects the
- * change.
+ * Applies three steps at site a: the setup, a change, and a correction of that change. The sites poll each other after
+ * every step. `polls` gives the order of the polls between the change and the correction, such as `ab`.
  */
 async function corrected(polls: string, steps: readonly ((site: Site) => void)[]): Promise<readonly Site[]> {
   const [a, b] = [new Site(), new Site()]

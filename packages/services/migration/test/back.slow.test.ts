@@ -167,7 +167,7 @@ test('offsets of a consumer without membership go back, and copied ones are left
   await target.admin.groups.copyOffsets('archive', [{ ...ORDERS, offset: 2 }])
   await target.admin.groups.alterOffsets('reports', [{ ...ORDERS, offset: 2 }])
   expect(await back(sites)).toMatchObject({ groups: ['reports'], problems: [] })
-  // The second group was rewound at the source after its offset was copied.
+  // `archive` keeps its lower offset, because it was rewound at the source after its offset had been copied.
   expect(await source.admin.groups.offsetsOfAll(['reports', 'archive'])).toMatchObject([
     [{ offset: 2 }],
     [{ offset: 1 }],

@@ -53,7 +53,7 @@ test('a throttled copy catches up with a source that gets more than its share', 
 test('a mirror catches up even if the pauses of other partitions give it a turn only every six seconds', async () => {
   const { local, source, time, speed, backlogThrottle } = busy(4)
   speed.hasClients = true
-  // Simulates five partitions with slow followers ahead of this partition, each taking 1.2 seconds per round.
+  // Simulate waiting behind five other partitions with slow followers, each of which takes 1.2 seconds per round.
   let turn: Promise<void> | null = null
   backlogThrottle.wait = () => turn
   backlogThrottle.wrote = () => void (turn = time.sleep(6_000).then(() => void (turn = null)))

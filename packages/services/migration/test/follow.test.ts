@@ -222,7 +222,7 @@ test('what is revoked or changed at one of two sites that copy each other reache
   await acls.create([rule])
   await quotas.alter([{ entity, quotas: { producer_byte_rate: 1_000, consumer_byte_rate: 1_000 } }])
   await poll()
-  // The east cluster has not yet seen that its ACL was copied to the other site.
+  // Revoke the ACL in the east cluster before that cluster has seen the copy in the west cluster.
   await acls.delete([rule])
   await quotas.alter([{ entity, quotas: { producer_byte_rate: 2_000, consumer_byte_rate: null } }])
   for (let polls = 0; polls < 3; polls++) await poll()

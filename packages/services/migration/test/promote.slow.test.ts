@@ -101,8 +101,8 @@ test('a command run against the wrong source cluster does not copy its quotas', 
   await using wrong = await smallCluster({ topics: { orders: { records: [{ value: 'one' }] } } })
   await using target = await besides(source)
   await wrong.client.admin.quotas.alter([{ entity: { user: 'alice' }, quotas: { producer_byte_rate: 1 } }])
-  // Create the mirror by hand. `start` accepts the wrong cluster only until the real source has responded to the
-  // brokers.
+  // Create the mirror by hand, because `start` rejects the wrong cluster as soon as the brokers have contacted the real
+  // source.
   const { topicId } = await wrong.client.admin.describeTopic('orders')
   await target.client.admin.createTopic({ name: 'orders', configs: { 'mirror.source': `${topicId}:orders` } })
   expect((await promote(wrong.client, target.client, NO_QUIET_PERIOD)).promoted).toEqual([])

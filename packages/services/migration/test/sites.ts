@@ -59,8 +59,9 @@ export class Sites implements AsyncDisposable {
   }
 
   /**
-   * Marks the target topic as a mirror of the source. A topic in use cannot become a mirror, so it is always stored as
-   * promoted. With `copied`, the test's client reports it as unpromoted until that client promotes it.
+   * Marks the target topic as a mirror of the source. An existing topic cannot become an active mirror, so the topic is
+   * always stored as promoted. With `copied`, the test's client pretends that the topic is not promoted until the test
+   * promotes it.
    */
   async link(state: 'copied' | 'promoted'): Promise<void> {
     const { topicId } = await this.source.admin.describeTopic('orders')

@@ -2,8 +2,8 @@ import type { Steps } from '@millrace/base'
 import type { BrokerSlot, Layout, PartitionSlot } from './layout.ts'
 
 /**
- * The fraction by which a broker's size may deviate from the average before data is moved. A minimum in bytes also
- * applies.
+ * The fraction by which a broker's stored bytes may deviate from the average before data is moved. A deviation below
+ * `MIN_SLACK_BYTES` is always tolerated.
  */
 const SLACK = 0.1
 const MIN_SLACK_BYTES = 100e6
@@ -18,7 +18,10 @@ interface Swap {
   readonly from: BrokerSlot
   readonly to: BrokerSlot
   readonly large: PartitionSlot
-  /** The replica that moves back. Null if the full broker has an extra replica, so that a one-way move suffices. */
+  /**
+   * The small replica that moves to the fuller broker in exchange. Null if that broker has an extra replica, so that no
+   * exchange is needed to keep the replica counts balanced.
+   */
   readonly small: PartitionSlot | null
 }
 

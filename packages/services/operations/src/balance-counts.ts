@@ -29,13 +29,13 @@ export function balanceLeaders(layout: Layout): Steps {
 }
 
 /**
- * Transfers from the most loaded brokers to the least loaded. If no direct transfer is possible, it goes through
- * intermediate brokers, whose load stays the same.
+ * Evens out the brokers' replica or leader counts by transferring partitions from the most loaded brokers to the least
+ * loaded. If no direct transfer is possible, intermediate brokers each take one partition and pass another on.
  */
 function* balanceCounts(brokers: readonly BrokerSlot[], quantity: Quantity): Steps {
   for (let isEven = false; !isEven;) {
     isEven = true
-    // Skip the brokers that have no possible transfer until all others are done.
+    // Remember the brokers from which no transfer is possible, and skip them until the next pass.
     const tried = new Set<BrokerSlot>()
     for (let path = nextPath(brokers, quantity, tried); path !== null; path = nextPath(brokers, quantity, tried)) {
       transferAlong(path, quantity)
@@ -49,7 +49,8 @@ function* balanceCounts(brokers: readonly BrokerSlot[], quantity: Quantity): Ste
 interface Path {
   readonly brokers: readonly BrokerSlot[]
   /**
-   * The partition that the first broker hands over, if already known. Finding it is slow when there are many topics.
+   * The partition that the first broker transfers, or null if it has not been chosen yet. It is stored to avoid
+   * repeating the search, which is slow with many topics.
    */
   readonly transfer: PartitionSlot | null
 }
@@ -85,8 +86,9 @@ interface Search {
   readonly poorer: readonly BrokerSlot[]
   readonly quantity: Quantity
   /**
-   * The brokers visited by earlier failed searches. Searching from them would fail too, because they are no more loaded
-   * than the broker where that search began.
+   * The brokers that an earlier search visited without finding a path to a less loaded broker. Later searches skip
+   * them: their load is no higher than that of the failed search's starting broker, so a search from them would fail
+   * too.
    */
   readonly tried: Set<BrokerSlot>
 }
@@ -108,8 +110,8 @@ function shortestPath(from: BrokerSlot, { ascending, poorer, quantity, tried }: 
 }
 
 /**
- * Picks the partition to transfer between two brokers, or null if none can move. Prefers the topic that the receiver
- * lacks most, and the size that best balances their bytes.
+ * Picks the partition to transfer between two brokers, or returns null if none can move. Prefers the topic in which
+ * `from` has the largest surplus over `to`, and then the partition whose size best evens out the two brokers' bytes.
  */
 function bestTransfer(from: BrokerSlot, to: BrokerSlot, quantity: Quantity): PartitionSlot | null {
   const [given, taken] = [quantity.of(from), quantity.of(to)]

@@ -33,7 +33,7 @@ export const LONG_TIMEOUT = { timeoutMs: 60_000 }
 /** The time that brokers are given to learn of a new assignment. */
 export const METADATA_DELAY_MS = 1_000
 
-/** The brokers and partitions of a cluster, as plans need them. */
+/** The brokers and partitions of a cluster, as the input for planning reassignments. */
 export interface ClusterView {
   readonly brokers: readonly (PlannedBroker & BrokerDescription)[]
   /** The assignment that plans start from. A move in progress counts as done, unless it cannot complete. */
@@ -133,8 +133,8 @@ export async function describeLogDirs(admin: Admin, brokers?: readonly number[])
 }
 
 /**
- * Returns the successful results of a `BatchError`. Rethrows other errors, and also authorization failures, which say
- * nothing about an item's state.
+ * Returns the successful results of a `BatchError`, and rethrows any other error. Also throws if an item was denied,
+ * because a denial leaves that item's state unknown.
  */
 export function succeededItems<T>(error: unknown): T[] {
   if (!(error instanceof BatchError)) throw error
@@ -149,7 +149,9 @@ export function isCordoned(logDirs: readonly LogDir[], broker: number): boolean 
   return own.some(({ cordoned }) => cordoned) && own.every(({ cordoned, error }) => cordoned || error !== null)
 }
 
-/** The size of each partition: that of its largest replica, because others may still be copying. */
+/**
+ * Returns the size of each partition. The largest replica is used, because smaller replicas may still be catching up.
+ */
 function replicaSizes(logDirs: readonly LogDir[]): ReadonlyMap<string, number> {
   const sizes = new Map<string, number>()
   for (const { replicas } of logDirs)

@@ -5,8 +5,8 @@ import { type AdminClient, isCordoned, LONG_TIMEOUT, pause, runningBrokers, succ
 const CORDON = 'cordoned.log.dirs'
 const UNKNOWN_SETTING: ReadonlySet<number> = new Set([ErrorCode.INVALID_CONFIG, ErrorCode.INVALID_REQUEST])
 /**
- * The timeout for configuring a stopped broker. Apache Kafka changes a broker's settings only through that broker, so
- * the client retries until the timeout.
+ * A short timeout for changing a stopped broker's settings. In Apache Kafka only the broker itself can handle that
+ * request, so the client keeps retrying until the timeout expires.
  */
 const STOPPED_TIMEOUT = { timeoutMs: 10_000 }
 const POLL_INTERVAL_MS = 500
@@ -14,10 +14,10 @@ const POLL_INTERVAL_MS = 500
 const UNCORDON_POLLS = 10
 
 /**
- * Cordons a broker, so that it gets no new replicas. Returns false if the cluster cannot do that now.
+ * Cordons a broker, so that it gets no new replicas. Returns false if the cluster cannot cordon it now.
  *
- * Appends `*` to the cordoned paths, so that cordons of single disks survive an uncordon. If the cluster refuses that
- * list, sets only `*`.
+ * `*` is appended to `cordoned.log.dirs`, so that individually cordoned disks stay cordoned when the broker is
+ * uncordoned. If the cluster rejects the combined list, the setting is replaced with `*` alone.
  */
 export async function cordon(client: AdminClient, id: number): Promise<boolean> {
   return (await setCordon(client, id, { append: '*' })) || setCordon(client, id, '*')
@@ -47,8 +47,8 @@ export async function checkUncordoned(client: AdminClient, id: number): Promise<
 }
 
 /**
- * Returns the dynamic cordon setting without `*`. Returns null if no path is left, or if the paths cover every disk and
- * would keep the broker cordoned.
+ * Returns the value of `cordoned.log.dirs` that uncordons a broker: the current dynamic value without `*`. Returns null
+ * if no path is left, or if the remaining paths cover every disk and so would keep the broker cordoned.
  */
 async function remainingPaths({ admin }: AdminClient, id: number): Promise<string | null> {
   const entries = await admin.brokerConfigs(id, LONG_TIMEOUT)

@@ -64,7 +64,8 @@ export class BrokerDisks {
   }
 
   /**
-   * Returns the cordoned paths. A drained broker has `*` plus the paths that stay cordoned if the drain is cancelled.
+   * Returns the entries of `cordoned.log.dirs`. For a drained broker they include `*`, along with any paths that will
+   * stay cordoned if the drain is cancelled.
    */
   private async cordons(disks: readonly LogDir[]): Promise<readonly string[]> {
     const resource = { type: 'broker', name: String(this.broker) } as const
@@ -83,8 +84,8 @@ export class BrokerDisks {
   }
 
   /**
-   * Starts the moves and waits for them. Rejects unless each replica is in its target afterwards, or has left the
-   * broker.
+   * Starts the disk moves and waits for them to end. Rejects if a replica is then still on the broker but not in its
+   * target directory.
    */
   async move(moves: readonly DiskMove[], report: (progress: DiskMoveProgress) => void): Promise<void> {
     await this.admin.logDirs.move(moves)
@@ -122,7 +123,8 @@ export class BrokerDisks {
           `Do not remove the disk. To resume: millrace disk drain ${this.broker} ${path}`,
         )
       if (findDisk(disks, path).replicas.length === 0) return moved
-      // With nothing left to move, only incoming copies remain. Wait for the broker to abandon them.
+      // If there is nothing to move, the directory holds only partial copies from moves into it. Wait for the broker to
+      // abandon those moves.
       await (moves.length === 0 ? sleep(POLL_INTERVAL_MS) : this.move(moves, report))
       moved = moved.concat(moves)
     }
@@ -194,8 +196,8 @@ export function planDiskMove(disks: readonly LogDir[], { topic, partition }: Top
 }
 
 /**
- * The moves that empty a directory: the largest replica first, each to the disk with the most space per replica. A
- * running move keeps its target.
+ * Plans the moves that empty a log directory. Starting with the largest, each replica goes to the disk with the most
+ * free space per replica. A replica that is already moving keeps its target.
  */
 export function planDiskDrain(disks: readonly LogDir[], path: string): readonly DiskMove[] {
   const source = requireOnline(findDisk(disks, path))
@@ -232,8 +234,8 @@ export function planDiskDrain(disks: readonly LogDir[], path: string): readonly 
 type Locations = ReadonlyMap<string, { readonly path: string; readonly bytes: number }>
 
 /**
- * Returns a check that throws if the broker's disk moves stall for too long. Progress of any move counts, because ours
- * may be queued behind others.
+ * Returns a function that throws if the broker's disk moves have stalled for too long. Progress of any move on the
+ * broker counts, because this command's moves may be queued behind other moves.
  */
 function progressCheck(): (open: readonly DiskMove[], copies: Locations) => void {
   let last = { state: '', sinceMs: 0 }

@@ -32,8 +32,8 @@ export function drainWarnings({ brokers }: Pick<ClusterView, 'brokers'>, { moves
 }
 
 /**
- * Refuses to drain a stopped broker with leaderless partitions. They cannot be copied, and it may have their only
- * complete replica.
+ * Refuses to drain a stopped broker if any of its partitions has no leader. Such a partition cannot be copied, and the
+ * stopped broker may hold its only complete replica.
  */
 function rejectLeaderless({ brokers, topics }: ClusterView, id: number): void {
   if (brokers.some((broker) => broker.id === id && broker.isRunning)) return
@@ -49,8 +49,9 @@ function rejectLeaderless({ brokers, topics }: ClusterView, id: number): void {
 }
 
 /**
- * Throws if the broker may host topics that the user cannot see. The drain would miss them, and their records would be
- * lost with the broker. If the broker does not respond, the user must be able to see every topic.
+ * Throws if the broker may host topics that the user cannot see. The drain would miss those topics, and their records
+ * would be lost with the broker. An unresponsive broker cannot report its topics, so draining it requires permission to
+ * describe all topics.
  */
 export async function rejectHidden(client: AdminClient, view: ClusterView, id: number): Promise<void> {
   let { topics, logDirs } = view

@@ -35,7 +35,8 @@ export async function emptyBroker(client: AdminClient, options: DrainOptions): P
     if (stop.aborted) return
     await checkCordon()
     const left = replicasOn(view, id)
-    // Require two empty views in a row. One view may be stale, and miss a replica assigned just before the cordon.
+    // The broker must appear empty in two consecutive rounds. A single round may see stale metadata, and miss a replica
+    // that was assigned just before the broker was cordoned.
     if (left.length === 0 && before === 0) return rejectHidden(client, view, id)
     idleRounds = left.length < before ? 0 : idleRounds + 1
     if (idleRounds === MAX_IDLE_ROUNDS) throw notEmpty(id, left)
@@ -67,7 +68,8 @@ function replicasOn({ topics, moving, logDirs }: ClusterView, id: number): reado
 }
 
 /**
- * Returns a check that throws if the broker was seen cordoned and no longer is. Kafka before 4.3 never reports cordons.
+ * Returns a function that throws if another client has uncordoned the broker. It throws only if the broker was reported
+ * as cordoned earlier, because Kafka before 4.3 never reports a cordon.
  */
 function cordonCheck(client: AdminClient, id: number): () => Promise<void> {
   let wasCordoned = false
@@ -86,7 +88,8 @@ function cordonCheck(client: AdminClient, id: number): () => Promise<void> {
 }
 
 /**
- * Cancels moves onto the drained broker that wait for a stopped broker. They would keep a replica there indefinitely.
+ * Cancels reassignments that add a replica to the drained broker, but are stuck waiting for a stopped broker. They
+ * would keep that replica on the drained broker indefinitely.
  */
 async function cancelStalled(client: AdminClient, { moving }: ClusterView, { id, mover }: DrainOptions): Promise<void> {
   const stalled = new Set(

@@ -47,8 +47,8 @@ export class PartitionSlot {
 /** Partitions by topic. */
 export class PartitionSet {
   /**
-   * The partitions of each topic. Most topics have few on a broker, so these are arrays, which are much faster to
-   * create than sets.
+   * The partitions, grouped by topic. Arrays are used because they are much faster to create than sets, and most topics
+   * have only a few partitions on each broker.
    */
   readonly byTopic = new Map<string, PartitionSlot[]>()
   size = 0
@@ -141,7 +141,10 @@ export class Layout {
     this.put(partition)
   }
 
-  /** Moves a replica to another broker. It keeps its position in the list, so a preferred leader stays preferred. */
+  /**
+   * Moves a replica to another broker. The new broker takes the old broker's position in the replica list, so moving
+   * the preferred leader's replica also moves the preferred leadership.
+   */
   move(partition: PartitionSlot, from: number, to: number): void {
     const replicas = partition.replicas.map((id) => (id === from ? to : id))
     this.assign(partition, replicas)
@@ -162,8 +165,8 @@ export class Layout {
   }
 
   /**
-   * Whether all of a partition's brokers except `without` are running. A move completes only when all its replicas are
-   * in sync.
+   * Whether a reassignment of the partition could complete. All target replicas must get in sync, so all of the
+   * partition's brokers must be running, except the departing broker `without`.
    */
   canFinish({ replicas }: PartitionSlot, without?: number): boolean {
     return replicas.every((id) => id === without || this.isRunning(id))
@@ -194,7 +197,10 @@ export class Layout {
   }
 }
 
-/** Prefers the broker with the fewest replicas, then with the fewest of this topic, then with the least data. */
+/**
+ * Orders brokers by their total replica count, then by their replica count for this topic, and then by stored bytes,
+ * lowest first.
+ */
 export function byLoad({ topic }: PartitionSlot): BrokerOrder<BrokerSlot> {
   return (a, b) =>
     a.replicas.size - b.replicas.size ||

@@ -58,8 +58,8 @@ export class Mover {
   }
 
   /**
-   * Carries out the moves, and returns those that were skipped or missed their target. If stopped, finishes the current
-   * group first.
+   * Runs the moves in batches, and returns the moves that were skipped or did not reach their target. If `stop` is
+   * aborted, the current batch is still completed.
    */
   async run(moves: readonly PlannedMove[], beforeGroup?: () => Promise<void>): Promise<readonly PlannedMove[]> {
     const { client, progress, stop, throttle } = this.deps
@@ -113,7 +113,10 @@ export class Mover {
     this.warned.add(text)
   }
 
-  /** Drops moves whose target broker has stopped or been cordoned since planning. Not every controller refuses them. */
+  /**
+   * Drops the moves whose target broker has stopped or been cordoned since planning. The check is made here because not
+   * every controller rejects such moves.
+   */
   private async withOpenTargets(moves: readonly PlannedMove[]): Promise<readonly PlannedMove[]> {
     const targets = [...new Set(moves.flatMap(addedBy))]
     const cordoned = await cordonStates(this.deps.client, targets)
@@ -128,7 +131,8 @@ export class Mover {
   /** Waits for moves in progress, and returns those that reached their target. */
   private async finish(moves: readonly PlannedMove[]): Promise<readonly PlannedMove[]> {
     const { throttle } = this.deps
-    // Apply the throttle again: before the moves began, another command may have removed it as a leftover.
+    // Apply the throttle again. Until the moves had started, the throttle looked unused, so another command may have
+    // removed it.
     await throttle.apply(copies(moves))
     const missed = new Set((await this.awaitEnd(moves)).map(partitionName))
     await throttle.releaseFinished()

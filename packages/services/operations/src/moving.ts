@@ -19,8 +19,8 @@ export interface MissedMove extends MoveTarget {
 }
 
 /**
- * Waits for the moves to end, and returns those that missed their target, as when another client cancels or replaces
- * them. After each poll, calls `watch` with the moves still in progress.
+ * Waits for the moves to end, and returns the moves that did not reach their target, for example because another client
+ * cancelled or replaced them. After each poll, calls `watch` with the moves still in progress.
  */
 export async function awaitMoves(
   client: AdminClient,
@@ -41,7 +41,8 @@ export async function awaitMoves(
 
 async function missedMoves(client: AdminClient, moves: readonly MoveTarget[]): Promise<readonly MissedMove[]> {
   let partitions = await describePartitions(client.admin, moves)
-  // The replica list includes replicas that are still being added, so only the ISR proves that they have the records.
+  // Check the ISR as well as the replica list, because the replica list also includes new replicas that do not have all
+  // records yet.
   const isUnconfirmed = (move: MoveTarget): boolean => {
     const found = partitions.get(partitionName(move))
     return found === undefined || !isSameSet(found.replicas, move.to) || !isSameSet(found.isr, move.to)

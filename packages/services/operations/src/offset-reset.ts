@@ -21,8 +21,9 @@ export async function planOffsets(
 ): Promise<readonly (PlannedOffset | null)[]> {
   const atTime = async (): Promise<readonly (number | null)[]> =>
     typeof to === 'object' && 'timestamp' in to ? admin.partitionOffsets(partitions, to) : []
-  // A timestamp lookup returns null both for "no such record" and for "no leader". So look up twice, with a request in
-  // between that confirms the leader, and trust null only if both lookups return it.
+  // A timestamp lookup returns null both if there is no later record and if the partition has no leader. The requests
+  // for the start and end offsets show whether there is a leader. A null lookup is repeated after them, and only a
+  // second null is taken to mean that there is no record.
   const found = await atTime()
   const [starts, ends] = await Promise.all([
     admin.partitionOffsets(partitions, 'earliest'),

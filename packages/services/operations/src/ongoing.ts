@@ -37,8 +37,8 @@ export async function finishOngoing(
 }
 
 /**
- * Finds moves that are stuck after an unclean election: the target is in sync, but they wait for stopped old replicas.
- * Resubmitting such a move completes it.
+ * Finds moves that are stuck after an unclean leader election. All target replicas are in sync, but the move is still
+ * waiting for old replicas on stopped brokers. Submitting such a move again completes it.
  */
 function heldAfterElection({ topics }: ClusterView, moves: readonly OngoingMove[]): readonly OngoingMove[] {
   const byName = new Map(topics.map(({ name, partitions }) => [name, partitions]))
@@ -49,8 +49,9 @@ function heldAfterElection({ topics }: ClusterView, moves: readonly OngoingMove[
 }
 
 /**
- * Cancels the moves in progress that `meant` selects, and removes the throttle that commands set for them. Their
- * partitions keep the old replicas. Calls `cancelled` for each move, and returns the count.
+ * Cancels the ongoing moves that match the predicate `meant`, and removes the throttle that Millrace's commands set for
+ * those moves. The partitions keep their old replicas. Calls `cancelled` for each move, and returns the number of
+ * cancelled moves.
  */
 export async function cancelMoves(
   { admin }: AdminClient,

@@ -38,8 +38,9 @@ export interface Plan {
 }
 
 /**
- * Plans moves that balance replicas, leaders and bytes across the open brokers, and empties unregistered brokers.
- * Replication factors are kept, and rack spread never gets worse. Planning again from the result yields no moves.
+ * Plans moves that balance replicas, leaders and bytes across the brokers that accept new replicas. The plan also moves
+ * all replicas off unregistered brokers. Replication factors are kept, and rack spread never gets worse. Planning again
+ * from the result yields no moves.
  */
 export function planBalance(brokers: readonly PlannedBroker[], partitions: readonly PlannedPartition[]): Plan {
   return runSteps(balanceSteps(brokers, partitions))
@@ -63,8 +64,9 @@ export function* balanceSteps(brokers: readonly PlannedBroker[], partitions: rea
 /**
  * Plans the moves that empty a broker. Replicas on other running brokers stay where they are.
  *
- * If the drained broker is down, its partitions also leave any other broker that is down. A move completes only when
- * all target replicas are in sync, so the drains of two lost brokers would otherwise block each other.
+ * If the drained broker is down, its partitions are also moved off any other broker that is down. A move completes only
+ * when all target replicas are in sync, so a partition with replicas on two lost brokers could otherwise be drained
+ * from neither.
  */
 export function planDrain(
   drained: number,
@@ -112,8 +114,8 @@ function* vacate(
 }
 
 /**
- * Moves one partition off the leaving brokers. If that is impossible, changes nothing and returns the broker on which
- * it is stuck.
+ * Moves a partition's replicas off the brokers that are being emptied, and returns null on success. If that is
+ * impossible, changes nothing and returns a broker that the partition cannot leave.
  */
 function stuckOn(layout: Layout, partition: PartitionSlot, isLeaving: IsLeaving): number | null {
   const before = partition.replicas
@@ -129,7 +131,10 @@ function stuckOn(layout: Layout, partition: PartitionSlot, isLeaving: IsLeaving)
   return null
 }
 
-/** Where replicas of a partition share a rack, moves them to racks that hold fewer of its replicas. */
+/**
+ * Spreads each partition over more racks, by moving replicas that share a rack to racks with fewer replicas of that
+ * partition.
+ */
 function spreadOverRacks(layout: Layout): Steps {
   return inSteps(layout.partitions, (partition) => {
     for (const id of partition.replicas) {
@@ -142,7 +147,8 @@ function spreadOverRacks(layout: Layout): Steps {
 function assignLeader(layout: Layout, partition: PartitionSlot): void {
   const [first] = layout.open
     .filter(({ id }) => partition.replicas.includes(id))
-    // Exclude this partition from the counts, or its current leader would be at a disadvantage.
+    // Compare the brokers' leader counts without this partition. Counting it would bias the choice against its current
+    // leader.
     .toSorted((a, b) => leadersWithout(a, partition) - leadersWithout(b, partition))
   if (first !== undefined) layout.lead(partition, first.id)
 }

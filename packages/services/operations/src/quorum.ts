@@ -89,8 +89,8 @@ export function toleranceText(votes: QuorumStatus): string {
 }
 
 /**
- * Returns whether a drained node is safe to stop, with advice for the operator. A stopped controller still counts as a
- * voter.
+ * Returns whether a drained node is safe to stop, with advice for the operator. If the node is also a controller, it
+ * remains a voter while stopped, so the quorum must be able to tolerate one more failure.
  */
 export function stopAdvice(
   votes: QuorumStatus | null,

@@ -6,7 +6,7 @@ const EXTENSIONS: Readonly<Record<string, SchemaType>> = { '.avsc': 'AVRO', '.pr
 /** The values of `type` that occur in Avro but not in JSON Schema. */
 const AVRO_TYPES: ReadonlySet<unknown> = new Set(['record', 'error', 'enum', 'fixed'])
 
-/** The type of a schema file; null if its extension is not that of a schema. */
+/** Returns the schema type of a file, or null if the file extension does not belong to a schema type. */
 export function inferSchemaType(path: string, schema = ''): SchemaType | null {
   const type = EXTENSIONS[extname(path).toLowerCase()] ?? null
   // Avro schemas are often kept in .json files, so check the content.

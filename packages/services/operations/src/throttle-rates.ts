@@ -4,9 +4,9 @@ import { LONG_TIMEOUT, runningBrokers } from './cluster-view.ts'
 const RATES = ['leader.replication.throttled.rate', 'follower.replication.throttled.rate'] as const
 
 /**
- * Matches the marker setting that a command writes together with a throttle rate, so that any later command can restore
- * the operator's rate. The rates are encoded in the setting's name, because brokers hide the values of unknown
- * settings.
+ * Matches the marker setting that a command stores on a broker when it sets a throttle rate. The marker records the new
+ * rate and the operator's previous rate, so that any later command can restore the previous rate. Both are encoded in
+ * the setting's name, because brokers hide the values of unknown settings.
  */
 const MARKER = /^millrace\.moves\.(.+)\.is\.(\d+)\.was\.(\d+|unset)$/
 
@@ -33,8 +33,8 @@ export class BrokerRates {
   }
 
   /**
-   * Returns the changes that set both rates. Keeps an operator's rate if its value is hidden, because it could not be
-   * restored.
+   * Returns the config changes that set the leader and follower throttle rates. A rate that an operator has set is left
+   * alone if the broker hides its value, because that value could not be restored afterwards.
    */
   limit(bytesPerSecond: number): Changes {
     const changes = { ...this.restore() }
@@ -48,7 +48,10 @@ export class BrokerRates {
     return changes
   }
 
-  /** Returns the changes that undo the rates set by commands. Keeps a rate that an operator has changed since. */
+  /**
+   * Returns the config changes that restore the throttle rates that Millrace's commands have replaced. A rate that an
+   * operator has changed in the meantime is left alone.
+   */
   restore(): Changes {
     const changes: Record<string, string | null> = {}
     for (const [marker, name = '', rate, before = 'unset'] of this.markers) {
@@ -61,8 +64,8 @@ export class BrokerRates {
 }
 
 /**
- * Calls `change` with the rates of each running broker among `only`, and applies what it returns. Skips a broker that
- * stops meanwhile.
+ * Calls `change` with each running broker's throttle rates, and applies the returned config changes. `only` limits the
+ * update to the given brokers. A broker that stops during the update is skipped.
  */
 export async function updateRates(
   admin: Admin,

@@ -15,8 +15,8 @@ const FOLLOWERS = 'follower.replication.throttled.replicas'
 /** The number of topics per DescribeConfigs request. */
 const TOPICS_PER_REQUEST = 200
 /**
- * Matches the throttled-replica entries that commands write, such as `007:2`. Brokers ignore the two leading zeros,
- * which distinguish these entries from an operator's `7:2`.
+ * Matches the throttled-replica entries that Millrace's commands write, such as `007:2`. Brokers ignore the two leading
+ * zeros. The zeros only distinguish these entries from an entry such as `7:2` that an operator has set.
  */
 const COMMAND_ENTRY = /^00\d+:\d+$/
 
@@ -30,13 +30,17 @@ export interface MovingPartition {
 }
 
 /**
- * Throttles the replication of moving partitions, with the same settings as Kafka's reassignment tool. It marks all
- * that it writes, so cleanup never removes an operator's settings, even after a command was killed.
+ * Throttles the replication of moving partitions, using the same settings as Kafka's reassignment tool. Every value
+ * that this class writes is marked, so cleanup can tell it from an operator's settings, even after the command was
+ * killed.
  */
 export class MoveThrottle {
   private readonly admin: Admin
   private readonly bytesPerSecond: number | null
-  /** The brokers that have been given this command's rate. An operator or a later command may change it. */
+  /**
+   * The brokers on which this command has already set its throttle rate. An operator or a later command may have
+   * changed the rate since.
+   */
   private readonly limited = new Set<number>()
   private readonly topics = new Set<string>()
 
@@ -45,12 +49,18 @@ export class MoveThrottle {
     this.bytesPerSecond = bytesPerSecond
   }
 
-  /** The brokers with a rate that this command does not replace, and that may therefore slow down its moves. */
+  /**
+   * Returns the brokers with an existing throttle rate that may slow down this command's moves. The list is empty if
+   * the command has its own rate, which replaces the existing rates.
+   */
   async otherLimits(): Promise<readonly number[]> {
     return this.bytesPerSecond === null ? brokersWhere(this.admin, ({ isSet }) => isSet) : []
   }
 
-  /** Rejects if the user may not read the rates, or may not throttle the copies of these topics. Changes nothing. */
+  /**
+   * Rejects if the user is not authorized to read the brokers' throttle rates, or to throttle the replication of these
+   * topics. Changes nothing.
+   */
   async checkAccess(topics: readonly string[]): Promise<void> {
     const { admin, bytesPerSecond } = this
     await updateRates(admin, () => null)
@@ -107,8 +117,8 @@ export class MoveThrottle {
 }
 
 /**
- * Removes the throttle entries that commands set for finished moves. Restores the brokers' rates once no command has an
- * entry left.
+ * Removes the throttled-replica entries that Millrace's commands set for moves that have since finished. If no
+ * command's entries remain, also restores the brokers' previous throttle rates.
  */
 export async function removeStaleThrottle(admin: Admin): Promise<void> {
   if ((await brokersWhere(admin, ({ isSetByCommand }) => isSetByCommand)).length === 0) return
@@ -175,8 +185,8 @@ async function updateLists(
 }
 
 /**
- * Turns a `BatchError` into its results, with null for the items that failed with one of these codes. Throws any other
- * error.
+ * Returns an error handler that unpacks a `BatchError` into its per-item results. An item that failed with one of
+ * `codes` becomes null, and any other error is rethrown.
  */
 function ignoring(...codes: readonly number[]): (error: unknown) => readonly (readonly ConfigEntry[] | null)[] {
   return (error) => {

@@ -25,9 +25,9 @@ export async function filterUnchanged(
 }
 
 /**
- * Returns the moves whose partitions still have the replicas that the plan assumed. A partition that is being
- * reassigned qualifies only if that reassignment is waiting for a stopped broker, and is then compared by its old
- * replicas.
+ * Returns the moves whose partitions still have the replicas that the plan assumed. A partition that is already being
+ * reassigned is excluded, unless that reassignment is stuck on a stopped broker. In that case, the replicas from before
+ * the reassignment are compared.
  */
 async function unchangedNow({ admin }: AdminClient, moves: readonly PlannedMove[]): Promise<readonly PlannedMove[]> {
   const [partitions, reassignments, running] = await Promise.all([

@@ -7,7 +7,10 @@ const REPLICA = { topic: 't', partition: 0, bytes: 100, moving: false }
 beforeEach(() => void vi.useFakeTimers({ toFake: ['performance'] }))
 afterEach(() => void vi.useRealTimers())
 
-/** Runs a disk move against a fake broker that reports each of `sizes` four minutes apart, and then completes. */
+/**
+ * Runs a disk move against a fake broker. Each poll advances the clock by four minutes, and reports the next value of
+ * `sizes` as the bytes copied. The move completes after the last value.
+ */
 function move(sizes: number[]): Promise<void> {
   const describe = () => {
     vi.advanceTimersByTime(240_000)

@@ -81,14 +81,15 @@ it.skipIf(!HAS_SERVERS)('a query gives the rows that PostgreSQL gives, and fails
     for (let at = 0; at < QUERIES_PER_TABLE; at++) {
       const query = generator.query(table)
       const expected = await judge(postgres, query.postgres)
-      // `runQuery` starts a process each time, so most queries bypass it and use the engine's rules directly.
+      // `runQuery` starts a new process for every query. To save time, only the first two queries use it, and the rest
+      // run in this process with the same rules.
       const actual = await outcome(async () =>
         at < 2
           ? (await runQuery(cluster.client, query.ours, { decode: new RecordDecoder() })).rows
           : runInProcess(db, query.ours),
       )
-      // Tolerate an error in just one database, because SQL does not define which operands of `and` and `or` are
-      // evaluated.
+      // Skip the comparison if either database fails on a query with `and` or `or`. SQL does not define which operands
+      // are evaluated, so the other database may never reach the failing operand.
       if ([actual, expected].includes('error') && / (?:and|or) /.test(query.ours)) continue
       expect(actual, `seed ${SEED}: ${query.ours}\n${values.join('\n')}\n`).toEqual(expected)
       if (actual === 'error') continue

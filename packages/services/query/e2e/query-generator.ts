@@ -21,7 +21,10 @@ function elements(list: string): Sql {
   return { ours: `json_each(${list}) e`, postgres: "json_array_elements_text((a.value->>'list')::json) e" }
 }
 
-/** The possible JSON values of each field. The decimals and their products are exact as doubles. */
+/**
+ * The possible JSON values of each field. The `decimal` values, and their products, can be represented exactly as
+ * doubles.
+ */
 const FIELDS = {
   int: ['0', '1', '-3', '7', '12', '"5"', '"007"'],
   long: ['9007199254740993', '-4611686018427387904', '2'],
@@ -35,8 +38,8 @@ const FIELDS = {
 const STEPS = ['0', '1', '(-1)', '(-9)', "'n'", "'0'"]
 
 /**
- * Random records and queries. Operators are mostly chained without parentheses, so that each side applies its own
- * precedence.
+ * Generates random records and queries. Most operators are chained without parentheses, to test that Millrace and
+ * PostgreSQL agree on operator precedence.
  */
 export class QueryGenerator {
   private readonly random: SeededRandom

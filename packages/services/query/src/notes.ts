@@ -95,8 +95,8 @@ export function partitionNotes(
 }
 
 /**
- * Returns a note about the ranges that end at an open transaction. `written` has their partitions' end offsets, and
- * `stables` their last stable offsets, read afterwards.
+ * Returns a note about the ranges that an open transaction has cut short. `written` holds the partitions' end offsets.
+ * `stables` holds their last stable offsets, which must have been read after `written`.
  */
 export function transactionNotes(
   ranges: readonly OffsetRange[],

@@ -1,5 +1,5 @@
-// The entry point of the SQLite process. It is located by this file name, including in an installed package. It is
-// plain JavaScript, so that later starts need only Node's compile cache.
+// The entry point of the SQLite process. The parent finds this file by name, also in an installed package. The file is
+// plain JavaScript, so that after the first start everything else can be loaded from Node's compile cache.
 import { enableCompileCache, flushCompileCache } from 'node:module'
 
 enableCompileCache()

@@ -11,7 +11,7 @@ import type { Gap } from './notes.ts'
 /** The names and positions that lead to a field. A negative position counts from the end of a list. */
 export type FieldPath = readonly (string | number)[]
 
-/** A record as SQL and the search see it. The key and value are decoded lazily and cached. */
+/** A record as seen by SQL queries and search filters. The key and value are decoded lazily and cached. */
 export class RecordView {
   readonly record: ConsumedRecord
   readonly decoder: RecordDecoder
@@ -76,8 +76,9 @@ export class RecordView {
   }
 
   /**
-   * Looks up a field like SQL's `->>`. Returns null if it is missing, or undefined if the part has no fields. The form
-   * `text` is for `like`.
+   * Looks up a field in the key or value, like SQL's `->>`. Returns null if the field is missing, or undefined if the
+   * key or value has no fields at all. With `form: 'text'`, booleans and decimals are returned as text, as `like`
+   * requires.
    */
   field(part: RecordPart, path: FieldPath, form?: 'text'): Scalar | null | undefined {
     let found = this.fields(part)

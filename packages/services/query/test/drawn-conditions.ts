@@ -111,7 +111,10 @@ export const OPERANDS: readonly Operand[] = [
   { name: 'time', sql: 'time', of: ({ time }) => time, literal: timeLiteral },
 ]
 
-/** A condition and its model. The model returns null for SQL's unknown. */
+/**
+ * An SQL condition, with a function that computes its expected result for a sample. The function returns null for SQL's
+ * unknown.
+ */
 export interface Condition {
   readonly sql: string
   readonly fits: (sample: Sample) => boolean | null

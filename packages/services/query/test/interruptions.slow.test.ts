@@ -124,8 +124,8 @@ it('a search says that records are behind an open transaction, until it has ende
 
 describe('a partition without a leader', () => {
   /**
-   * Returns a client for which a partition loses its leader at the first timestamp lookup, or has no leader from the
-   * start.
+   * Returns a client whose offset lookups find no partition leader. If `isLost` is false, the leader disappears only at
+   * the first timestamp lookup.
    */
   function leaderless(isLost: boolean): Client {
     const { admin } = cluster.client

@@ -140,7 +140,10 @@ function offsetsOf(records: readonly { readonly offset: number }[]): string {
     .join()
 }
 
-/** Returns the offsets that each statement finds. They run as one union, because each query starts a process. */
+/**
+ * Returns the offsets that each statement finds. The statements are combined into one union, because every separate
+ * query would start a process.
+ */
 async function asked(topic: string, checks: readonly Check[]): Promise<readonly string[]> {
   const all = checks.map(({ text }, at) => `select ${at}, offset from (${text})`).join(' union all ')
   const options = { decode: new RecordDecoder({ registry }), maxRows: 1e6 }

@@ -23,8 +23,9 @@ const INTERVAL_MS = 10_000
 const FETCH_BYTES = 256 << 10
 
 /**
- * Finds scheduled records that are blocked behind an open transaction. `ScheduleLog` reads only committed records, so
- * it cannot see that they are late. This class only reports them, and never delivers.
+ * Finds scheduled records that are blocked behind an open transaction. `ScheduleLog` reads only up to the last stable
+ * offset, so it cannot see that these records are late. This class only reports blocked records, and never delivers
+ * them.
  */
 export class BlockedRecords {
   private readonly deps: BlockedDeps

@@ -11,16 +11,17 @@ import type { WaitingRecord } from './payloads.ts'
 import type { ScheduleLog } from './schedule-log.ts'
 
 /**
- * A record was cancelled, replaced or delivered since it was read. The transaction must abort, and may be retried with
- * the current records.
+ * Thrown if a scheduled record was cancelled, replaced or delivered after it was read. The transaction must abort, and
+ * may be retried with the current records.
  */
 export class ConflictError extends Error {
   override readonly name = 'ConflictError'
 }
 
 /**
- * How long a claim waits for its reader to get past earlier transactions. With a short timeout, each retry would queue
- * behind a newer transaction, so overlapping transactions could starve the claim.
+ * How long `claim` waits for earlier open transactions to end, so that the schedule's reader can reach the claim's
+ * records. The timeout is long because a retry writes its records again, behind newer transactions. With a short
+ * timeout, a series of overlapping transactions could starve the claim.
  */
 export const CATCH_UP_MS = 50_000
 
@@ -35,8 +36,8 @@ const CLAIM_PRODUCER = {
 type ClaimOptions = Pick<ProducerOptions, 'transactionalId' | 'compression'>
 
 /**
- * Runs claim transactions. It halves the transaction timeout until the brokers accept it, because reading
- * `transaction.max.timeout.ms` would need another permission.
+ * Runs the transactions for `claim`. If the brokers reject the transaction timeout, it is halved until they accept it.
+ * This avoids reading `transaction.max.timeout.ms`, which would need an extra permission.
  */
 export class ClaimProducer {
   private readonly open: () => Producer
@@ -95,8 +96,8 @@ export async function claim(
   const records = replacements.map(({ waiting, by }) => ({ ...by, topic, partition: 0, key: waiting.key }))
   const sent = await transaction.sendAll(records)
   const first = sent[0]?.offset ?? -1
-  // The claim's offsets must be contiguous. Our reader stops at the start of this open transaction, so it would miss a
-  // conflicting record in between.
+  // The claim's records must have contiguous offsets. The schedule's reader cannot get past the first of them while
+  // this transaction is open, so it would miss a conflicting record written between them.
   if (first < 0 || sent.some(({ offset }, at) => offset !== first + at))
     throw new ConflictError(`topic ${topic}: other records were written between those of a claim`)
   await log.reach(first, CATCH_UP_MS)

@@ -35,8 +35,9 @@ class RejectionError extends Error {
 }
 
 /**
- * Delivers the due records of one schedule topic, each in the same transaction as its tombstone. A new dispatcher
- * fences its predecessor, which aborts any transaction left open.
+ * Delivers the due records of one schedule topic. One transaction both writes a record to its target and writes the
+ * tombstone that removes it from the schedule. A new dispatcher fences its predecessor, which aborts any transaction
+ * left open.
  */
 export class Dispatcher {
   private readonly deps: DispatcherDeps
@@ -49,7 +50,10 @@ export class Dispatcher {
    */
   private limit = MAX_TRANSACTION_RECORDS
   private turns = 0
-  /** A record that the target topic rejected in a transaction of its own. */
+  /**
+   * A record that the target topic rejected even when it was alone in a transaction. The next attempt turns it into a
+   * dead letter.
+   */
   private rejected: { readonly offset: number; readonly message: string } | null = null
 
   constructor(deps: DispatcherDeps, log: ScheduleLog) {
@@ -60,8 +64,8 @@ export class Dispatcher {
   }
 
   /**
-   * Delivers the earliest records that are due at `nowMs`, if any. Resolves once the index reflects their delivery or
-   * another change.
+   * Delivers the earliest records that are due at `nowMs`, if any. Resolves once the index shows that they were
+   * delivered, or that another writer changed the schedule.
    */
   async deliver(nowMs: number): Promise<void> {
     const outgoing = await this.prepare(nowMs)
@@ -142,8 +146,8 @@ export class Dispatcher {
 }
 
 /**
- * Cuts the list before the first record whose partition is unwritable. Including it would block consumers of the other
- * partitions until the transaction aborts.
+ * Returns the records up to, but not including, the first record whose target partition is unwritable. That record
+ * would stall the transaction, which would block consumers of the other partitions until the transaction aborts.
  */
 function beforeOutage(outgoing: readonly Outgoing[], target: Target | null): readonly Outgoing[] {
   const at = outgoing.findIndex(
@@ -156,8 +160,9 @@ function beforeOutage(outgoing: readonly Outgoing[], target: Target | null): rea
 }
 
 /**
- * Returns a `RejectionError` if a record itself caused the error. An invalid timestamp counts only if the application
- * chose it. Otherwise the broker's clock is wrong.
+ * Returns a `RejectionError` if the error was caused by a record's content, or else null. An invalid timestamp is
+ * blamed on the record only if the application set the timestamp. If the scheduler set it, the error means that the
+ * broker's clock is wrong.
  */
 function asRejection(error: unknown, outgoing: readonly Outgoing[]): RejectionError | null {
   if (!(error instanceof SendAllError)) return null

@@ -51,8 +51,8 @@ export class Payloads {
   }
 
   /**
-   * Reads the records for as many leading entries as the limits allow, and at least one. Rejects with `StaleIndexError`
-   * if a record is missing.
+   * Reads the records for the first entries of the list, stopping at the time or size limit. At least one record is
+   * read. Rejects with `StaleIndexError` if a record is missing.
    */
   async read(entries: readonly IndexEntry[]): Promise<WaitingRecord[]> {
     const records: WaitingRecord[] = []

@@ -11,19 +11,23 @@ interface Failure {
 }
 
 const MAX_FAILURES = 1_000
-/** A failure still counts for this long after its retry was due, so that short delays do not hide an outage. */
+/**
+ * How long a failure still counts as recent after its retry was due. With short retry delays, failures would otherwise
+ * be forgotten too quickly to reveal an outage.
+ */
 const KEPT_MS = 60_000
 /**
- * The thresholds for reporting an outage. Of the last `newest` failures, at least `min`, and at least the fraction
- * `share`, must have an offset adjacent to another failure.
+ * The thresholds for reporting an outage. Only the `newest` most recent failures are examined, and those at an offset
+ * adjacent to another failure are counted. That count must reach both `min` and the fraction `share` of the examined
+ * failures.
  */
 const OUTAGE = { newest: 50, min: 10, share: 0.8 }
 /** The offset distances that count as adjacent. A transaction marker can lie between consecutive records. */
 const NEIGHBORS = [-2, -1, 1, 2]
 
 /**
- * Tracks a retry topic's recent failures to detect outages, in which consecutive offsets fail. The number of waiting
- * retries cannot show this, because it also grows with traffic and retry delays.
+ * Tracks a retry topic's recent failures to detect an outage, which shows as failures at consecutive offsets. The
+ * number of waiting retries would be a poor signal, because it also grows with traffic and with longer retry delays.
  */
 export class RecentFailures {
   private readonly topic: string

@@ -6,7 +6,10 @@ import { contentBytes, type WaitingRecord } from './payloads.ts'
 import { dueTime } from './schedule-log.ts'
 import type { ScheduleReader } from './schedule-reader.ts'
 
-/** The result of releasing a record. An `already-due` record is left unchanged, so that it keeps its order. */
+/**
+ * The result of releasing a record. An `already-due` record is left unchanged, so that it keeps its place in the
+ * delivery order.
+ */
 export type ReleaseOutcome = 'released' | 'already-due' | 'not-waiting'
 
 const ATTEMPTS = 3

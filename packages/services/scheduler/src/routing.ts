@@ -43,10 +43,11 @@ const ERROR_PREFIX = '__connect.errors.'
 const MAX_MESSAGE = 2_000
 
 /**
- * Routes a due record to its target, or to the dead letter topic if the target's settings would reject it. `rejection`
- * is the error message if a broker has rejected it anyway.
+ * Routes a due record to its target topic, or to the dead letter topic if the target's settings would reject the
+ * record. If a broker has already rejected the record, `rejection` is the error message.
  *
- * Checking in advance avoids aborted transactions, whose other records `read_uncommitted` consumers would see twice.
+ * Checking the settings in advance avoids aborting a transaction. After an abort, the transaction's other records are
+ * sent again, and `read_uncommitted` consumers see them twice.
  */
 export function route(waiting: BatchRecord, context: RoutingContext, rejection: string | null = null): Routed {
   const { target, limits, nowMs } = context
@@ -78,8 +79,9 @@ export function route(waiting: BatchRecord, context: RoutingContext, rejection: 
 }
 
 /**
- * Picks a codec with which the record fits, or returns null. It prefers gzip, which every client can read, although
- * gzip's small window may compress worse than the producer's codec.
+ * Picks a codec that makes the record fit into `maxBytes`, or returns null. gzip is tried first, because every client
+ * can read it. zstd is the fallback, because gzip's small window may compress worse than the codec that the producer
+ * used.
  */
 function fittingCodec(record: ScheduledRecord, maxBytes: number): Routed['codec'] | null {
   const { key, value, headers } = record

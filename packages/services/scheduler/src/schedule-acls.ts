@@ -14,7 +14,10 @@ interface Writer {
   readonly host: string
 }
 
-/** Describes a user who may write to a target's schedule topic but not to the target. Returns null if there is none. */
+/**
+ * Returns an error message if any user may write to a topic's schedule topic but not to the topic itself. Otherwise
+ * returns null.
+ */
 export function scheduleAclProblem(acls: readonly Acl[], target: string): string | null {
   const topic = scheduleTopic(target)
   const [ofSchedule, ofTarget] = [aclsOfTopic(acls, topic), aclsOfTopic(acls, target)]
@@ -36,7 +39,10 @@ function aclsOfTopic(acls: readonly Acl[], topic: string): readonly Acl[] {
   )
 }
 
-/** Lists every combination of user and host that the ACLs distinguish. Wildcards represent those that no ACL names. */
+/**
+ * Lists every combination of user and host that the ACLs distinguish. A wildcard stands for all users or hosts that no
+ * ACL names.
+ */
 function distinctWriters(acls: readonly Acl[]): readonly Writer[] {
   const byPrincipal = Map.groupBy(acls, ({ principal }) => principal)
   const common = byPrincipal.get(EVERY_USER) ?? []

@@ -7,7 +7,7 @@ export interface IndexEntry {
   readonly offset: number
 }
 
-/** 96 bits of the SHA-256 of a schedule ID. Among a billion IDs, two are equal with a probability below 10^-11. */
+/** 96 bits of a schedule ID's SHA-256 hash. With a billion IDs, the probability of any collision is below 10^-11. */
 type Fingerprint = readonly [number, number, number]
 
 /**

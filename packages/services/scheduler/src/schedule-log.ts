@@ -140,8 +140,8 @@ export class ScheduleLog {
 }
 
 /**
- * Returns a record's due time. An invalid record is due at once, so that it becomes a dead letter. Only Millrace
- * brokers reject such records when they are produced.
+ * Returns a record's due time. An invalid record is due at once, so that it becomes a dead letter. Such records can
+ * exist on Apache Kafka, which does not validate scheduled records when they are produced.
  */
 export function dueTime(record: BatchRecord): number {
   const scheduled = readScheduled(record)

@@ -17,7 +17,10 @@ export interface ScheduleReadOptions {
   readonly onProgress?: (progress: { readonly read: number; readonly total: number }) => void
 }
 
-/** The unread tail of a schedule topic. It may add records, and cancel or replace those that were read. */
+/**
+ * The unread tail of a schedule topic. This part may schedule further records, or cancel or replace records that were
+ * already read.
+ */
 export interface UnreadPart {
   readonly offsets: number
   /** Why reading stopped: a limit was reached, or an open transaction hides the later records. */
@@ -191,7 +194,8 @@ export class ScheduleReader implements Disposable {
   }
 
   /**
-   * Fetches an indexed record. Returns null if it has since been delivered, cancelled or replaced, and compacted away.
+   * Fetches the record for an index entry. Returns null if compaction has removed the record, which can happen once it
+   * is delivered, cancelled or replaced.
    */
   private async fetch(indexed: IndexEntry): Promise<WaitingRecord | null> {
     try {

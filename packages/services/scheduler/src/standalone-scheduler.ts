@@ -49,9 +49,9 @@ class HostedError extends MillraceError {
 }
 
 /**
- * The scheduler for Apache Kafka. It creates the schedule topics, and follows all of them. A work group decides which
- * instance delivers for a topic, and the others are its standbys. A problem with one topic is logged, and does not
- * affect the others.
+ * The scheduler for Apache Kafka. It creates the schedule topics, and reads all of them. For each topic, a work group
+ * selects one instance to deliver the records, and the other instances are standbys. A problem with one topic is
+ * logged, and does not affect other topics.
  */
 export class StandaloneScheduler {
   private readonly deps: StandaloneDeps
@@ -165,8 +165,9 @@ export class StandaloneScheduler {
   }
 
   /**
-   * Starts a target's scheduler if it is not running. While the ACLs would allow privilege escalation, the schedule
-   * topic is not created, so attempts to schedule fail.
+   * Starts a target topic's scheduler, unless it is already running. The schedule topic is not created if its ACLs
+   * would let a user write to the target without permission. Until the ACLs are fixed, attempts to schedule records
+   * then fail.
    */
   private async serve(target: string, topics: ReadonlyMap<string, TopicMetadata>): Promise<void> {
     const { client, clock } = this.deps
@@ -235,8 +236,8 @@ function refuseIfHosted({ name, internal }: TopicMetadata): void {
 }
 
 async function createScheduleTopic(client: Client, target: string): Promise<TopicMetadata> {
-  // Keep tombstones for a week. An Apache Kafka broker that is down for longer can miss them, and serve removed records
-  // again.
+  // Keep tombstones for a week. An Apache Kafka broker that is down for longer than the tombstone retention can miss
+  // tombstones, and then serve delivered or cancelled records again.
   const overrides = { 'delete.retention.ms': String(7 * 86_400_000) }
   const created = await ensureCompanion(client, scheduleTopic(target), { from: target, overrides })
   refuseIfHosted(created)

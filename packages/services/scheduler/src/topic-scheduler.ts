@@ -48,16 +48,16 @@ const USUAL_FAILURES = 5
 /** The longest sleep before due times are rechecked, because the wall clock may jump. */
 const MAX_WAIT_MS = 1_000
 /**
- * How long the previous scheduler gets to commit before it is fenced. After an abort, `read_uncommitted` consumers
- * would see its records twice.
+ * How long a newly active scheduler lets the previous scheduler finish its transaction before fencing it. Fencing
+ * aborts the transaction, so `read_uncommitted` consumers would see those records twice.
  */
 const HANDOVER_MS = 250
 const CLOSE_TIMEOUT_MS = 2_000
 const BLOCKED = 'an open transaction blocks the schedule (millrace transaction list)'
 
 /**
- * Schedules the records of one topic. As a standby it only keeps its index, so that it can take over at once. It
- * retries after every error.
+ * Delivers the scheduled records of one topic, and retries after every error. A standby delivers nothing, but keeps its
+ * index up to date so that it can take over at once.
  */
 export class TopicScheduler {
   private readonly deps: SchedulerDeps

@@ -61,8 +61,8 @@ export async function ensureCompanion(
 }
 
 /**
- * Creates the dead letter topic. It inherits from the schedule topic, because on Apache Kafka the target may no longer
- * exist.
+ * Creates the topic for undeliverable records. Its settings are inherited from the schedule topic rather than the
+ * target topic, because on Apache Kafka the target may have been deleted.
  */
 export async function ensureDeadLetterTopic(client: Client, target: string): Promise<void> {
   await ensureCompanion(client, undeliverableTopic(target), { from: scheduleTopic(target) })

@@ -46,8 +46,8 @@ describe.each(['consumer', 'queue'] as const)('retry.delays of a %s', (kind) => 
       if (record.value === 'final') throw new NonRetriableError('invalid')
     }
     /**
-     * Runs a worker until `isDone` resolves. The test advances the clock only between workers, so that no session
-     * expires.
+     * Runs a worker until `isDone` resolves. The test advances the clock only while no worker is running, so that no
+     * session expires.
      */
     const workUntil = async (isDone: () => Promise<unknown>) => {
       const options = { group, topics: [topic], value: json<string>() }

@@ -99,7 +99,8 @@ test('a schedule topic with retention or several partitions is refused', async (
 
 test('companions that a scheduler creates inherit min.insync.replicas', async () => {
   await admin.createTopic({ name: 'durable', configs: { 'min.insync.replicas': '2' } })
-  // Use a nonexistent target, so that the nodes do not create the companions themselves. Apache Kafka never does.
+  // Use a target topic that does not exist, so that Millrace does not create the companion topics automatically. This
+  // imitates Apache Kafka, which never creates them.
   for (const name of ['__scheduled.gone', '__undeliverable.gone']) {
     await ensureCompanion(cluster.client, name, { from: 'durable' })
     expect(await admin.topicConfigs(name)).toContainEqual(

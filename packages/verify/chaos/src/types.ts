@@ -119,7 +119,7 @@ export interface FaultSchedule {
   readonly kinds: readonly FaultKind[]
 }
 
-/** What a run found. It is written as JSON, and shown on the page. */
+/** The results of a chaos run. They are saved as JSON, and rendered as an HTML page. */
 export interface ChaosReport {
   readonly seed: number
   readonly environment: Environment['name']
@@ -136,7 +136,8 @@ export interface ChaosReport {
   readonly skipped: readonly { readonly kind: FaultKind; readonly reason: string }[]
   readonly history: readonly Operation[]
   /**
-   * The violations, each with its conflicting operations if there are any. The page shows what happened around these.
+   * The violations, each with its conflicting operations, if any. The HTML report shows the history around those
+   * operations.
    */
   readonly violations: readonly (Pick<Violation, 'invariant' | 'message'> & Partial<Pick<Violation, 'operations'>>)[]
 }

@@ -3,8 +3,8 @@ import type { Findings } from './findings.ts'
 import type { HistoryIndex, PartitionHistory } from './history-index.ts'
 
 /**
- * Checks that the final read found every record above the log start that was acknowledged with acks=all or read by any
- * client.
+ * Checks that the final read found every record that was acknowledged with acks=all or that any client had read.
+ * Records below the log start offset are exempt.
  */
 export function checkEnd(index: HistoryIndex, partition: PartitionHistory, findings: Findings): void {
   const start = partition.finalStart ?? 0
@@ -29,8 +29,8 @@ export function checkEnd(index: HistoryIndex, partition: PartitionHistory, findi
 }
 
 /**
- * Whether a value is visible with `read_committed`. Having been read is not enough, because `read_uncommitted`
- * consumers also see aborted records.
+ * Whether a value is visible to `read_committed` consumers. That some client has read the value does not prove this,
+ * because `read_uncommitted` consumers also see aborted records.
  */
 function isVisible(index: HistoryIndex, value: string): boolean {
   const sender = index.senders.get(value)

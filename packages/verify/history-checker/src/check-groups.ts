@@ -116,8 +116,8 @@ function checkCommitted(partition: GroupPartition, findings: Findings): void {
 }
 
 /**
- * Checks that a partition's previous owner cannot commit once it has a new owner, because its generation or member
- * epoch is stale.
+ * Checks that a partition's previous owner cannot commit after the partition has been reassigned. The coordinator must
+ * reject such a commit, because its generation or member epoch is stale.
  */
 function checkFenced({ name, claims, commits }: GroupPartition, findings: Findings): void {
   let at = 0
@@ -196,11 +196,11 @@ function cameLate(late: Operation, last: Operation, fetched: Operation): boolean
 }
 
 /**
- * Whether a committed offset decreased because a consumer reset its position.
+ * Whether a decrease in the committed offset is explained by a consumer that reset its position.
  *
- * As in Kafka, a leader can delete records and fail before its followers do the same. The next leader then has a lower
- * log start offset, so a reset can move a consumer backward. Lower commits are tolerated from the reset until the first
- * successful commit.
+ * As in Kafka, a leader can delete records and fail before its followers have deleted them. The next leader then has a
+ * lower log start offset, so a reset to the log start can move a consumer backward. A lower offset is tolerated only
+ * between the reset and the first successful commit after it.
  */
 function followsReset({ commits, resets }: GroupPartition, last: Operation, next: Operation): boolean {
   return resets.some(({ client, from, to, atUs }) => {

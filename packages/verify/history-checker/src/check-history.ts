@@ -13,8 +13,8 @@ import { HistoryIndex } from './history-index.ts'
 
 /**
  * Checks a history for contradictory responses, in linear time apart from sorting. Records may be missing only if a
- * request in the history allowed their deletion. If there are `final` polls, records that they did not return count as
- * lost.
+ * request in the history allowed their deletion. If the history ends with a full read (polls marked `final`), any
+ * record missing from that read counts as lost.
  */
 export function checkHistory(history: readonly Operation[]): Violation[] {
   const index = new HistoryIndex(history)

@@ -16,9 +16,9 @@ export interface TopicIncarnation {
 }
 
 /**
- * Checks the responses about topics that were deleted and recreated under the same name. `incarnations` lists what the
- * cluster actually did, in order. Assumes that all values and committed offsets in the history are unique, and that
- * offsets never expire.
+ * Checks the clients' operations on topics that were deleted and recreated under the same name. `incarnations` lists,
+ * in order, each topic that the cluster actually created. Assumes that all values and committed offsets in the history
+ * are unique, and that offsets never expire.
  */
 export function checkIncarnations(
   history: readonly Operation[],
@@ -66,9 +66,9 @@ interface Decision {
 }
 
 /**
- * Checks that each creation or deletion can be paired with a separate request, and that each acknowledged request can
- * be paired with a separate creation or deletion. Checking each direction alone is enough: if both matchings exist, so
- * does a combined matching.
+ * Checks two matchings between requests and topic changes (creations or deletions). Each change must have its own
+ * request, and each acknowledged request must have its own change. The two can be checked separately: in a bipartite
+ * graph, if both matchings exist, then a single matching satisfies both conditions.
  */
 function match(decisions: readonly Decision[], requests: readonly Operation[], findings: Findings): void {
   const canMatch = ({ id, atUs, mark }: Decision, request: Operation): boolean =>
@@ -115,7 +115,10 @@ function deadlineUs({ outcome, endedUs }: Pick<Operation, 'outcome' | 'endedUs'>
 
 // Records.
 
-/** Checks that each record was sent to its topic, and was not acknowledged before the topic was created. */
+/**
+ * Checks that each record read from a topic was sent to that topic, and was not acknowledged before the topic was
+ * created.
+ */
 function checkRecords(
   history: readonly Operation[],
   incarnations: ReadonlyMap<string, TopicIncarnation>,
@@ -153,8 +156,8 @@ function describeForeign(
 }
 
 /**
- * Whether the record may be a delayed duplicate of a send to the deleted topic. If the request had no topic ID and its
- * transaction is still open, the recreated topic accepts the duplicate.
+ * Whether a record in a recreated topic may be a delayed duplicate of a send to the old topic. The new topic accepts
+ * such a duplicate if the request has no topic ID and its transaction is still open.
  */
 function mayBeRepeated(send: Operation | undefined, incarnation: TopicIncarnation | undefined): boolean {
   const { copies = 1, topicId, settledUs = 0 } = send ?? {}
@@ -259,8 +262,8 @@ function settledUs({ transaction, endedUs, settledUs: atUs = Infinity }: Operati
 }
 
 /**
- * Whether `commit` was certainly executed after `other`: it was sent after `other`'s response, or later on the same
- * connection.
+ * Whether `commit` was certainly executed after `other`. That is the case if `commit` was sent after the response to
+ * `other` arrived, or was sent later on the same connection.
  */
 function isAfter(commit: Operation, other: Operation): boolean {
   if (other.outcome === 'ok' && other.endedUs < commit.invokedUs) return true

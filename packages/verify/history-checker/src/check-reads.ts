@@ -17,8 +17,8 @@ export function checkReads(index: HistoryIndex, partition: PartitionHistory, fin
           first.operation,
           poll,
         )
-      // Check a value's writer only on its first read. With transactions, check every read, because the result depends
-      // on the reader.
+      // Checking who wrote a value is normally needed only for its first read. With transactions, check every read,
+      // because whether the value may be visible depends on the reader.
       const isKnown = first.value === value && first.operation !== poll && !partition.hasTransactions
       if (!isKnown) checkWriter(index, poll, value, findings)
     }

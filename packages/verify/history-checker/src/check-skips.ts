@@ -4,7 +4,8 @@ import type { Findings } from './findings.ts'
 import type { HistoryIndex, PartitionHistory } from './history-index.ts'
 
 /**
- * Checks that no record is skipped or reordered: within a poll, between a client's polls, or by all readers together.
+ * Checks that no record is skipped or reordered within a poll or between one client's consecutive polls. Also checks
+ * that no acknowledged record was skipped by every reader.
  */
 export function checkSkips(index: HistoryIndex, partition: PartitionHistory, findings: Findings): void {
   const records = new Records(index, partition)
@@ -78,8 +79,8 @@ function checkRuns({ polls, afterClaims }: PartitionHistory, records: Records, f
 }
 
 /**
- * Reports an acknowledged record as lost if readers passed its offset and none received it. Records beyond the last
- * read offset are not checked.
+ * Reports an acknowledged record as lost if readers moved past its offset but no reader received it. Records beyond the
+ * highest offset that was read are not checked.
  */
 function checkPassed(
   index: HistoryIndex,

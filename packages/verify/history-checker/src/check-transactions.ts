@@ -28,8 +28,8 @@ export function checkLedger(ledger: Ledger): readonly Violation[] {
 }
 
 /**
- * Indexes one partition's committed records by value. A value can occur more than once in a run: it is copied to a
- * second topic, and copied again if that transaction aborts.
+ * Maps each committed value in one partition to its offsets. A value alone does not identify a write, because each
+ * transfer is copied to a second topic, and is copied again if the copying transaction aborts.
  */
 class CommittedLog {
   readonly final: FinalLog

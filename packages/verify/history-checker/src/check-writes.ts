@@ -38,8 +38,9 @@ function checkAcknowledged(partition: PartitionHistory, findings: Findings): voi
 }
 
 /**
- * Checks that the log has no more copies of a value than its producer may have sent. For idempotent sends, copies that
- * may have been deleted are ignored, because a replica cannot deduplicate against a batch below its log start offset.
+ * Checks that the log has no more copies of a value than its producer may have sent. For an idempotent send, a copy
+ * that may have been deleted is not counted. Once the original batch is below the log start offset, a replica can no
+ * longer recognize a retry as a duplicate.
  */
 function checkDuplicates(partition: PartitionHistory, findings: Findings): void {
   for (const send of partition.sends) {
@@ -49,7 +50,8 @@ function checkDuplicates(partition: PartitionHistory, findings: Findings): void 
       return send.numbered === undefined ? all : all.filter((offset) => offset >= partition.deletable)
     })
     offsets.forEach((offsets, at) => {
-      // Always allow one copy. A rejected write that is in the log is reported elsewhere, as an aborted read (G1a).
+      // Allow one copy even for a rejected write. If a rejected write is in the log, another check reports it as an
+      // aborted read (G1a).
       if (offsets.length > Math.max(1, copies))
         findings.add(
           'duplicate',
@@ -62,8 +64,8 @@ function checkDuplicates(partition: PartitionHistory, findings: Findings): void 
 }
 
 /**
- * Checks that a send's values are in order in the log, and contiguous if they formed one batch. A real client may have
- * split them into several batches.
+ * Checks that a send's values are in order in the log. They must also be contiguous if they are known to have been sent
+ * as one batch, which a real client does not guarantee.
  */
 function checkOrder(send: Operation, offsets: readonly (readonly number[])[], findings: Findings): void {
   let before: { readonly at: number; readonly offset: number } | null = null
@@ -103,8 +105,8 @@ function checkRealTime(partition: PartitionHistory, findings: Findings): void {
 }
 
 /**
- * Checks that the requests of one connection are appended in send order. Only records that were read or acknowledged
- * with acks=all count, because other offsets can change.
+ * Checks that the requests of one connection are appended in send order. Only records that were read, or acknowledged
+ * with acks=all, are compared, because only their offsets are final.
  */
 function checkConnections(partition: PartitionHistory, findings: Findings): void {
   const before = new Map<number, { readonly send: Operation; readonly offset: number }>()

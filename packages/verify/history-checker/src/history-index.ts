@@ -35,7 +35,8 @@ export class PartitionHistory {
   /** The high watermark in the final read, or null if that read did not cover the partition. */
   finalEnd: number | null = null
   /**
-   * Whether there were transactions. They leave gaps in the offsets: control records, and records that were aborted.
+   * Whether the partition has transactional writes. If so, readers see gaps in the offsets, at control records and
+   * aborted records.
    */
   hasTransactions = false
   private readonly claimants = new Set<string>()
@@ -123,8 +124,8 @@ export class HistoryIndex {
   }
 
   /**
-   * Whether the send was acknowledged with acks=all and is part of no aborted transaction, so that its values must
-   * never be lost.
+   * Whether the send's values must never be lost. That is the case if the send was acknowledged with acks=all and its
+   * transaction, if any, is known to have committed.
    */
   isCommitted(send: Operation): boolean {
     return isAcknowledged(send) && this.isVisible(send)
@@ -178,7 +179,9 @@ export class HistoryIndex {
   }
 }
 
-/** Whether the send was acknowledged with acks=all. Its offsets are never given to other records. */
+/**
+ * Whether the send was acknowledged with acks=all. The offsets of such a send must never be reused for other records.
+ */
 export function isAcknowledged({ acks, outcome }: Operation): boolean {
   return acks === -1 && outcome === 'ok'
 }

@@ -1,8 +1,8 @@
 import type { TopicPartition, TransactionOutcome, LedgerTransaction } from './operation.ts'
 
 /**
- * The topics for transfers between accounts, and for their copies. Each partition is an account. Other clients ignore
- * these topics.
+ * The topics of the transactional workload: one for transfers between accounts, and one for copies of those transfers.
+ * Each partition represents an account. Other workloads ignore these topics.
  */
 export const TRANSFERS_TOPIC = '__transfers'
 export const COPIES_TOPIC = '__copies'

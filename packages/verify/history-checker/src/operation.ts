@@ -61,8 +61,8 @@ export type OperationKind =
   | 'transaction'
 
 /**
- * A client operation. Sends enter the history when they start, polls and lookups when they complete. All times come
- * from one monotonic clock. Real clients omit the fields that they cannot observe, which skips the related checks.
+ * A client operation. Sends enter the history when they start, and polls and lookups when they complete. All times come
+ * from one monotonic clock. Real clients cannot observe every field, and checks that need a missing field are skipped.
  */
 export interface Operation {
   readonly client: string
@@ -79,8 +79,8 @@ export interface Operation {
   readonly values: { readonly value: string; offset: number }[]
   readonly acks?: 0 | 1 | -1
   /**
-   * The fetch offset of a poll, the timestamp or position of a lookup, or the offset of a `delete-records` (-1 for the
-   * high watermark).
+   * The request's offset or timestamp argument. This is the fetch offset for a poll, and the timestamp or position for
+   * a lookup. For `delete-records` it is the offset to delete up to, where -1 means the high watermark.
    */
   readonly from?: number
   error?: number
@@ -91,8 +91,9 @@ export interface Operation {
    */
   copies?: number
   /**
-   * The ID of the connection that carried a send, used to check the append order. It is -1 for a retried send, whose
-   * order is undefined. If it is absent, the client may have split the values into several batches.
+   * The ID of the connection that carried a send, used to check the append order. A retried send has no defined order,
+   * and uses -1. If this field is absent, the checks also assume that the client may have split the values into several
+   * batches.
    */
   connection?: number
   /**
@@ -116,13 +117,16 @@ export interface Operation {
   /** Whether the poll is part of the final read, in which a new client reads everything. */
   readonly final?: boolean
   /**
-   * What was requested: `earliest`, `latest`, `timestamp` or `epoch-end` for a lookup, and `delete-records`,
-   * `retention` and others for an admin request.
+   * The type of request. For a lookup, this is `earliest`, `latest`, `timestamp` or `epoch-end`. For an admin request,
+   * it is a name such as `delete-records` or `retention`.
    */
   readonly asked?: string
   /** The new value, if the request changes `min.insync.replicas`. */
   readonly minInSync?: number
-  /** The offset that a lookup returned, or the committed offset; -1 for none. The offset of a `commit` is in `from`. */
+  /**
+   * The offset that a lookup or OffsetFetch returned, or -1 for none. A `commit` operation stores its offset in `from`
+   * instead.
+   */
   readonly answer?: number
   /** The group, and its generation or the member epoch. */
   readonly group?: string

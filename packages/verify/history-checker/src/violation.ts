@@ -1,6 +1,9 @@
 import type { Operation } from './operation.ts'
 
-/** A violated invariant. `invariant` names it, so that runs which violate the same one can be compared. */
+/**
+ * A violation of an invariant. `invariant` holds the invariant's name, which shows whether two runs failed in the same
+ * way.
+ */
 export class Violation extends Error {
   readonly invariant: string
   /** The conflicting operations, if the violation was visible to clients. */

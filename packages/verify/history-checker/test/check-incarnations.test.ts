@@ -65,7 +65,8 @@ describe('requests to the controller', () => {
         (violation) => violation.invariant,
       )
     expect(brokenBy(marked('3', 'info'))).toEqual([])
-    // The request without a response cannot have created the topic, because their marks differ.
+    // The request with mark 3 was rejected, so nothing explains the new topic. The unanswered request cannot have
+    // created it, because that request has mark 2.
     expect(brokenBy(marked('3', 'fail'))).toEqual(['unasked-decision'])
   })
 

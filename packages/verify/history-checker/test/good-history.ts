@@ -181,7 +181,10 @@ export class GoodHistory {
   }
 }
 
-/** The sort key of a real run's history: the end time for polls and lookups, and the start time otherwise. */
+/**
+ * Returns the time by which a real run orders an operation in its history: the end time for polls and lookups, and the
+ * start time otherwise.
+ */
 function orderOf({ kind, invokedUs, endedUs }: Operation): number {
   return kind === 'poll' || kind === 'lookup' ? endedUs : invokedUs
 }

@@ -5,7 +5,10 @@ import { checkHistory } from '../src/check-history.ts'
 import type { Operation } from '../src/operation.ts'
 import { GoodHistory } from './good-history.ts'
 
-/** Changes a history so that it becomes impossible. Returns false when this history has no suitable operation. */
+/**
+ * Changes a valid history so that no correct cluster could have produced it. Returns false if the history has no
+ * operation that this mutation applies to.
+ */
 type Mutation = (history: Operation[], draw: Draw) => boolean
 
 const MUTATIONS: Readonly<Record<string, readonly [mutation: Mutation, oneOf: readonly string[]]>> = {
@@ -128,7 +131,10 @@ function isAcknowledged(each: Operation, topic: string, partition: number, offse
   return same && outcome === 'ok' && acks === -1 && values.some((value) => value.offset === offset)
 }
 
-/** Seeds that always run, because each mutation is known to apply to most of their histories. */
+/**
+ * The seeds that are always tested. Every mutation is known to find a suitable operation in most of the histories that
+ * these seeds generate.
+ */
 const FIXED = [0, 1, 2, 3, 4]
 const FIRST = Number(process.env['MILLRACE_SEED'] ?? 0)
 const SEEDS = new Set([...FIXED, ...Array.from({ length: 5 * inject('depth') }, (_, at) => FIRST + at)])

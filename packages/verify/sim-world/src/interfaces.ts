@@ -25,15 +25,15 @@ export interface Schedule {
   /** The number of events that have run. */
   readonly events: number
   /**
-   * The process that ran the last event, or null if no event has run. Only that node's invariants need to be checked
-   * again.
+   * The process that ran the last event, or null if no event has run. After an event, only the invariants of this
+   * process's node need to be checked again.
    */
   readonly lastIncarnation: Incarnation | null
   post(delayUs: number, incarnation: Incarnation, run: () => void, lane?: string): Timer
   endOfTurn(incarnation: Incarnation, run: () => void): void
   /**
-   * Adds something that happened to the digest. Two runs have the same digest if the same things happened in the same
-   * order.
+   * Adds an event to the run's digest, a hash of everything that has happened. Two runs have the same digest if they
+   * noted the same events in the same order.
    */
   note(what: string, value?: number | Uint8Array): void
   readonly digest: string
@@ -57,14 +57,14 @@ export interface NetworkFaults {
   readonly retransmitPer10k: number
   readonly retransmitMeanUs: number
   /**
-   * The chance that in-flight data still arrives after a stream breaks. The sender may also resend it on another
-   * connection.
+   * The chance that in-flight data still arrives after its stream breaks. If the sender resends that data on another
+   * connection, it then arrives twice.
    */
   readonly deliverAfterBreakPercent: number
 }
 
 /**
- * Hosts by name, and links between them that can be partitioned. Byte streams are split into chunks at random
+ * A simulated network of named hosts, whose links can be partitioned. Byte streams are split into chunks at random
  * positions.
  */
 export interface Network {
@@ -80,8 +80,8 @@ export interface Network {
   /** Adds latency between two hosts, half in each direction. Healing does not remove it. */
   addRoundTrip(a: string, b: string, roundTripUs: number): void
   /**
-   * Powers a machine off or on. Power it off before ending its incarnations, so that its sockets go silent instead of
-   * closing, and connection attempts get no response.
+   * Powers a machine off or on. A machine without power does not respond to connection attempts. To simulate a power
+   * cut, call this before ending the machine's processes, so that their sockets go silent instead of closing.
    */
   power(host: string, on: boolean): void
   /** Breaks all streams between two hosts at once. */
@@ -105,8 +105,8 @@ export interface DiskFaults {
 }
 
 /**
- * The limits of a disk that serves requests in order. A request occupies it for its transfer time or 1/`iops`,
- * whichever is longer.
+ * The speed limits of a disk that serves requests in order. Each request occupies the disk for the data's transfer time
+ * or for 1/`iops` seconds, whichever is longer.
  */
 export interface DiskSpeed {
   readonly bytesPerSecond: number
@@ -122,8 +122,8 @@ export interface FaultBudget {
   /** Whether this node's disk may lose synced data: by bit rot, a misdirected write or a wipe. */
   mayDamage(node: number): boolean
   /**
-   * Whether calls of this node's disk may fail. After a failed write or sync the node takes the directory out of
-   * service, or stops.
+   * Whether I/O errors may be injected into this node's disk. A failed write or sync makes the node take the log
+   * directory offline, or stop.
    */
   mayFail(node: number): boolean
   /** Records that a node's disk was damaged. The node counts as having lost its data until `recovered` is called. */
@@ -164,8 +164,8 @@ export interface DiskCopy {
   /** Simulates a file-by-file backup that has taken until now: a random subset of the files is copied again. */
   recopySome(): void
   /**
-   * Restores the backup onto its own disk, or onto another machine's. Call it at most once, while the node is stopped.
-   * The node then counts as damaged.
+   * Restores the backup onto the disk that it was taken from, or onto the disk `onto`. Call this at most once, while
+   * the node is stopped. The node then counts as damaged.
    */
   restore(onto?: SimStorage): void
 }
@@ -185,13 +185,13 @@ export interface PersistentFault {
  */
 export type Corruption = 'unreadable' | 'shortened' | 'garbled' | 'torn'
 
-/** The disk and the Raft store of one node. They outlive its processes. */
+/** The disk and the Raft store of one node. Their content survives restarts of the node's process. */
 export interface SimStorage {
   disk(incarnation: Incarnation): Disk
   raftStores(incarnation: Incarnation): RaftStoreFactory
   /**
-   * Simulates a process crash, in which the page cache survives. End the incarnation first, as for `powerCut` and
-   * `wipe`.
+   * Simulates a process crash, in which the page cache survives. The caller must end the process's `Incarnation` first.
+   * The same applies to `powerCut` and `wipe`.
    */
   killed(): void
   /** Simulates a power cut, which loses a random part of the unsynced data. */
@@ -209,8 +209,8 @@ export interface SimStorage {
   /** The paths of the files that nodes have written and that are not empty, in ascending order. */
   readonly files: readonly string[]
   /**
-   * Limits the speed of the machine's disk, or gives the directory `path` a limited disk of its own. Its page cache is
-   * empty at first. Null removes the limit.
+   * Limits the speed of the machine's disk. With `path`, that directory instead gets a separate disk with the given
+   * speed. The disk's page cache starts out empty. A null `speed` removes the limit.
    */
   setSpeed(speed: DiskSpeed | null, path?: string): void
   /** Sets the disk's persistent fault, or clears it with null. */
@@ -218,8 +218,8 @@ export interface SimStorage {
   /** Fails the disk at `path`. Every call inside that directory returns EIO until `repairDirectory`. */
   failDirectory(path: string): void
   /**
-   * Repairs a failed directory, with its old content or empty. `empty` requires a stopped node and room in the fault
-   * budget.
+   * Brings a failed directory back, either with its old content (`whole`) or `empty`. For `empty`, the node must be
+   * stopped, and the fault budget must allow the data loss.
    */
   repairDirectory(path: string, how: 'whole' | 'empty'): void
   /**
@@ -232,11 +232,14 @@ export interface SimStorage {
   /** Backs up the whole disk. Returns null if any part of the disk is damaged or has failed. */
   copy(): DiskCopy | null
   /**
-   * Simulates another program that creates a small file, or copies the directory `original`. Returns false if `path`
-   * exists, or `original` does not.
+   * Simulates another program that writes to the disk. It creates a small file at `path`, or copies the directory
+   * `original` there. Returns false if `path` already exists, or if `original` is missing.
    */
   addForeign(path: string, original?: string): boolean
-  /** Describes what nodes did to files from `addForeign`, other than reading and moving them. */
+  /**
+   * Describes the changes that nodes made to the files created by `addForeign`. Reading or moving such a file does not
+   * count as a change.
+   */
   readonly foreignChanges: readonly string[]
   /**
    * Injects an error into the next `operation` on a path that contains `within`, as soon as the fault budget allows it.
@@ -248,12 +251,18 @@ export interface SimStorage {
    * file.
    */
   peek(path: string, at: number, into: Uint8Array): number
-  /** Lists a directory's subdirectories as processes see them, except those with foreign files. */
+  /**
+   * Lists a directory's subdirectories as processes see them. Subdirectories that contain files from `addForeign` are
+   * omitted.
+   */
   directories(path: string): readonly string[]
   /** Whether a directory, which must exist, has no entries. */
   isEmpty(path: string): boolean
   /** Whether all damage is gone because it was overwritten, removed or repaired. */
   readonly intact: boolean
-  /** The Raft store that was opened last. Empty before the first start, after a wipe, or if the store was lost. */
+  /**
+   * The most recently opened Raft store, as a list with at most one element. The list is empty before the first start,
+   * after a wipe, or if the store was lost.
+   */
   readonly raftMirrors: readonly RaftMirror[]
 }

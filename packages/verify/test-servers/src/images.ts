@@ -1,4 +1,5 @@
-// Describes how to run each server's official image, with the same settings as its start script.
+// Describes how to run each server's official container image, with the same settings as the script that starts the
+// server locally.
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type ServerName, SERVERS_DIRECTORY } from './test-server.ts'
@@ -85,7 +86,10 @@ const IMAGES: Readonly<Record<ServerName, () => Omit<Image, 'name'>>> = {
   }),
 }
 
-/** Looks up a server's image. The names are in `images.txt`, so that `scripts/setup/servers` can pull them. */
+/**
+ * Looks up a server's container image. Image names are kept in `images.txt`, so that `scripts/setup/servers` can pull
+ * the same images.
+ */
 export function findImage(server: ServerName): Image {
   const line = readLines('images.txt').find((entry) => entry.startsWith(`${server} `)) ?? ''
   return { name: line.slice(server.length + 1), ...IMAGES[server]() }

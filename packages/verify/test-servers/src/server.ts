@@ -11,12 +11,12 @@ function chooseStart(): typeof startScripted | null {
 const start = chooseStart()
 
 /**
- * False until `npm run setup -- servers` has installed the servers or pulled their images. Tests that need servers are
- * skipped then.
+ * Whether `npm run setup -- servers` has installed the test servers or pulled their images. If false, tests that need a
+ * server are skipped.
  */
 export const HAS_SERVERS = start !== null
 
-/** Why tests are skipped where `HAS_SERVERS` is false, and what to do about it. */
+/** The message shown when `HAS_SERVERS` is false. It explains why tests are skipped and how to install the servers. */
 export const WITHOUT_SERVERS =
   'PostgreSQL, MySQL, MariaDB, S3 and OpenSearch are not installed for tests, and no Docker engine has their images: run `npm run setup -- servers`.'
 

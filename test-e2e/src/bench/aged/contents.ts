@@ -36,7 +36,10 @@ export const PAYMENTS = 'payments'
 export const PROFILES = 'profiles'
 export const CLICKS = 'clicks'
 export const CLICK_PARTITIONS = [0, 1, 2, 3] as const
-/** This partition of `clicks` begins with a record dated in the future, so its time index does not grow. */
+/**
+ * The partition of `clicks` whose first record is dated in the future. No later record has a higher timestamp, so the
+ * partition's time index does not grow.
+ */
 export const FUTURE_PARTITION = 3
 
 /** The start offset of every log. */
@@ -63,8 +66,8 @@ export interface PartitionEnd {
 export class Contents {
   readonly sizes: Sizes
   /**
-   * The time at which `history` ends and the other topics were written. It is recent, so their producer IDs have not
-   * expired.
+   * The timestamp of the last records in `history`, and of the records in the other topics. It is only an hour ago, so
+   * that the producer IDs in those topics have not expired.
    */
   readonly recentMs = Date.now() - HOUR_MS
 

@@ -1,5 +1,5 @@
-// Builds an aged log directory. A node creates the topics and stops. Their logs are then replaced, and the metadata is
-// adjusted to match.
+// Builds an aged log directory. First a node creates the topics and is stopped. Then the topics' logs are replaced with
+// generated logs, and the metadata is adjusted to match.
 import { globSync, readdirSync, rmSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { promisify } from 'node:util'
@@ -31,7 +31,10 @@ export async function buildDirectory(cluster: ProcessCluster, contents: Contents
   return replaceLogs(node.data, contents)
 }
 
-/** Creates the topics and writes to each partition, because its directory is created only with its first record. */
+/**
+ * Creates the topics and writes one record to each partition, because a partition has no directory until its first
+ * write.
+ */
 async function createLogs({ bootstrap }: ProcessCluster, { partitions }: Contents): Promise<void> {
   await using client = createClient({ bootstrap })
   await client.admin.createTopics(TOPICS)

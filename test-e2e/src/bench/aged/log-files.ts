@@ -1,5 +1,5 @@
-// Writes the files of a log in the formats of the released versions. It uses no code of `storage`, whose formats may
-// change.
+// Writes log files in the formats of the released versions. This module deliberately avoids the `storage` package,
+// because the formats of that package may change.
 import { appendFileSync, utimesSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { crc32c, lastOffset, leaderEpoch, maxTimestamp, writeInt64 } from '@millrace/records'
@@ -48,7 +48,10 @@ export class LogFiles {
     this.endOffset = lastOffset(batch, 0) + 1
   }
 
-  /** Starts a new segment. The producer snapshot is optional: a node writes one at each roll, but does not need it. */
+  /**
+   * Starts a new segment. `snapshot` is the producer snapshot that a node would write at this roll. It may be omitted,
+   * because a node can open the log without it.
+   */
   roll(snapshot?: Uint8Array): void {
     this.endSegment(snapshot)
     this.segment = new SegmentIndexes(this.endOffset)
@@ -131,7 +134,7 @@ export interface LastBatch {
   readonly coordinatorEpoch: number
 }
 
-/** A producer snapshot: Kafka's entries, and after them the aborted transactions. */
+/** Builds a producer snapshot file: the producer entries in Kafka's format, followed by the aborted transactions. */
 export class Snapshot {
   private readonly bytes: Buffer
   private producerAt = SNAPSHOT_HEADER_BYTES

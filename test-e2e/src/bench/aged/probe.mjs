@@ -1,7 +1,7 @@
-// Preloaded into a node with `node --import probe.mjs?data=…&report=…`. On SIGUSR2 and on exit, it appends the resource
-// usage since its last report to the file `report` (see `Usage` in probed-node.ts).
+// A probe that is preloaded into a node with `node --import probe.mjs?data=…&report=…`. On SIGUSR2 and on exit, the
+// probe appends the resource usage since its last report to the file `report` (see `Usage` in probed-node.ts).
 //
-// It is plain JavaScript, so that Node's TypeScript compiler does not add to the measured memory.
+// This file is plain JavaScript, so that Node's TypeScript compiler does not add to the measured memory.
 import fs from 'node:fs'
 import { syncBuiltinESMExports } from 'node:module'
 
@@ -16,8 +16,8 @@ let reportedCpuMs = 0
 let lastTick = null
 
 /**
- * Measures the time between ticks in two ways. Main-thread CPU time is independent of machine load, while wall time
- * includes blocking disk calls.
+ * Tracks the longest event loop stall, as the gap between two timer ticks. The gap is measured both in main-thread CPU
+ * time, which is independent of machine load, and in wall time, which includes blocking disk calls.
  */
 function tick() {
   const now = { cpuMs: milliseconds(process.threadCpuUsage()), wallMs: performance.now() }
@@ -39,7 +39,7 @@ function report() {
   reportedCpuMs = cpuMs
 }
 
-/** Maps each open file to the top-level entry of the log directory that contains it. */
+/** For each open file, the top-level file or subdirectory of the log directory to which it belongs. */
 const entries = new Map()
 
 function opened(path, fd) {

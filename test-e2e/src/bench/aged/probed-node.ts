@@ -47,7 +47,7 @@ export class ProbedNode {
     return line === '' ? null : (JSON.parse(line) as Usage)
   }
 
-  /** The error that the node exited with since the last call; null if there is none. */
+  /** Returns the crash message that the node has printed since the last call, or null if it has printed no error. */
   crash(): string | null {
     const errors = this.process.errors().slice(this.seenErrors)
     this.seenErrors += errors.length

@@ -110,8 +110,8 @@ async function describeProducers(fixture: Fixture): Promise<void> {
     (producer) => producer.producerId < transactions && producer.currentTxnStartOffset === -1,
   )
   const distinct = new Set(old.map(({ producerId }) => producerId)).size
-  // Expect fewer producers if the broker truncated the list, which it signals with an error message. One entry may be
-  // the benchmark's own producer.
+  // An error message means that the broker truncated the list. In that case, require only that the listed producers are
+  // old producers, allowing for one entry from the benchmark's own producer.
   const expected = errorMessage === null ? transactions : Math.max(1, activeProducers.length - 1, old.length)
   expectSame('the number of old producers', distinct, expected)
 }
@@ -122,7 +122,8 @@ async function describeLogDirs(fixture: Fixture): Promise<void> {
   for (const [topic, bytes] of fixture.written.topicBytes) {
     const partitions = topics.find(({ name }) => name === topic)?.partitions ?? []
     const size = partitions.reduce((sum, { partitionSize }) => sum + partitionSize, 0)
-    // Only `profiles` must have its exact size, because the steps append to the other topics.
+    // Require the exact size only for `profiles`. The other topics may be larger, because the benchmark appends to
+    // them.
     expectSame(`the size of ${topic}`, topic === PROFILES ? size : Math.min(size, bytes), bytes)
   }
 }
@@ -136,7 +137,10 @@ async function consumeInGroup({ client, contents, written }: Fixture): Promise<v
     return expectSame('the first record of the group', record.offset, offset)
 }
 
-/** Waits for the group's time lag metric, for which the node must look up the age of the group's next record. */
+/**
+ * Waits until the metrics report the group's lag in seconds. To compute that lag, the node must look up the timestamp
+ * of the group's next record.
+ */
 function scrapeMetrics(fixture: Fixture): Promise<void> {
   const lag = new RegExp(`^kafka_consumergroup_group_lag_seconds\\{.*"${GROUP}".*\\} [1-9]`, 'm')
   return fixture.until(async () =>

@@ -61,7 +61,10 @@ async function stop({ node }: Fixture): Promise<void> {
 const STOP: Step = { name: 'stop', run: stop }
 const USE = [...READING_STEPS, ...WRITING_STEPS]
 
-/** The steps of each phase. Every phase starts a new node process, and kills it if it is still running at the end. */
+/**
+ * The steps of each phase. Every phase starts a new node process. If the process is still running when the phase ends,
+ * it is killed.
+ */
 const PHASES = {
   'after a clean stop': [START, ...USE, { name: 'writes until the kill', run: writeUntilKill }],
   'after a kill': [START, ...USE, STOP],
@@ -170,7 +173,8 @@ class Run {
     const ran = step.run(fixture).then(
       () => null,
       async (error: unknown) => {
-        // Wait, because a crashing node closes its connections some time before it exits.
+        // Give the node time to exit, in case a crash caused this error. A crashing node closes its connections some
+        // time before it exits.
         await sleep(1000)
         return error instanceof Error ? (error.message.split('\n')[0] ?? '') : String(error)
       },

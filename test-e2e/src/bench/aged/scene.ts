@@ -114,7 +114,9 @@ export class Fixture implements AsyncDisposable {
     return { records: records.filter(({ offset }) => offset >= fetchOffset), aborted: found.abortedTransactions ?? [] }
   }
 
-  /** Sends the batch to each of the partitions. Returns their offsets, or the names of their errors. */
+  /**
+   * Sends the batch to each of the partitions. Returns, for each partition, the base offset or the name of the error.
+   */
   async produce(name: string, records: Uint8Array, partitions: readonly number[] = [0]): Promise<(number | string)[]> {
     const { responses } = await this.ask(ProduceApi, 9, {
       transactionalId: null,

@@ -29,7 +29,10 @@ async function rollHistory(fixture: Fixture): Promise<void> {
   fixture.written.newest = await roll(fixture, HISTORY)
 }
 
-/** Sends the batch with this sequence number to all partitions of `clicks`. It may be a duplicate. */
+/**
+ * Sends the batch with this sequence number to all partitions of `clicks`, and checks the returned offsets. The batch
+ * may be a duplicate of an earlier batch.
+ */
 export async function click(fixture: Fixture, baseSequence: number): Promise<void> {
   const producer = { producerId: fixture.contents.clickProducer, producerEpoch: 0, baseSequence }
   const batch = encodeBatch([{ timestamp: Date.now(), key: null, value: new Uint8Array(CLICK_BYTES) }], producer)

@@ -64,7 +64,8 @@ async function load(client: Client, durationMs: number, into: Samples): Promise<
   const record = (count: number) => ({ topic: 'written', partition: count % written, value: VALUE })
   await transactional.transaction((tx) => tx.send(record(0)))
   const startMs = performance.now()
-  // Send on a fixed schedule, so that a pause shows in the latency of every write that it delays.
+  // Send on a fixed schedule, without waiting for responses. A broker pause then shows up in the latency of every write
+  // that was due during the pause.
   const write = async (): Promise<void> => {
     const sends: Promise<unknown>[] = []
     for (let dueMs = startMs; dueMs < startMs + durationMs; dueMs += 1000 / rate) {

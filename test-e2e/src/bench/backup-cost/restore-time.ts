@@ -4,8 +4,8 @@ import type { TieredCluster } from '../../harness/cluster/tiered-cluster.ts'
 import { digestWith, fill, type Filled, PARTITIONS } from '../tiered/fill.ts'
 
 /**
- * Shortens the bucket lease. A restore waits for the lost cluster's lease to expire, and the default would dominate a
- * small run.
+ * Shortens a cluster's lease on its bucket. A restore must wait for the lost cluster's lease to expire, and with the
+ * default lease that wait would dominate the measured time in a small run.
  */
 export const SHORT_LEASE = 'remote.log.owner.lease.ms=10000'
 const TOPIC = 'restored'

@@ -1,4 +1,4 @@
-// A client on a separate thread. Its request latencies show how long the node is blocked.
+// A bystander client that runs on a separate thread. Its latencies show how long the large requests block the node.
 import { fileURLToPath } from 'node:url'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { isMainThread, parentPort, Worker, workerData } from 'node:worker_threads'
@@ -7,8 +7,8 @@ import { Wire } from '../../harness/cluster/clients/wire.ts'
 
 const PAUSE_MS = 5
 /**
- * Errors that the client retries. A node returns them while it confirms its leadership after a stall of several
- * seconds.
+ * The error codes that do not count as failures. After a stall of several seconds, a node returns these errors until it
+ * has confirmed its leadership, so the client retries.
  */
 const REPEATED: readonly unknown[] = [
   ErrorCode.NONE,

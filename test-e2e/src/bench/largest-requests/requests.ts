@@ -6,8 +6,8 @@ type FieldMap = Api['request']['fields']
 type Type = Exclude<FieldMap[string], { readonly kind: 'field' }>
 
 /**
- * The ways to fill a list: one existing name repeated, distinct unknown names, or unknown names of maximum length.
- * Access to half of the names is denied.
+ * The ways to fill a list of names in a request: one existing name repeated, distinct unknown names, or unknown names
+ * of maximum length. ACLs deny access to half of the names.
  */
 export const CONTENTS = ['repeated', 'distinct', 'long'] as const
 export type Content = (typeof CONTENTS)[number]

@@ -44,8 +44,8 @@ export interface FailedLogins extends Outcomes {
   readonly before: number
   readonly during: number
   /**
-   * A control measurement: the median write time while the attempts go to another node. It shows the effect of the
-   * failing client's own CPU use.
+   * A control measurement: the median write latency while the failing logins go to a different node. This shows how
+   * much of any slowdown comes from the CPU use of the failing client itself.
    */
   readonly elsewhere: number
   /** The share of a processor that the node used during the attempts. */
@@ -165,8 +165,8 @@ const MESSAGE = Buffer.concat([
 ])
 
 /**
- * Makes login attempts against the test's local node at a steady rate. On a busy machine, it allows up to twenty times
- * the planned duration.
+ * Makes login attempts against the test's local node at a steady rate. If a busy machine cannot sustain that rate, the
+ * attempts may take up to twenty times the planned duration.
  */
 async function attempt({ port, seconds, rate, authority }: Attempts): Promise<Outcomes> {
   let [refused, closed] = [0, 0]

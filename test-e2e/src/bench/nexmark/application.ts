@@ -8,7 +8,7 @@ const SHOWN = 2000
 
 const running = new Set<Application>()
 
-/** Kills all applications, because they would outlive this process. */
+/** Kills all application processes, which would otherwise outlive this process. */
 export async function killApplications(): Promise<void> {
   await Promise.all(Array.from(running, (application) => application.kill()))
 }

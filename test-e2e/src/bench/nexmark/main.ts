@@ -34,8 +34,8 @@ const MINUTE_MS = 60_000
 const DAY_MS = 24 * 60 * MINUTE_MS
 
 /**
- * Returns events that close all earlier windows. They pass through every step of a query, so downstream windows close
- * too.
+ * Returns events whose timestamp closes all earlier windows. The events pass through every step of a query, so they
+ * close the windows of downstream steps too.
  */
 function closingEvents(time: number): NexmarkEvent[] {
   const { person, auction, bidder } = CLOSING

@@ -23,7 +23,10 @@ const MARKERS = 3
 export const CLOSING = { person: -1, auction: -2, bidder: -3 }
 
 export interface MeasureDeps {
-  /** The warm-up time limit. No new pass starts after it, even if the JIT compilers are still busy. */
+  /**
+   * The time limit for the warm-up. Once the limit is reached, no further warm-up pass starts, even if the JIT
+   * compilers are still busy.
+   */
   readonly warmUpMs: number
   readonly say: (line: string) => void
   readonly client: Client

@@ -1,5 +1,5 @@
-// Runs NEXMark queries, with the same arguments and commands as `Nexmark.java`. It uses default options, which include
-// tracking event time on idle inputs.
+// Runs NEXMark queries with Millrace's streams library. Takes the same arguments and commands as `Nexmark.java`. The
+// library runs with its default options, so the measurement includes the cost of tracking event time on idle inputs.
 import { createInterface } from 'node:readline'
 import { streams, type Worker } from '@millrace/streams'
 import { QUERIES } from '../../../../packages/sdk/streams/test/nexmark/queries.ts'

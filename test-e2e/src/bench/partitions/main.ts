@@ -1,4 +1,4 @@
-// Measures three nodes with many partitions: the creation of topics, CPU and memory without clients, and the start
+// Measures a three-node cluster with many partitions: topic creation time, idle CPU and memory use, and restart time
 // after SIGKILL. Takes some minutes. Needs Linux.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type Client, createClient } from '@millrace/client'
@@ -47,7 +47,10 @@ interface Run {
   /** Each node's idle CPU use, as a percentage of one core. */
   readonly idleCpuPercent: readonly number[]
   readonly residentMb: readonly number[]
-  /** The cost of a restart, measured until every partition has a leader, and until each has accepted a record. */
+  /**
+   * The cost of a restart. `leadersAfterKill` is measured until every partition has a leader, and `recordsAfterKill`
+   * until every partition has accepted a record.
+   */
   readonly leadersAfterKill: Cost
   readonly recordsAfterKill: Cost
 }
@@ -93,7 +96,10 @@ async function writeToAll(client: Client, topics: readonly Topic[]): Promise<voi
     await producer.sendAll(records.slice(at, at + CONCURRENT_RECORDS))
 }
 
-/** Creates half of the topics in one request and the others in one request each, and writes to all of them. */
+/**
+ * Creates half of the topics in a single request, and the other half with one request per topic. Then writes to every
+ * topic.
+ */
 async function create(
   cluster: ProcessCluster,
   topics: readonly Topic[],

@@ -11,7 +11,8 @@ if (job.kind === 'counts') {
   const takeSteps = await countSteps()
   send(await countScenes(await loadProduct(job.checkout), job, takeSteps))
 } else {
-  // Import lazily: jobs.ts loads the metadata package, which a `counts` job must not load before counting starts.
+  // Import jobs.ts lazily, because it loads the metadata package. A `counts` job can count the executed code blocks of
+  // that package only if counting starts before the package is loaded.
   const { measureDecisions, runEvents } = await import('./jobs.ts')
   const product = await loadProduct(job.checkout)
   if (job.kind === 'events') runEvents(product, job, send)

@@ -116,8 +116,9 @@ export class Cluster {
     }
     this.controllers = controllers.map(({ id }) => new ControllerNode(id, parts))
     this.brokers = Array.from({ length: options.brokers }, (_, at) => new StubBroker(at + 1, parts))
-    // Charge each controller only its share of a GC pause. The shared heap holds one metadata image per controller and
-    // one for the brokers, but a real controller's heap holds a single image.
+    // Charge each controller only its share of a GC pause. The simulation's heap holds one metadata image per
+    // controller plus one for the brokers, so collecting it takes longer than in a real controller, which holds a
+    // single image.
     this.simulation.collected = (us) => {
       this.counts.collectionsUs.push(us)
       for (const { host } of this.controllers) host.process.pause(us / (controllers.length + 1))
@@ -217,8 +218,8 @@ export class Cluster {
   }
 
   /**
-   * Writes the topics directly to the metadata log while no controller is active. Brokers receive them at no simulated
-   * cost.
+   * Creates the initial topics by writing directly to the metadata log while no controller is active. Delivering these
+   * entries to the brokers costs no simulated time.
    */
   #seed(options: ClusterOptions): void {
     const { brokers, controllers, shared } = this
@@ -251,7 +252,8 @@ export class Cluster {
     leader.pretend('leader')
     this.until('the controller is active', () => this.active !== undefined)
     this.takeoverUs = leader.host.usage.cpuUs
-    // Write one entry before measuring, so that the controllers take their overdue snapshot now.
+    // The controllers took no snapshot while the log was being filled. Write one more entry to trigger that snapshot
+    // now, rather than during a measurement.
     this.simulation.isCharging = false
     this.settle()
     this.brokers[0]?.stamp()

@@ -36,7 +36,7 @@ class CountingDisk extends MemoryDisk {
   }
 }
 
-/** A machine with a production controller and its quorum. Its disk is in memory. */
+/** A simulated machine that runs the production controller and Raft code on an in-memory disk. */
 export class ControllerNode {
   readonly id: number
   readonly host: Host

@@ -12,7 +12,8 @@ export interface Counts {
   readonly logBytes: number
   readonly sentBytes: number
   /**
-   * The number of code blocks executed in the metadata package on all nodes. It reveals any scan over the partitions.
+   * The number of code blocks executed in the metadata package, summed over all nodes. Any loop over all partitions
+   * shows up in this count.
    */
   readonly steps: number
 }
@@ -45,8 +46,8 @@ const SCENES = {
 export type SceneCounts = Readonly<Record<keyof typeof SCENES, Counts>>
 
 /**
- * Starts counting executed code blocks, and returns a function that reports the count since its last call. V8 counts
- * only code that is loaded afterwards.
+ * Starts counting executed code blocks. Each call of the returned function reports the count since the previous call.
+ * V8 counts only code that is loaded after counting has started.
  */
 export async function countSteps(): Promise<() => Promise<number>> {
   const session = new Session()

@@ -1,4 +1,4 @@
-// The faults that a cluster of any size must recover from, each with a limit that it must meet.
+// The faults that a cluster of any size must recover from. Each fault comes with a limit that the recovery must meet.
 import { AdminLoad } from './admin-load.ts'
 import { type Cluster, liveBytes } from './cluster.ts'
 import type { ControllerNode } from './controller-node.ts'
@@ -39,7 +39,7 @@ function none(what: string, value: number): Check {
   return { what, value, bound: 0, unit: 'count' }
 }
 
-/** The brokers of one rack, so that every partition loses a replica and none loses two. */
+/** Returns the brokers of one rack. If they all fail, every partition loses exactly one replica. */
 export function oneRack({ brokers }: Cluster): readonly StubBroker[] {
   return brokers.filter(({ rack }) => rack === 0)
 }
@@ -81,8 +81,8 @@ export function thirdCutOff(cluster: Cluster): Outcome {
 }
 
 /**
- * Kills the active controller. The failover counts as complete when a broker registration succeeds, because that needs
- * a majority.
+ * Kills the active controller. The failover counts as complete when a broker registers successfully, which proves that
+ * the new controller can commit with a majority.
  */
 function killController(cluster: Cluster, meter: Meter): { readonly killed: ControllerNode; readonly check: Check } {
   const killed = activeController(cluster)
@@ -163,7 +163,10 @@ export function rollingRestart(cluster: Cluster, options: EventOptions): readonl
   ]
 }
 
-/** Measures a cold start. All nodes share one heap, so its whole growth is attributed to one controller. */
+/**
+ * Measures a cold start of the whole cluster. The simulated nodes share one heap, so memory cannot be measured per
+ * node. All heap growth is therefore attributed to a single controller.
+ */
 export function coldStart(cluster: Cluster): Outcome {
   const { brokers, controllers, snapshots } = cluster
   const heapBytes = (): number => liveBytes() - sum(controllers.map(({ disk }) => disk.storedBytes))
@@ -194,8 +197,8 @@ export function coldStart(cluster: Cluster): Outcome {
 }
 
 /**
- * Simulates a broker that is away for an hour. Instead of waiting, it writes an hour's worth of directory generation
- * updates and restarts another broker.
+ * Simulates a broker that is disconnected for an hour. To avoid waiting that long, generates the metadata that the
+ * broker would miss: an hour's worth of directory generation updates, and the restart of another broker.
  */
 export function oldImage(cluster: Cluster): Outcome {
   const [, absent, restarted] = cluster.brokers as readonly [StubBroker, StubBroker, StubBroker]

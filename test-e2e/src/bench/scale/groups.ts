@@ -1,4 +1,5 @@
-// Measures a group coordinator failover: another broker loads the groups with production code and serves their members.
+// Measures a group coordinator failover. The new coordinator runs production code to load the groups and serve the
+// group members.
 import { assert, ErrorCode, OFFSETS_TOPIC } from '@millrace/base'
 import { MetadataDelta, type CoordinatedReplica, GroupCoordinator, type GroupCall } from '@millrace/broker'
 import type { ClusterImage, TopicImage } from '@millrace/metadata'
@@ -21,9 +22,12 @@ export interface CoordinatorFailover {
   /** The time until the new coordinator is idle, including re-evaluating regex subscriptions. */
   readonly cpuMs: number
   readonly longestCallbackMs: number
-  /** The time from becoming leader until every member has had a heartbeat response, excluding network and disk time. */
+  /**
+   * The time from the new coordinator's election until every member has received a heartbeat response. Network and disk
+   * time are excluded.
+   */
   readonly heardAgainMs: number
-  /** The number of members that failed over. The run throws unless each keeps its generation. */
+  /** The number of members that moved to the new coordinator. The run throws if any member's generation has changed. */
   readonly heard: number
   readonly loadedBytes: number
   /** The time that the new coordinator spends when a topic without subscribers is created. */
@@ -127,7 +131,10 @@ function formClassicGroup(node: Node, group: number, size: number): Member[] {
   return joined.map(({ memberId, generation }) => ({ groupId, isClassic: true, memberId, generation }))
 }
 
-/** Has each member commit its partitions once, then duplicates those batches for the remaining commits. */
+/**
+ * Fills the logs with `commits` offset commits per member. Only each member's first commit goes through the
+ * coordinator, and the rest are copies of the resulting batches.
+ */
 function commit(
   node: Node,
   all: readonly Member[],

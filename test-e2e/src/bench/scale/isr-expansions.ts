@@ -5,8 +5,8 @@ import type { AlterPartitionItem } from '@millrace/rpc'
 type Name = Pick<PartitionImage, 'topicId' | 'partition'>
 
 /**
- * The partitions whose leaders have to add a follower to the ISR. The logs are empty, so a follower is in sync as soon
- * as it is unfenced.
+ * Tracks the partitions whose leaders should add a follower to the ISR. The simulated logs are empty, so a follower
+ * counts as caught up as soon as its broker is unfenced.
  */
 export class IsrExpansions {
   readonly #image: ClusterImage

@@ -43,8 +43,8 @@ const nodeOptions = [
   ...heapFlags('server'),
   // Cap the young generation directly, because V8 ignores a growth factor of 1 on the command line.
   '--max-semi-space-size=1',
-  // Without this flag, V8 runs a full GC after every 64 MB of buffers, and the messages of all simulated nodes would
-  // count toward that limit.
+  // Without this flag, V8 runs a full GC after every 64 MB of allocated buffers. That would happen unrealistically
+  // often here, because one process allocates the messages of all simulated nodes.
   '--external-memory-accounted-in-global-limit',
   ...(values.profile === undefined ? [] : ['--cpu-prof', `--cpu-prof-dir=${values.profile}`]),
   ...(values['whole-collections'] ? ['--no-incremental-marking', '--single-threaded-gc'] : []),

@@ -10,7 +10,7 @@ export interface Costs {
   readonly controllerCallbackMs: number
   /** The longest callback that included no full garbage collection. */
   readonly controllerWorkMs: number
-  /** The start of the longest callback's source text, to identify it. */
+  /** Identifies the controller's slowest callback by the first characters of its source code. */
   readonly controllerCallback: string
   readonly brokerCallbackMs: number
   readonly brokerWorkMs: number
@@ -23,9 +23,15 @@ export interface Costs {
   /** The CPU time of the busiest controller. */
   readonly controllerCpuMs: number
   readonly lastReaderMs: number
-  /** The long garbage collections of the shared heap. Each controller was charged only its share of them. */
+  /**
+   * The durations of the long GC pauses. All simulated nodes share one heap, so each controller was charged only a
+   * fraction of each pause.
+   */
   readonly dividedCollectionsMs: readonly number[]
-  /** The busiest resource since the fault was detected, if it was busy for at least a third of that time. */
+  /**
+   * The bottleneck of the recovery: the resource that was busiest after the fault was detected. If no resource was busy
+   * for at least a third of that time, the value is 'timeouts and round trips'.
+   */
   readonly boundBy: 'controller CPU' | 'controller link' | 'broker CPU' | 'timeouts and round trips'
 }
 
@@ -51,7 +57,10 @@ export class Meter {
     cluster.watch = () => this.#watch()
   }
 
-  /** Marks the moment when the fault was detected. The wait before it is excluded from `boundBy`. */
+  /**
+   * Marks the moment when the fault was detected. Only the time from then on is used to determine the bottleneck
+   * (`boundBy`).
+   */
   detected(): void {
     const { nowUs, network } = this.#cluster
     this.#busySinceUs = nowUs

@@ -1,5 +1,5 @@
-// Simulates machines on a switch. Each has one full-duplex link, whose bandwidth its streams share as in Linux's fair
-// queueing.
+// Simulates machines connected to a switch. Each machine has one full-duplex link. The machine's streams share the
+// link's bandwidth, as with Linux's fair queueing.
 import type { AcceptPeer, Address, Lane, PeerHandler, Peers, PeerStream } from '@millrace/base'
 import { Process, type Simulation, Usage } from './simulation.ts'
 
@@ -49,7 +49,7 @@ export class Host implements Peers {
   /** Streams that were idle until now. They are served before streams with a backlog. */
   readonly #fresh: End[] = []
   readonly #backlogged: End[] = []
-  /** The stream that is currently sending, and the rest of its quantum. */
+  /** The stream whose turn it is to send, and how many more bytes it may send in this turn. */
   #turn: { readonly end: End; readonly leftBytes: number } | null = null
   #isSending = false
   #receivingUntilUs = 0
@@ -143,7 +143,7 @@ export class Host implements Peers {
 
 interface Packet {
   leftBytes: number
-  /** The time of the send, which may be well after the start of the callback that made it. */
+  /** When the packet was sent. This may be well after the sending callback started. */
   readonly sentUs: number
   readonly arrive: (peer: End) => void
 }

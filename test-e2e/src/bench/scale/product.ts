@@ -1,5 +1,5 @@
-// The production classes under measurement. They are loaded by path, so that those of another commit can take their
-// place.
+// The production classes under measurement. They are loaded from a checkout path, so that the benchmark can also
+// measure another commit.
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import type * as Metadata from '@millrace/metadata'

@@ -1,5 +1,5 @@
-// The one metadata image that all stub brokers share. A broker's production code applies each entry to it once, and
-// every stub is charged the CPU time that this took.
+// The single metadata image that all stub brokers share. Each entry is applied to the image only once, using the
+// production broker code. Every stub broker is then charged the CPU time of that step.
 import { LIMITS, type Uuid } from '@millrace/base'
 import type { FollowedImage, ImageChanges, PartitionImage } from '@millrace/metadata'
 import type { Product } from './product.ts'
@@ -21,7 +21,8 @@ export interface LoadCost {
   /** The CPU time per received chunk. */
   readonly usPerChunk: number
   /**
-   * The CPU time of each callback that finishes loading the snapshot, starting with the callback for the last chunk.
+   * Loading finishes in several callbacks, starting with the callback that receives the last chunk. This lists the CPU
+   * time of each of them.
    */
   readonly lastUs: readonly number[]
   readonly longest: Timing

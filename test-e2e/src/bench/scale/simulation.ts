@@ -1,20 +1,26 @@
-// A virtual-time simulation that accounts for CPU use: a callback keeps its process busy for the CPU time that it
-// really takes.
+// A virtual-time simulation that accounts for CPU use. The real CPU time of each callback is measured, and the
+// simulated process stays busy for that long.
 import { getHeapStatistics } from 'node:v8'
 import type { Clock, Timer, Timers } from '@millrace/base'
 import { EventQueue, type Queued } from '@millrace/sim-world'
 
-/** How long the CPU clock is interpolated between readings, because reading it takes longer than most callbacks. */
+/**
+ * For this long after reading the CPU clock, CPU time is estimated from wall time. Reading the CPU clock every time
+ * would cost more than most callbacks do.
+ */
 const INTERPOLATED_US = 100
 /** The maximum rounds of end-of-turn callbacks per turn, as in a real node. */
 const ROUNDS_PER_TURN = 16
 /**
- * A heap drop of this size indicates a full collection, because a node's young generation is too small to free that
- * much.
+ * If the heap shrinks by more than this, a full garbage collection must have run. The young generation is too small for
+ * a minor collection to free that much.
  */
 const FULL_COLLECTION_BYTES = 4 * 1024 * 1024
 const HEAP_CHECK_MS = 1
-/** Garbage collections shorter than this cannot cause a failover, so they are charged to the running callback. */
+/**
+ * GC pauses shorter than this are simply charged to the running callback, because they are too short to cause a
+ * failover. Longer pauses are divided among the simulated nodes.
+ */
 const LONG_COLLECTION_US = 500_000
 const START_MS = Date.UTC(2026, 0, 1)
 
@@ -65,7 +71,10 @@ export function measure(run: () => void): Timing {
   return { us, workUs: hasCollected() ? 0 : us }
 }
 
-/** Returns the longest callback time, both with and without callbacks that included a full garbage collection. */
+/**
+ * Returns the duration of the slowest callback. `us` considers all callbacks, and `workUs` ignores callbacks during
+ * which a full garbage collection ran.
+ */
 export function longestOf(callbacks: readonly Timing[]): Timing {
   return {
     us: Math.max(0, ...callbacks.map(({ us }) => us)),
@@ -151,7 +160,7 @@ export class Usage {
   longestUs = 0
   /** The duration of the longest callback without a full garbage collection. */
   longestWorkUs = 0
-  /** The start of the longest callback's source text, to identify it. */
+  /** Identifies the slowest callback by the first characters of its source code. */
   longest = ''
   sentBytes = 0
 
@@ -160,7 +169,10 @@ export class Usage {
   }
 }
 
-/** A single-threaded process with an event loop like Node's: timers and input first, then the end of the turn. */
+/**
+ * A simulated single-threaded process with an event loop like Node's. Each turn runs timer and I/O callbacks first, and
+ * then the end-of-turn callbacks.
+ */
 export class Process implements Timers, Clock {
   isAlive = true
   readonly #simulation: Simulation

@@ -211,7 +211,8 @@ export class StubBroker {
   }
 
   mayShutDown(): void {
-    // Shut down only when no forwarded request is pending. Otherwise the next heartbeat asks again.
+    // Postpone the shutdown while a forwarded request is pending. The next heartbeat asks the controller for permission
+    // again.
     if (this.#forwarded.size === 0) this.#deps.network.simulation.at(0, () => this.state === 'stopping' && this.kill())
   }
 
@@ -264,7 +265,8 @@ export class StubBroker {
   }
 
   /**
-   * Requests ISR expansions. A broker whose metadata is behind waits, because it could not know yet that they are due.
+   * Requests the pending ISR expansions. Does nothing while this broker's metadata is behind, because a real broker
+   * would not know about those expansions yet.
    */
   #expandIsrs(): void {
     const { expansions, network } = this.#deps

@@ -47,8 +47,8 @@ export interface Lateness {
 let loads = 0
 
 /**
- * Schedules records at a fixed rate. Lateness runs from the due time until the consumer receives the record, so it
- * includes slow sends.
+ * Schedules records at a fixed rate, and measures how late they arrive. Lateness is the time from a record's due time
+ * until the consumer receives it, so a slow scheduling call can add to it.
  */
 export async function measureLateness(
   system: DelayingSystem,

@@ -1,5 +1,5 @@
-// Measures delayed delivery beside BullMQ on Redis: the memory of waiting records, their lateness, and the pause at a
-// failover. Takes about fifteen minutes and 8 GB of disk. Needs Linux, micromamba and npm's registry.
+// Compares delayed delivery with BullMQ on Redis: memory use for waiting records, delivery lateness, and the pause
+// during a failover. Takes about fifteen minutes and 8 GB of disk. Needs Linux, micromamba and npm's registry.
 import { program } from '../../harness/program.ts'
 import { markdownTable } from '../../harness/report/markdown-table.ts'
 import { startBullMq } from './bullmq.ts'

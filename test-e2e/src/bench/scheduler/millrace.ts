@@ -8,7 +8,7 @@ import type { DelayingSystem } from './system.ts'
 const TOPIC = 'reminders'
 const TIMEOUT_MS = 900_000
 
-/** Three nodes, with three replicas of the topic and of its schedule. */
+/** A three-node cluster in which both the target topic and its schedule topic have three replicas. */
 export class MillraceSystem implements DelayingSystem {
   readonly name = 'Millrace'
   onDelivery: DelayingSystem['onDelivery'] = () => undefined

@@ -1,5 +1,6 @@
-// Writes far more than the brokers keep, and replays it from an S3 server with three clients. Compares the records, and
-// measures speed, latency and requests. Takes about six minutes, and needs kcat, Apache Kafka's jars and the S3 server.
+// Writes far more data than the brokers keep locally, then has three different clients replay it from tiered storage.
+// Verifies the records, and measures throughput, latency and S3 requests. Takes about six minutes, and needs kcat,
+// Apache Kafka's jars and the S3 server.
 import { sizeIn, sizeText } from '@millrace/base'
 import { hasKafka } from '../../harness/cluster/clients/kafka-tools.ts'
 import { hasKcat } from '../../harness/cluster/clients/writers.ts'

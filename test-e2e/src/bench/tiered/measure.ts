@@ -98,8 +98,8 @@ function localBytesOf({ cluster }: TieredCluster): number {
 }
 
 /**
- * Returns the upload traffic. Brokers count a multipart upload as one request, so this adds its parts (from the ETag)
- * and the request that completes it.
+ * Returns the upload traffic to the bucket. The brokers' metrics count a multipart upload as one request, so this
+ * function adds one request per part and one for completing the upload. The part count comes from the object's ETag.
  */
 async function uploadsOf(site: TieredCluster): Promise<{ traffic: Traffic; deletes: number }> {
   const parts = (await site.bucket.list()).flatMap(({ etag }) => /-(\d+)/.exec(etag)?.[1] ?? [])

@@ -23,8 +23,8 @@ setInterval(() => {
 }, INTERVAL_MS)
 
 /**
- * Reports the latencies after all records sent before `untilMs` have arrived, since the outstanding ones may be the
- * slowest.
+ * Waits for all records sent before `untilMs` to arrive, then reports the latencies. Reporting earlier could omit the
+ * slowest records.
  */
 async function report(untilMs: number): Promise<void> {
   while ((unread.values().next().value ?? Infinity) < untilMs) await sleep(INTERVAL_MS)

@@ -54,8 +54,8 @@ interface Player extends Contender {
 }
 
 /**
- * Compares the systems in one deployment: starts them, runs each load on each in turn, and kills leaders. A failure is
- * recorded in the result and does not stop the run.
+ * Compares the systems in one deployment. Starts them, runs every load against each system in turn, and then kills
+ * leaders to measure failover. A failure is recorded in the result and does not stop the run.
  */
 export class Comparison {
   readonly results: readonly Result[]
@@ -89,7 +89,8 @@ export class Comparison {
   async run({ warmUpSeconds, endMs }: Limits): Promise<void> {
     const { plan } = this
     if (plan.deployment === 'production') await this.attempt({}, 'measuring the link', () => this.measureLink())
-    // Start Kafka last, because its JIT compilers keep using CPU after it is ready.
+    // Start Kafka last. Its JIT compilers keep using CPU after startup, which would slow down a system that started
+    // later.
     for (const result of this.results.toReversed()) await this.attempt(result, nameOf(result), () => this.start(result))
     const loads = plan.loads.toSorted((a, b) => rank(a) - rank(b))
     const needsMs = (from: number): number => sum(loads.slice(from).map((load) => loadSeconds(load, plan) * 1_000))
@@ -156,7 +157,8 @@ export class Comparison {
       for (const player of due) await this.turn(player, () => this.time(player))
       roundMs = performance.now() - begunMs
     }
-    // If Kafka was not warm yet, measure it again now, which is cheap while its clients are still connected.
+    // Repeat the measurement if Kafka's JVM had not warmed up yet. Repeating is cheapest now, while the clients are
+    // still connected.
     const retryEndMs = Math.min(endMs, performance.now() + Math.min(warmUpMs, MAX_RETRY_MS))
     for (const player of load.isRamp ? [] : players)
       while (needsRepeat(player) && performance.now() < retryEndMs) await this.turn(player, () => this.time(player))
@@ -168,8 +170,8 @@ export class Comparison {
   }
 
   /**
-   * Runs the load on each cluster until its JIT compilers are idle. Returns the time spent beyond each cluster's first
-   * window.
+   * Runs the load on each cluster until the cluster's JIT compilers are idle. Returns the time spent, not counting the
+   * first warm-up window, which every cluster always gets.
    */
   private async warmUp(players: readonly Player[], mostMs: number): Promise<number> {
     const cold = new Set(
@@ -183,8 +185,8 @@ export class Comparison {
       })
       if (player.outcome.failure !== undefined) cold.delete(player)
     }
-    // Prepare all clusters in parallel, since that is mostly waiting. A cluster that fails here retries before it is
-    // measured.
+    // Prepare all clusters in parallel, since preparation is mostly waiting. If it fails for a cluster, it is retried
+    // before that cluster is measured.
     const connect = ({ cluster, load, result }: Player): Promise<void> =>
       cluster.prepareWindow(load, result.flush).catch((error: unknown) => {
         this.listener.say(`${load.name}, ${nameOf(result)} connects again after ${String(error)}`)
@@ -205,7 +207,10 @@ export class Comparison {
     }
   }
 
-  /** Repeats the loads that Kafka has not yet run while warm. Returns how much of `mostMs` it used. */
+  /**
+   * Repeats the loads that Kafka has so far run only with a cold JVM. Returns how much of the time budget `mostMs` was
+   * used.
+   */
   private async repeatCold(mostMs: number): Promise<number> {
     const begunMs = performance.now()
     const endMs = begunMs + mostMs
@@ -248,8 +253,8 @@ export class Comparison {
   }
 
   /**
-   * Runs the rising-rate load. There is no `sync` between its steps, so kernel writeback overlaps them, as in
-   * production.
+   * Runs the load whose rate rises in steps. The disks are not synced between steps, so the kernel writes back one
+   * step's data during the next step, as it would in production.
    */
   private async ramp(player: Player): Promise<void> {
     const { cluster, outcome, result } = player
@@ -301,7 +306,8 @@ export class Comparison {
         })
         this.listener.save()
       }
-      // If Kafka reused warm JVMs, its start time has not been measured yet.
+      // Measure the startup time now if it is still missing. That happens when Kafka reused JVMs that were already
+      // running.
       if (result.failoversMs.length > 0 && result.startMs === undefined)
         await this.attempt(result, `${nameOf(result)}, start`, async () => {
           result.startMs = await cluster.nodes.deploy(this.plan.deployment)
@@ -332,8 +338,8 @@ function enter(contender: Contender, load: Load): Player {
 }
 
 /**
- * Determines the order of the loads. Long loads are expensive to repeat, so they run once the nodes are warm. Loads
- * with many partitions run last, because deleting them keeps the disk busy.
+ * The sort key that orders the loads. Long loads run late, when the nodes are warm, because they are expensive to
+ * repeat. Loads with many partitions run last, because deleting those partitions keeps the disk busy.
  */
 function rank(load: Load): number {
   if (load.partitions > FEW_PARTITIONS) return 3

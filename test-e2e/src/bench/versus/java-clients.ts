@@ -60,7 +60,7 @@ interface Jvm {
   readonly pending: Map<string, (answer: string | null) => void>
 }
 
-/** The process of `Driver.java`. If it exits, the next command starts another one. */
+/** The JVM that runs `Driver.java`. If the JVM exits, the next command restarts it. */
 export class JavaClients {
   private readonly classes: string
   private jvm: Jvm | null = null

@@ -48,8 +48,8 @@ export function restartWithNetem(): void {
 }
 
 /**
- * A link with a 1 ms round trip. A server that listens on `bindHost` is reachable through it at `FAR_HOST`, once its
- * port is forwarded.
+ * A simulated network link with a 1 ms round trip. To put a server behind the link, bind the server to `bindHost` and
+ * forward its port. Clients then connect to `FAR_HOST`.
  */
 export class Link {
   readonly bindHost: string = FAR_HOST

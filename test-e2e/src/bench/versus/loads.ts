@@ -17,8 +17,8 @@ export interface Load {
   /** Whether the rate rises in steps (see ramp.ts). If so, `rate` applies only to the warm-up. */
   readonly isRamp: boolean
   /**
-   * The number of consumers that each read all records. If there are any, latency is measured to the consumer;
-   * otherwise to the acknowledgement.
+   * The number of consumers, each of which reads all records. With consumers, latency is measured until a consumer
+   * receives the record. Without them, it is measured until the producer gets the acknowledgement.
    */
   readonly readers: number
   /** Settings of the producers that differ from their defaults. */

@@ -87,7 +87,8 @@ export class MeasuredCluster {
   }
 
   /**
-   * Prepares to measure a load. Only Kafka can change `flush` without a restart, because there it is a topic setting.
+   * Prepares to measure a load. Only Kafka can switch the flush mode without a restart, because in Kafka flushing is a
+   * topic setting.
    */
   async prepareWindow(load: Load, flush: Flush): Promise<void> {
     await this.use([load])
@@ -212,8 +213,8 @@ export class MeasuredCluster {
   }
 
   /**
-   * Resizes the topic of idle partitions. That topic is kept when a load's own topic is replaced, because recreating it
-   * would slow down a measurement.
+   * Resizes the topic that provides the idle partitions. A load's own topic is sometimes replaced, but this topic is
+   * kept, because recreating its partitions would slow down a measurement.
    */
   private async setIdlePartitions(partitions: number): Promise<void> {
     const previous = this.idlePartitions

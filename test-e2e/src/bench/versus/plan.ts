@@ -50,8 +50,8 @@ export const shortSeconds = ({ seconds }: Plan): number => Math.min(seconds, SHO
 export const windowSeconds = (load: Load, plan: Plan): number => (isByteBound(load) ? plan.longSeconds : plan.seconds)
 
 /**
- * Lists the combinations of system and flush mode to measure. The earlier Millrace version takes part only in the first
- * selected comparison.
+ * Lists the combinations of system and flush mode to measure. Each entry of `columns` pairs a Kafka flush mode with a
+ * Millrace flush mode. An older Millrace version, if included, is measured only for the first pair.
  */
 export function listVariants({ systems, columns }: Pick<Plan, 'systems' | 'columns'>): readonly Variant[] {
   return systems.flatMap((system) => {
@@ -62,8 +62,8 @@ export function listVariants({ systems, columns }: Pick<Plan, 'systems' | 'colum
 }
 
 /**
- * Whether a variant belongs to the first selected comparison. System calls and failovers are measured only for those
- * variants.
+ * Whether a variant uses the flush mode that the plan's first column specifies for its system. System calls and
+ * failovers are measured only for such variants.
  */
 export function isFirst({ system, flush }: Variant, { columns: [first = COLUMNS[0]] }: Plan): boolean {
   return flush === first[system === 'Kafka' ? 'Kafka' : 'Millrace']

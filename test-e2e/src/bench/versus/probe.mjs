@@ -1,5 +1,6 @@
-// Preloaded into a node with `node --import probe.mjs?socket=…&trace=…`. It does nothing until a command arrives on the
-// Unix socket. It is plain JavaScript, so that Node's TypeScript compiler does not add to the measured memory.
+// A probe that is preloaded into a node with `node --import probe.mjs?socket=…&trace=…`. The probe does nothing until a
+// command arrives on the Unix socket. This file is plain JavaScript, so that Node's TypeScript compiler does not add to
+// the measured memory.
 import { rmSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { GCProfiler, getHeapStatistics, setFlagsFromString } from 'node:v8'

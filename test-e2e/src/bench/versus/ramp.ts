@@ -12,8 +12,8 @@ const MAX_RATE = 5_000_000
 const MAX_WINDOWS = 4
 
 /**
- * Yields a result for each rate. The ramp ends when the latency limit is exceeded twice at the same rate, so a single
- * stall does not end it.
+ * Raises the rate step by step, and yields a result for each rate. Stops when the latency limit is exceeded twice at
+ * the same rate, so that a single stall does not end the ramp.
  */
 export async function* climb(
   offer: (rate: number) => Promise<Window>,
@@ -49,8 +49,9 @@ export function rampSteps(result: Result | undefined): readonly Step[] {
 }
 
 /**
- * Returns the highest rate that stayed within the latency limit. Returns null if the ramp never exceeded the limit, or
- * if Kafka exceeded it before its JVM had warmed up, which would understate its rate.
+ * Returns the highest rate that stayed within the latency limit, or null if that rate is unknown. It is unknown if the
+ * ramp never exceeded the limit. It is also unknown if Kafka exceeded the limit with a cold JVM, because a warm JVM
+ * might have reached a higher rate.
  */
 export function highestRate(result: Result | undefined): number | null {
   const steps = rampSteps(result)

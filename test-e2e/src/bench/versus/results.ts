@@ -8,7 +8,7 @@ const RESTING_SHARE = 0.05
 /** A system sustains a load if it reaches this fraction of the target rate. */
 const KEPT_SHARE = 0.97
 
-/** The mechanism that delays traffic between nodes, and its median round trip when idle. */
+/** How traffic between nodes is delayed, and the median round-trip time of the idle link. */
 export interface LinkDelay {
   readonly kind: 'netem' | 'proxy'
   readonly roundTripMs: number
@@ -112,7 +112,7 @@ export function median(values: readonly number[]): number {
   return ((sorted[(sorted.length - 1) >> 1] ?? 0) + (sorted[sorted.length >> 1] ?? 0)) / 2
 }
 
-/** Returns the figures for a load, or null if the system has no valid round of it. */
+/** Returns a system's summary figures for a load, or null if no round of that load gave a valid measurement. */
 export function computeFigures(result: Result | undefined, load: Load): Figures | null {
   const rounds = result?.loads[load.name]?.rounds.filter((window) => isComparable(result, window)) ?? []
   if (rounds.length === 0) return null

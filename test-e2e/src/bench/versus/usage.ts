@@ -38,8 +38,8 @@ export function meter(nodes: readonly NodeProcess[]): () => Usage {
       sum(after.map((totals, at) => totals[name] - (before[at]?.[name] ?? 0)))
     return {
       cpuMs: used('cpuMs') - used('javaCompilerMs'),
-      // V8's compile time has two upper bounds, so take the lower. Worker thread time includes garbage collection, and
-      // traced time includes waiting for a CPU.
+      // V8's compile time cannot be read directly, so use the lower of two overestimates. The CPU time of V8's worker
+      // threads also includes garbage collection, and the time in V8's trace log also includes waiting for a CPU.
       compilerMs: used('javaCompilerMs') + Math.min(used('v8WorkerMs'), used('tracedMs')),
       contextSwitches: used('sleeps'),
     }
@@ -93,8 +93,9 @@ export async function syncDisks(): Promise<void> {
 }
 
 /**
- * Returns the total bytes written to the block device behind a directory, or null if there is none. A process's
- * `write_bytes` would overcount, because each small write counts as a whole large cache page.
+ * Returns the total bytes written to the block device that holds a directory, or null if the directory is not on a
+ * block device. The per-process `write_bytes` counter would be too high, because it counts a whole large page of the
+ * page cache for each small write.
  */
 export function deviceBytes(directory: string): number | null {
   const { dev } = statSync(directory)
@@ -110,8 +111,8 @@ export async function withSystemCalls<T>(
   nodes: readonly NodeProcess[],
   work: () => Promise<T>,
 ): Promise<[T, number | null]> {
-  // The shell controls `perf`: its output signals that `perf` has attached, and closing its input makes `perf` print
-  // the count.
+  // `perf` counts for as long as its child shell runs. The shell prints a line to signal that `perf` has attached, and
+  // then waits for input. Sending that input ends the shell, which makes `perf` print the count.
   const options = ['-x', ',', '-e', 'raw_syscalls:sys_enter', '-p', nodes.map(({ pid }) => pid).join()]
   const perf = spawn('perf', ['stat', ...options, '--', 'sh', '-c', 'echo; read line'])
   perf.stdin.on('error', () => undefined)

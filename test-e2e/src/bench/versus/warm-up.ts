@@ -9,14 +9,14 @@ import { compilerShare, isResting } from './results.ts'
 
 const MIXED_SECONDS = 5
 /**
- * The mixed warm-up ends when the JIT compilers' CPU share falls to this level. The JVM's threshold is higher because
- * its compiler threads have a raised priority.
+ * The warm-up with mixed loads ends when the JIT compilers use no more than this fraction of the CPU time. The JVM's
+ * threshold is higher than V8's because the JVM's compiler threads run at a raised priority.
  */
 const CALM_SHARE = { jvm: 0.15, v8: 0.05 }
 const CALM_WINDOWS = 3
 /**
- * How long to warm up each later deployment in advance. Loading its classes early makes the JVM discard less compiled
- * code later.
+ * How long the initial warm-up runs in each deployment that will be measured later. This makes the JVM load that
+ * deployment's classes early. Loading them later would invalidate code that has already been compiled.
  */
 const PREVIEW_MS = 40_000
 const REHEARSAL_SECONDS = 5
@@ -30,7 +30,8 @@ interface WarmUp {
 }
 
 /**
- * Returns a load with the same requests but less data and fewer clients, since JIT compilation depends on call counts.
+ * Returns a cheaper version of a load for warming up: the same kinds of request, with less data and fewer clients. JIT
+ * compilation is triggered by call counts, so the data volume does not matter.
  */
 function lighten(load: Load): Load {
   return {
@@ -64,8 +65,8 @@ export async function warmUpMixed(cluster: MeasuredCluster, { loads }: Plan, { i
 }
 
 /**
- * Warms up Kafka until a file exists, and leaves it in the first plan's deployment. Nothing is measured, so the machine
- * may be busy.
+ * Warms up Kafka until `file` exists, and leaves Kafka running in the first plan's deployment. Nothing is measured, so
+ * other work may run on the machine meanwhile.
  */
 export async function warmUpUntilFile(
   kafka: MeasuredCluster,

@@ -14,7 +14,7 @@ export interface Action {
   play(fixture: Fixture, chosen: Chosen): Promise<unknown>
 }
 
-/** Defines an action whose `play` knows the types of its choices. */
+/** Defines an action. This helper exists so that TypeScript infers the type of `chosen` from `choices`. */
 export function action<const C extends Choices>(
   choices: C,
   play: (fixture: Fixture, chosen: { readonly [K in keyof C]: C[K][number] }) => Promise<unknown>,

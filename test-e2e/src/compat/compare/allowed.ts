@@ -9,7 +9,10 @@ import {
 } from './earlier.ts'
 import type { Step } from './sequence.ts'
 
-/** An intended difference. `docs/reference/kafka-compatibility.md` has its reason. */
+/**
+ * An intended difference between Millrace and Kafka. The reason is documented in
+ * `docs/reference/kafka-compatibility.md`.
+ */
 export interface Allowed {
   readonly sentence: string
   /** Whether the systems' states diverge afterwards, so that the rest of the sequence cannot be compared. */
@@ -282,15 +285,15 @@ function generationOf(joined: string): number {
 }
 
 /**
- * Strips the parts of a response that depend on the assignor. These include the member epoch, which advances
- * immediately if the member has nothing to revoke.
+ * Strips the parts of a response that depend on the assignor's choices. That includes the member epoch, because it
+ * advances immediately only if the new assignment takes no partition away from the member.
  */
 function withoutAssignment(text: string, action: string): string {
   const rest = text.replace(/ (assignment|targetAssignment)=(\d+|null)/g, '')
   return action === 'consumerReport' ? rest.replace(/memberEpoch=[1-9]\d*/, '') : rest
 }
 
-/** Returns Millrace's member epoch minus Kafka's, or NaN if either response has none. */
+/** Returns Millrace's member epoch minus Kafka's, or NaN if either response lacks an epoch. */
 function epochsAhead(kafka: string, millrace: string): number {
   const epochOf = (text: string): number => Number(/^\{memberId=\w+ memberEpoch=(\d+)/.exec(text)?.[1])
   return epochOf(millrace) - epochOf(kafka)

@@ -16,7 +16,9 @@ export interface AskOptions {
   readonly lane?: string
 }
 
-/** Transient errors, whose timing differs between the systems. They are retried, as in any client. */
+/**
+ * Transient errors, which are retried as a normal client would. They are not compared, because they depend on timing.
+ */
 const RETRIED: ReadonlySet<number> = new Set([
   ErrorCode.LEADER_NOT_AVAILABLE,
   ErrorCode.NOT_LEADER_OR_FOLLOWER,

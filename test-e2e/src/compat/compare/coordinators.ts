@@ -4,7 +4,10 @@ import { Wire } from '../../harness/cluster/clients/wire.ts'
 
 const READY_MS = 60_000
 
-/** Waits until the system has coordinators. The first request creates their topics. */
+/**
+ * Waits until the group and transaction coordinators are available. The first FindCoordinator request triggers the
+ * creation of their internal topics.
+ */
 export async function coordinatorsReady(port: number): Promise<void> {
   const wire = await Wire.open(port)
   const deadline = Date.now() + READY_MS

@@ -20,8 +20,8 @@ export interface Comparison {
 }
 
 /**
- * Increasing timeouts after which a request counts as blocked. A difference is reported only if it persists with the
- * longer timeouts.
+ * How long to wait for a response before treating a request as blocked. If the two systems differ, the sequence is
+ * replayed with the longer waits, and the difference is reported only if it persists.
  */
 const SETTLE_MS = [20, 100, 300] as const
 
@@ -79,8 +79,8 @@ export class Comparer {
 }
 
 /**
- * Compares the responses to a sequence. Stops at the first difference that is not allowed, or that makes the states
- * diverge.
+ * Compares the two systems' responses to a request sequence. Stops at the first unintended difference. Also stops at an
+ * intended difference that leaves the systems in different states.
  */
 export function judge(steps: readonly Step[], kafka: readonly string[], millrace: readonly string[]): Comparison {
   const allowed: Allowed[] = []

@@ -18,7 +18,10 @@ export function followsRepeatedBatch(earlier: readonly Answered[], partition: Ch
   return written.at(-1)?.answer.includes('logAppendTimeMs=time') === true
 }
 
-/** Whether a member that had named an assignor has rejoined without one, for example with the classic protocol. */
+/**
+ * Whether a member that once requested a specific assignor has since rejoined without requesting any, for example by
+ * using the classic protocol.
+ */
 export function hasDroppedAssignor(earlier: readonly Answered[]): boolean {
   const joins = earlier.filter(
     ({ action, answer }) => /^(consumerJoin|join)$/.test(action) && !answer.startsWith('{errorCode'),

@@ -11,14 +11,15 @@ export interface PlayOptions {
 }
 
 /**
- * One probe request is sent per this many milliseconds of `settleMs`. A request counts as blocked only after all probes
- * have completed, because a busy machine can delay any request beyond `settleMs`.
+ * While waiting `settleMs` for a response, one probe request is sent per this many milliseconds. The pending request
+ * counts as blocked only after all probes have been answered. Elapsed time alone is not enough, because a busy machine
+ * can delay any response beyond `settleMs`.
  */
 const SETTLE_MS_PER_PROBE = 5
 
 /**
- * Sends a sequence's requests in order. Returns one string per request, with its response and any earlier responses
- * that it unblocked.
+ * Sends a sequence's requests in order, and returns one string per request. The string has the response to that
+ * request, plus the responses to any earlier requests that it unblocked.
  */
 export async function play(steps: readonly Step[], options: PlayOptions): Promise<readonly string[]> {
   const fixture = new Fixture(options)

@@ -1,8 +1,9 @@
 import { groupName, transactionalIdName } from './scene.ts'
 
 /**
- * Generates a name prefix for each sequence. All have the same length, because some responses include lengths. Names
- * with a negative hash are skipped, because Millrace and Kafka map them to different internal partitions.
+ * Generates a unique name prefix for each request sequence. All prefixes have the same length, because some responses
+ * depend on name lengths. A prefix is skipped if it yields a name with a negative hash, because Millrace and Kafka map
+ * such names to different partitions of the internal topics.
  */
 export class Prefixes {
   private readonly run = Date.now().toString(36)

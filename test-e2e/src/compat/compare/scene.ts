@@ -12,7 +12,10 @@ export interface ClassicMember {
   /** The member's previous ID. */
   before: string
   generation: number
-  /** Whether the member has a blocking request pending. It sends at most one at a time. */
+  /**
+   * Whether the member is waiting for the response to a blocking request. A member has at most one such request
+   * pending.
+   */
   isWaiting: boolean
 }
 
@@ -167,7 +170,9 @@ export class Fixture {
     await this.ask(DeleteTopicsApi, 6, request, { to: { port: this.ports[0] as number } })
   }
 
-  /** Waits until all brokers know that the topic has this id, or that it is deleted. */
+  /**
+   * Waits until every broker reports the topic with this ID or, if `topicId` is null, reports that the topic is gone.
+   */
   private async everywhere(name: TopicName, topicId: string | null): Promise<void> {
     const deadline = Date.now() + TOPIC_TIMEOUT_MS
     for (const port of this.ports)

@@ -38,7 +38,10 @@ export async function startSystem(program: 'kafka' | 'millrace', brokers: number
   )
 }
 
-/** Wraps a running cluster, which must have the comparison's settings, once its coordinators are ready. */
+/**
+ * Waits until a running cluster's coordinators are ready, and returns the cluster as a `System`. The cluster must have
+ * been started with the settings that the comparison needs.
+ */
 export async function readySystem(ports: readonly number[], stop = async (): Promise<void> => {}): Promise<System> {
   try {
     await coordinatorsReady(ports[0] as number)

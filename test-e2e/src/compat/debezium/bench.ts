@@ -103,7 +103,7 @@ async function round(database: Database, kind: WorkerKind, reader: number): Prom
     await worker.ask('PUT', '/connectors/bench/resume')
     await waitForRecords(cluster, topic, 2 * rows)
   })
-  // With NODE_OPTIONS=--cpu-prof the worker writes its profile now.
+  // Stop the worker gracefully, so that it writes its profile if NODE_OPTIONS=--cpu-prof is set.
   await worker.stop()
   return { snapshot, stream }
 }

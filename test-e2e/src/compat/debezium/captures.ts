@@ -16,8 +16,8 @@ export const PROGRESS_TABLE = 'progress'
 export const SIGNALS_TABLE = 'signals'
 
 /**
- * The connector configurations. Each tests several settings, because PostgreSQL allows only ten replication clients at
- * once.
+ * The connector configurations. Each combines several settings under test, to keep the number of connectors low:
+ * PostgreSQL allows only ten replication clients at once.
  */
 const CAPTURES: readonly Capture[] = [
   {

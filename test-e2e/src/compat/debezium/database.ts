@@ -4,8 +4,8 @@ import { startServer, type TestServer } from '@millrace/test-servers'
 import { connect, type DatabaseName } from '../../harness/databases/connection.ts'
 
 /**
- * The statements of a script: those before the connector starts, those while it streams, and those that trigger an
- * incremental snapshot.
+ * The SQL statements of a test script, in three groups: statements to run before the connector starts, statements to
+ * run while it streams, and statements that trigger an incremental snapshot.
  */
 export interface Script {
   readonly before: readonly string[]

@@ -32,7 +32,8 @@ type Found = (path: string, debezium: unknown, millrace: unknown) => void
 /** Fields that differ in every run: timestamps and the run ID. */
 const TIMES = /^value\.payload\.(source\.)?ts_(ms|us|ns)$|^headers\.__debezium\.context\.runId\./
 /**
- * Positions in the log of the database. They differ between runs, and between snapshots that begin at different times.
+ * Matches the fields that hold positions in the database's log. Their values cannot be compared, because they differ
+ * between runs, and between snapshots that begin at different times.
  */
 const POSITIONS = /^value\.payload\.(source\.(lsn|txId|xmin|sequence|file|pos|gtid|thread)|transaction\.id)$/
 /** Fields that hold the time at which the script ran. */
@@ -133,8 +134,9 @@ function parsed({ key, value, headers, partition }: ChangeRecord): Parsed {
 }
 
 /**
- * Returns the string by which records are matched: the operation and key, the DDL statement, or a transaction's size
- * (its ID differs between runs).
+ * Returns the key that pairs a record with its counterpart from the other connector. A row change is identified by its
+ * operation and key, and a schema change by its DDL. A transaction record is identified by its event count, because
+ * transaction IDs differ between runs.
  */
 function identityOf({ key, value }: ChangeRecord): string {
   if (value === null) return `tombstone ${payloadOf(key)}`

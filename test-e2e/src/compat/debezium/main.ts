@@ -62,8 +62,8 @@ async function record(name: DatabaseName, kinds: readonly WorkerKind[]): Promise
   }
   say('the changes are complete')
   await database.run(script.signals)
-  // Wait for the connectors to catch up twice per table: once before they read its rows, and once for the rows to
-  // arrive.
+  // The incremental snapshot needs two catch-up rounds per table: one for the connectors to start reading the table,
+  // and one for its rows to arrive.
   for (let round = 0; round < 2 * SIGNALLED_TABLES + 2; round++) await reached(database, started)
   say('the incremental snapshot is complete')
   return await Promise.all(started.map((reader) => reader.recordings()))
@@ -73,7 +73,9 @@ function isDatabase(name: string): name is DatabaseName {
   return (DATABASES as readonly string[]).includes(name)
 }
 
-/** The recordings of Debezium and of our connector; null if only one of them was asked for. */
+/**
+ * Returns the recordings of Debezium and of our connector, or null if the command line selected only one of the two.
+ */
 async function bothRecordings(
   database: DatabaseName,
 ): Promise<readonly [readonly Recording[], readonly Recording[]] | null> {

@@ -70,7 +70,8 @@ export class Reader implements AsyncDisposable {
       this.settings.set(capture.name, config)
       await this.worker.ask('POST', '/connectors', { name: capture.name, config })
     }
-    // Wait for the snapshots to begin, so that they contain no progress marker rows.
+    // Wait until every snapshot has begun. The marker rows that are inserted later to track progress then cannot end up
+    // in a snapshot.
     await this.worker.until('all snapshots have begun', () => this.haveBegun().catch(() => false))
   }
 
@@ -151,7 +152,10 @@ export class Reader implements AsyncDisposable {
   }
 }
 
-/** Waits until the connectors have caught up, by inserting a marker row every second until each has emitted one. */
+/**
+ * Waits until the connectors have caught up with the database. Inserts a marker row every second until every connector
+ * has emitted one of these rows.
+ */
 export async function reached(database: Pick<Database, 'run'>, readers: readonly Reader[]): Promise<void> {
   const deadline = Date.now() + TIMEOUT_MS
   // Accept any of the marker rows, because on a busy machine a row may take longer than a second.
@@ -174,8 +178,9 @@ function transactionOf(value: string | null): Transaction {
 }
 
 /**
- * Returns the BEGIN and END records to ignore because their number depends on timing: those of empty transactions and
- * of progress markers. BEGIN and END are paired by position, because their IDs may differ.
+ * Returns the BEGIN and END records of empty transactions, and of transactions that insert progress markers. The
+ * comparison ignores these records, because their number depends on timing. A BEGIN is paired with its END by position,
+ * because the two may have different IDs.
  */
 function ignoredTransactions(records: readonly ChangeRecord[]): ReadonlySet<ChangeRecord> {
   const transactions = records.filter(({ topic }) => topic.endsWith(TRANSACTIONS))

@@ -1,6 +1,6 @@
-// Replaces the kafkajs processes of a group one by one with @millrace/kafkajs, and rolls back, while records are
-// written. Kills a broker in each direction, and checks that nothing is lost and that each library has led the mixed
-// group. Takes two minutes.
+// Switches a group's members one by one from kafkajs to @millrace/kafkajs and back again, while records are written. A
+// broker is killed during both the rollout and the rollback. Checks that no record is lost, and that each library has
+// acted as leader of the mixed group. Takes two minutes.
 import { GroupScenario, outcomeLines } from '../../harness/cluster/members/group-scenario.ts'
 import type { MemberClient } from '../../harness/cluster/members/member.ts'
 import { apacheKafka, MILLRACE } from '../../harness/cluster/node-program.ts'
@@ -17,7 +17,10 @@ const { values, say, whole } = program(USAGE, {
   json: false,
 })
 
-/** Replaces all members, the leader last. Returns the clients that have led the group while it was mixed. */
+/**
+ * Replaces all members one by one, the group leader last. Returns the client libraries that led the group while both
+ * libraries had members.
+ */
 async function roll(cluster: ProcessCluster, scenario: GroupScenario, client: MemberClient): Promise<MemberClient[]> {
   const { processes } = scenario
   const leaders: MemberClient[] = []
@@ -35,7 +38,10 @@ async function roll(cluster: ProcessCluster, scenario: GroupScenario, client: Me
   return leaders
 }
 
-/** Kills the group's coordinator, which also leads partitions. It stays down until every member is reading again. */
+/**
+ * Kills the broker that coordinates the group, which is also the leader of some partitions. Restarts the broker once
+ * every member is reading again.
+ */
 async function killCoordinator(cluster: ProcessCluster, scenario: GroupScenario): Promise<void> {
   const node = cluster.node(await scenario.coordinator())
   await node.kill('SIGKILL')
@@ -62,8 +68,8 @@ async function main(): Promise<boolean> {
     FEW_INTERNAL_PARTITIONS,
     values.against === 'kafka' ? apacheKafka() : MILLRACE,
   )
-  // Keep kafkajs's low default for retries. While it retries a dead coordinator, it keeps reading partitions that it
-  // has lost.
+  // Keep kafkajs's low default retry count. For as long as kafkajs retries a dead coordinator, it keeps reading
+  // partitions that it no longer owns, so more retries would prolong that.
   const retries = 5
   const scenario = new GroupScenario(cluster, { client: 'kafkajs', retries, ...size })
   let good = false

@@ -1,5 +1,5 @@
-// Runs an application of NestJS 11 and 12 with the tarball of @millrace/kafkajs installed as kafkajs, on Millrace and
-// on Apache Kafka. Takes two minutes, and needs npm's registry and Apache Kafka.
+// Runs an application on NestJS 11 and 12, with the @millrace/kafkajs tarball installed in place of kafkajs, against
+// both Millrace and Apache Kafka. Takes two minutes, and needs npm's registry and Apache Kafka.
 import { execFile } from 'node:child_process'
 import { isDeepStrictEqual } from 'node:util'
 import { createClient } from '@millrace/client'

@@ -42,7 +42,7 @@ export function installProject(version: string, kafkajs: string): string {
   const nest = ['common', 'core', 'microservices'].map((name) => [`@nestjs/${name}`, NESTJS_VERSIONS[version]] as const)
   const manifest = { private: true, dependencies: { ...DEPENDENCIES, ...Object.fromEntries(nest) } }
   writeFileSync(join(directory, 'package.json'), JSON.stringify(manifest))
-  // Remove the previous build, which npm would keep because its version is the same.
+  // Remove the previously installed build. npm would not replace it, because the new build has the same version number.
   rmSync(join(directory, 'node_modules', 'kafkajs'), { recursive: true, force: true })
   process.stderr.write(`Installing NestJS ${version} in ${directory}\n`)
   const flags = [

@@ -28,7 +28,8 @@ const CUSTOMERS = 100
 /** How many new invoices the service must write to count as recovered from a fault. */
 const PROGRESS = 300
 /**
- * This timeout must exceed each client's session timeout, because a killed service keeps its partitions for that long.
+ * This timeout must exceed each client's session timeout, because a killed service keeps its partitions until its
+ * session expires.
  */
 const TIMEOUT_MS = 180_000
 

@@ -29,8 +29,8 @@ export const BEFORE: readonly Input[] = [
 ]
 
 /**
- * The input that is processed after the upgrade. It depends on every step's earlier state, and its last records close
- * all windows and fire all timers. The results do not depend on how the topics interleave.
+ * The input that is processed after the upgrade. Its results depend on the state that each step saved before the
+ * upgrade, but not on how the topics interleave. The last records close all windows and fire all timers.
  */
 export const AFTER: readonly Input[] = [
   ['events', 'ada', 6, 7],
@@ -42,8 +42,8 @@ export const AFTER: readonly Input[] = [
 ]
 
 /**
- * Builds the application. Its topics are prefixed with `name`, and each result goes to `NAME-results` tagged with its
- * step.
+ * Builds the application, with `name` as the prefix of its topics. Every result goes to the topic `NAME-results`,
+ * tagged with the step that produced it.
  */
 export function everyState(
   { streams: create, json, avg, collect, count, max, sum }: Library,

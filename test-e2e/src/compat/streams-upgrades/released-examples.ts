@@ -1,11 +1,15 @@
-// Runs a release's example programs from a directory in which their imports resolve to the current packages.
+// Runs the example programs of an earlier release against the current packages, by placing the examples in a directory
+// where their imports resolve to those packages.
 import { cpSync, globSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 
 export const EXAMPLES = 'packages/sdk/streams/examples'
 
-/** A stub for an example's language model, which is too large for a test. It recognizes two keywords per team. */
+/**
+ * A stub for the language model that one example uses to assign texts to teams. The real model is too large for a test,
+ * so the stub just matches two keywords per team.
+ */
 const MODEL = `const TEAMS = [/invoice|paid/, /parcel|sent/, /broken|lid/]
 export const pipeline = async () => async (texts) => ({
   tolist: () => texts.map((text) => TEAMS.map((team) => Number(team.test(text)))),

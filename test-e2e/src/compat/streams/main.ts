@@ -1,5 +1,5 @@
-// Counts words with Kafka Streams, exactly once, while brokers and the application are killed in turn. Every count must
-// equal the input. Takes some minutes. Needs Java and KAFKA_LIBS.
+// Runs an exactly-once word count with Kafka Streams, while the brokers and the application are killed in turn. Each
+// word's count must equal its number of occurrences in the input. Takes some minutes. Needs Java and KAFKA_LIBS.
 import { spawnSync } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'

@@ -1,5 +1,5 @@
-// Installs the packed tarball for Windows, and uses it under Wine: development clusters, kills and restarts, a test
-// cluster, the console, a query. Takes three minutes, and `npm run setup -- wine`.
+// Installs the packed tarball as on Windows, and tests it under Wine. Covers development clusters, kills and restarts,
+// a test cluster, the console and a query. Takes three minutes. Run `npm run setup -- wine` first.
 import { execFileSync } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'

@@ -10,7 +10,10 @@ import { npmInstall } from '../../harness/npm-install.ts'
 /** The Wine prefix that `npm run setup -- wine` creates. */
 const PREFIX = join(process.env['XDG_CACHE_HOME'] || join(homedir(), '.cache'), 'millrace-tests', 'wine')
 const DRIVE = join(PREFIX, 'drive_c')
-/** A generous timeout that only detects hangs. The steps' child processes exit with their parent. */
+/**
+ * A generous timeout that only detects hangs. On timeout it is enough to kill the main process, because the child
+ * processes of the steps exit with it.
+ */
 const TIMEOUT_MS = 800_000
 
 export const HAS_WINE = existsSync(join(DRIVE, 'node.exe'))
@@ -24,7 +27,7 @@ export interface WindowsRun {
   readonly port: number
 }
 
-/** Resolves with whether all steps have passed, and what they have printed. */
+/** Runs the steps under Wine. Resolves with their output, and with whether they all passed. */
 export async function runOnWindows({ tarball, steps, port }: WindowsRun): Promise<{ passed: boolean; output: string }> {
   const project = mkdtempSync(join(DRIVE, 'my project '))
   try {

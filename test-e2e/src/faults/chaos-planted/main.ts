@@ -31,14 +31,14 @@ interface Provoked {
 
 const BUGS: readonly Provoked[] = [
   {
-    // A power cut on all nodes loses the last seconds of records. Nodes that detect the loss refuse to lead, so the
-    // records become unreadable.
+    // With this bug, a power cut on all nodes loses the last few seconds of records. Nodes that detect the loss refuse
+    // to lead, so clients cannot read the records.
     bug: 'records are acknowledged before they are synced',
     mixes: () => again((fault) => [fault('power-cut', NODES, { fromMs: 3 * S, forMs: 1 * S })]),
   },
   {
-    // Large appends bypass the journal, so they exist only in segments. They do so only after a first restart has
-    // removed the log's creation from the journal.
+    // Large appends bypass the journal, so with this bug a power cut loses them. A log cannot bypass the journal while
+    // its creation is still recorded there, so the bug shows only after the first restart.
     bug: 'a large append is not synced',
     mixes: () => again((fault) => [fault('power-cut', NODES, { fromMs: 8 * S, forMs: 1 * S })]),
   },
@@ -56,9 +56,10 @@ const BUGS: readonly Provoked[] = [
       }),
   },
   {
-    // This bug needs two failovers. The first leader acknowledges records, and dies before its followers learn the high
-    // watermark. A follower then truncates those records, and becomes leader when the second leader dies before it has
-    // resent them. Delayed packets make this timing likely.
+    // This bug needs two failovers. The first leader acknowledges records, and dies before its followers learn the new
+    // high watermark. One follower takes over, and the other wrongly truncates those records. The second leader then
+    // dies before resending the records, so the truncated follower becomes the leader. Delayed packets make this timing
+    // likely.
     bug: 'a follower cuts its log at the watermark',
     mixes: () =>
       again((fault, round) => {
@@ -115,7 +116,10 @@ async function main(): Promise<number> {
   return good ? 0 : 1
 }
 
-/** Runs the cluster under the faults of a bug until clients see a violation. Returns the violated invariants. */
+/**
+ * Plants a bug, and runs the cluster under the faults that provoke it until clients see a violation. Returns the
+ * violated invariants.
+ */
 async function run({ bug, mixes }: Provoked): Promise<{ readonly found: readonly string[]; readonly faults: number }> {
   const [mutant] = createMutants([...PLANTED_BUGS, ...HOST_BUGS].filter(({ name }) => name === bug))
   if (mutant === undefined) throw new Error(`there is no planted bug "${bug}"`)

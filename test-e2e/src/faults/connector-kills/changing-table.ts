@@ -7,7 +7,10 @@ import type { Change, CommittedChange } from './judge.ts'
 const BUSY_ROWS = 100
 /** Additional rows that never change. They make the snapshot longer. */
 const STILL_ROWS = 600
-/** A transaction makes at most `pauseMs / CHANGE_MS` changes, so that the change rate does not depend on the pause. */
+/**
+ * Limits the rate of row changes. A transaction makes at most `pauseMs / CHANGE_MS` changes, so that the overall change
+ * rate does not depend on the pause between transactions.
+ */
 const CHANGE_MS = 5
 /** How long changes run at full rate. They then slow down, so that connectors on a busy machine can catch up. */
 const FULL_RATE_MS = 10_000

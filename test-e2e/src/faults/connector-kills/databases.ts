@@ -39,7 +39,10 @@ export function isInSnapshot(database: Database, table: string): Promise<boolean
   )
 }
 
-/** Returns the recognizable part of a table's snapshot query. The caller appends a condition that slows it down. */
+/**
+ * Returns the fragment by which a table's snapshot query can be recognized. The caller appends a condition that slows
+ * the query down.
+ */
 function snapshotQuery(table: string): string {
   return `${table} WHERE 1 = 1 AND`
 }

@@ -11,7 +11,7 @@ export interface CommittedChange extends Change {
 }
 
 export interface SeenChange extends Change {
-  /** Whether the row came from a snapshot, in which case it also covers the row's earlier changes. */
+  /** Whether this record came from a snapshot. A snapshot record stands in for all earlier changes to its row. */
   readonly isSnapshot: boolean
 }
 
@@ -32,8 +32,8 @@ function lastVersions(changes: readonly Change[]): Map<number, number> {
 }
 
 /**
- * Compares `committed` (in commit order) with `seen` (in read order). A restart may replay a change, but must then
- * replay all later ones too.
+ * Compares the changes that the database committed (in commit order) with the changes that were read (in read order).
+ * After a restart, a connector may repeat a change, but must then repeat all later changes too.
  */
 export function judge(committed: readonly CommittedChange[], seen: readonly SeenChange[]): Verdict {
   const last = lastVersions(committed)
@@ -82,7 +82,8 @@ function judgeRow({ id, last, atStart, isDeletedLater }: CommittedRow, seen: rea
   })
   const missing = numbers((atStart?.version ?? 0) + 1, last).filter((version) => !versions.has(version))
   return {
-    // A row that is deleted later may be missing, because an interrupted snapshot can restart after the deletion.
+    // The snapshot is allowed to lack a row that is deleted later, because an interrupted snapshot may have restarted
+    // after the deletion.
     lost: [...(isDeletedLater || isRight(atStart, seen) ? [] : [atStart?.version ?? 0]), ...missing].map(name),
     outOfOrder: outOfOrder.map(({ version }) => name(version)),
     invented: [...versions].filter((version) => version > last).map(name),
@@ -91,8 +92,8 @@ function judgeRow({ id, last, atStart, isDeletedLater }: CommittedRow, seen: rea
 }
 
 /**
- * Whether the snapshot shows a row as it was when streaming began, or newer. If the row had been deleted by then, no
- * older version may appear.
+ * Whether the snapshot is correct for one row. It must contain the version that the row had when streaming began, or a
+ * newer version. If the row had been deleted by then, the snapshot must not contain a version from before the deletion.
  */
 function isRight(atStart: CommittedChange | null, seen: readonly SeenChange[]): boolean {
   if (atStart === null) return true

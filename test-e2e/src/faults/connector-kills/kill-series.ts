@@ -36,7 +36,8 @@ export class KillSeries {
   }
 
   /**
-   * Kills a process at a random moment, and returns the results of the pipelines for which this was the second kill.
+   * Kills a process at a random moment. The older set of pipelines has then been through both of its kills, so this
+   * method checks that set and returns the results.
    */
   async kill(part: Part): Promise<Kill> {
     const { fixture } = this
@@ -73,8 +74,8 @@ export class KillSeries {
   }
 
   /**
-   * Waits until both a snapshot and a multipart upload are in progress, and returns the active phases. Uploads run
-   * about half of the time.
+   * Waits for a good moment to kill: during a snapshot and, if possible, also during a multipart upload. An upload is
+   * in progress about half of the time. Returns the phases that are active.
    */
   private async untilMoment(newer: Pipelines): Promise<readonly Phase[]> {
     const { bucket } = this.fixture

@@ -54,8 +54,8 @@ interface Pipeline {
 }
 
 /**
- * Connectors that copy one new table per database into topics, files and other tables. They use both log-based CDC,
- * which starts with a snapshot, and polling queries.
+ * A set of connectors that copy one new table per database into topics, files and other tables. The set has both
+ * log-based CDC sources, which start with a snapshot, and sources that poll with queries.
  */
 export class Pipelines {
   private readonly fixture: Fixture
@@ -64,7 +64,7 @@ export class Pipelines {
   private readonly number = ++count
   private readonly connectors: string[] = []
   private readonly tables: readonly ChangingTable[]
-  /** The controller that stops the table changes, or null if they are not running. */
+  /** Aborting this controller stops the writes to the tables. Null while the tables are not being written. */
   private ending: AbortController | null = null
   private changing: readonly Promise<void>[] = []
   private all: readonly Pipeline[] = []

@@ -50,7 +50,7 @@ export class Fixture {
     return this.worker.configure({ bootstrap: this.cluster.bootstrap, isExact, sessionMs: SESSION_MS })
   }
 
-  /** Sends a request to the worker, and retries while it or the cluster is not ready. */
+  /** Sends a request to the worker, retrying until both the worker and the cluster are ready. */
   ask(method: string, path: string, body?: object): Promise<unknown> {
     return this.worker.ask(method, path, body)
   }

@@ -53,8 +53,8 @@ const cli = program(USAGE, {
 })
 
 function startTestCluster(options: TestClusterOptions): Promise<Cluster> {
-  // Lengthen the SASL sessions. The MSK imitation rate-limits new connections, so with its usual 3 s sessions the
-  // applications would mostly be reconnecting.
+  // Lengthen the SASL sessions from the 3 s that the MSK imitation normally uses. The imitation rate-limits new
+  // connections, so with short sessions the applications would spend most of their time reconnecting.
   const properties = { ...PROGRAM_PROPERTIES, 'connections.max.reauth.ms': '10000' }
   return createTestCluster({ ...options, nodes: cli.whole('nodes', 1), properties })
 }

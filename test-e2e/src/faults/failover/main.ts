@@ -26,9 +26,9 @@ type ClientName = 'kafkajs' | 'librdkafka'
 const CLIENTS: readonly ClientName[] = ['kafkajs', 'librdkafka']
 
 /**
- * The wait between restarting a node and the next kill, so that the measurement excludes librdkafka's reconnect
- * backoff. That backoff is up to ten seconds (`reconnect.backoff.max.ms`), and the restarted node is often the next
- * leader.
+ * The wait between restarting a node and the next kill. The restarted node often becomes the next leader, and
+ * librdkafka can take ten seconds to reconnect to it (`reconnect.backoff.max.ms`). The wait keeps that backoff out of
+ * the measured failover time.
  */
 const REST_MS: Readonly<Record<ClientName, number>> = { kafkajs: 0, librdkafka: 10_000 }
 const NO_KCAT = 'librdkafka is tested with kcat, which is not installed (apt install kcat, brew install kcat)'
@@ -124,7 +124,8 @@ async function tryClient(cluster: ProcessCluster, name: ClientName, count: numbe
   const { values: read, reader } = await readBack(cluster.bootstrap, name, 0)
   const { lost, repeated, outOfOrder } = compare(writer.acknowledged, read, writer.prefix)
   const pauses = kills.map(({ pauseMs }) => pauseMs)
-  // The kafkajs writer retries failed records. The kcat writer cannot, because kcat does not say which record failed.
+  // Only kcat's failures count as abandoned records. The kafkajs writer retries failed records, but the kcat writer
+  // cannot, because kcat does not say which record failed.
   const givenUp = name === 'kafkajs' ? 0 : writer.failures
   return {
     client: name,
@@ -164,7 +165,10 @@ function report(run: Run): void {
   )
 }
 
-/** Hides Node's warnings about negative timeouts, which kafkajs causes whenever no broker throttles it. */
+/**
+ * Hides Node's warnings about negative timeouts. kafkajs sets such a timeout whenever it is not being throttled by a
+ * broker.
+ */
 function silenceTimersOfKafkajs(): void {
   process.removeAllListeners('warning')
   process.on('warning', (warning) => {

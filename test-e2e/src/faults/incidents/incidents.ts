@@ -10,7 +10,10 @@ export interface Incident {
   set(stage: Stage, state: 'on' | 'off'): unknown
 }
 
-/** Lists the incidents. The outage comes last, because its retry backoff lasts for minutes afterwards. */
+/**
+ * Lists the incidents. The outage comes last, because the retry backoff that it triggers lasts for minutes and would
+ * overlap with later incidents.
+ */
 export function listIncidents(broker: number, application: Application): readonly Incident[] {
   const { producer, topic, group } = application
   const ofBroker = (name: string, fault: NodeFault, expected: string): Incident => ({

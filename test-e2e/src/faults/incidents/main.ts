@@ -1,5 +1,6 @@
-// Stages six incidents on three nodes, and checks that `millrace doctor` names each cause. `--drill` hides one for you
-// to find. Takes five minutes. Needs a free core, or doctor also reports that the nodes wait for a CPU.
+// Stages six incidents on three nodes, and checks that `millrace doctor` names the cause of each. With `--drill`,
+// stages one undisclosed incident for you to diagnose. Takes five minutes. Needs a free core, or `doctor` will also
+// report that the nodes are waiting for a CPU.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Draw } from '@millrace/base'
 import { SeededRandom } from '@millrace/runtime'

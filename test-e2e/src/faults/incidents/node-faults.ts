@@ -1,5 +1,6 @@
-// Injects faults into a node, which preloads this file with `--import`. On SIGUSR2, it reads the fault's name from
-// `server.properties.fault`. The faults act below the node's own code, and need neither root nor CPU time.
+// Injects faults into a node that preloads this file with `--import`. On SIGUSR2, the fault named in the file
+// `server.properties.fault` is activated. The faults are injected beneath the node's own code, and need neither root
+// nor CPU time.
 import { subscribe } from 'node:diagnostics_channel'
 import fs from 'node:fs'
 import type { Duplex } from 'node:stream'
@@ -27,8 +28,8 @@ function blockEachTurn(): void {
 }
 
 delayCalls(fs, ['writev', 'fdatasync'], 'disk')
-// Delay writes on the streams that this node opens. Followers open the replication streams, so this delays the node's
-// acknowledgements.
+// Delay writes on the HTTP/2 streams that this node opens. Replication streams are opened by the follower, so this
+// delays the acknowledgements that the node sends as a follower.
 subscribe('http2.client.stream.created', (message) =>
   delayCalls((message as { readonly stream: Duplex }).stream, ['_write', '_writev'], 'network'),
 )

@@ -74,7 +74,10 @@ export class Stage {
     await this.cluster.stop()
   }
 
-  /** Creates a client that logs nothing, so that it does not give away a drill's hidden incident. */
+  /**
+   * Creates a client that logs nothing, because its log messages could reveal the incident that a `--drill` user is
+   * meant to diagnose.
+   */
   private connect(clientId: string): Client {
     const client = createClient({ bootstrap: this.cluster.bootstrap, clientId, logger: SILENT })
     this.clients.push(client)

@@ -88,7 +88,7 @@ function firsts(handlings: readonly Handling[], keyOf: (handling: Handling) => s
   return found
 }
 
-/** Offsets that had not been handled when a commit beyond them was seen. */
+/** Finds the offsets that the group committed past before their orders had been handled. */
 function committedEarly(byPosition: ReadonlyMap<string, First>, commits: History['commits']): string[] {
   const early: string[] = []
   for (const [partition, seen] of commits) {

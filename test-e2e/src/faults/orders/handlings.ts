@@ -1,9 +1,7 @@
 // Logs each handled order to a file before the client can commit it, so that the log is complete even after a kill.
 import { existsSync, openSync, readFileSync, writeSync } from 'node:fs'
 
-/**
- * An order of the test. The orders of a customer have the numbers 0, 1, 2, …; the customer is the key of the record.
- */
+/** A test order. Each customer's orders are numbered from 0, and the customer is the record key. */
 export interface Order {
   readonly customer: string
   readonly number: number
@@ -15,7 +13,10 @@ export interface Handling extends Order {
   readonly offset: number
   readonly startedMs: number
   readonly endedMs: number
-  /** Identifies the assignment: the worker process, and how many assignments it had received. */
+  /**
+   * Identifies the partition assignment under which the order was handled. Consists of the worker process and the
+   * number of assignments that the process had received so far.
+   */
   readonly assignment: string
 }
 

@@ -23,8 +23,8 @@ export interface OrderCallbacks {
 }
 
 /**
- * Reads orders until the process ends. Rejects when the client gives up. Loads only its own client, so that a worker
- * starts quickly.
+ * Reads orders until the process ends, and rejects if the client gives up. Each implementation imports its client
+ * library lazily, so that a worker loads only one library and starts quickly.
  */
 type Consume = (options: WorkerOptions, ends: OrderCallbacks) => Promise<void>
 

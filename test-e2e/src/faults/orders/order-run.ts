@@ -71,7 +71,10 @@ export class OrderRun {
     })
   }
 
-  /** Starts the workers, then the writer once they have all joined. Resolves when the first orders are committed. */
+  /**
+   * Starts the workers, waits until they have all joined the group, and then starts the writer. Resolves when the first
+   * orders are committed.
+   */
   async begin(): Promise<void> {
     const configs = { 'min.insync.replicas': '2' }
     await this.client.admin.createTopic({ name: TOPIC, partitions: PARTITIONS, replicationFactor: 3, configs })

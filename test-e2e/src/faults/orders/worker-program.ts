@@ -13,8 +13,9 @@ const options = JSON.parse(process.argv[2] ?? '{}') as WorkerOptions
 const handlings = new HandlingsWriter(options.file)
 let assignments = 0
 
-// The worker sends SIGSTOP to itself on request. An external signal could arrive between the client's last check and
-// the start of the handler, which would look like a delivery after the pause.
+// On request, the worker pauses itself with SIGSTOP. A signal from outside could arrive after the client has checked
+// that it owns the partition but before the handler starts. The client would then appear to have delivered an order
+// after the pause.
 process.on('message', () => process.send?.({ pauses: true }, () => process.kill(process.pid, 'SIGSTOP')))
 
 await CONSUME[options.client](options, {

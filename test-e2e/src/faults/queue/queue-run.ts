@@ -80,7 +80,10 @@ export class QueueRun {
     })
   }
 
-  /** Starts the workers, then the writer once they have all joined. Resolves when the first job is done. */
+  /**
+   * Starts the workers, waits until they have all joined the group, and then starts the writer. Resolves when the first
+   * job is done.
+   */
   async begin(): Promise<void> {
     const { admin } = this.client
     const { partitions, workers } = this.sizes

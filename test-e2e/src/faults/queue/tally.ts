@@ -4,7 +4,8 @@ import type { Entry } from './journal.ts'
 export interface Verdict {
   readonly done: number
   /**
-   * The number of confirmed acknowledgements. For the other jobs, the response was lost or the worker was killed first.
+   * The number of jobs whose acknowledgement the broker confirmed. A finished job stays unconfirmed if the response was
+   * lost or the worker was killed first.
    */
   readonly confirmed: number
   /** The number of repeated jobs. A job may be repeated until its acknowledgement is confirmed. */
@@ -32,7 +33,7 @@ export class Tally {
     this.completions++
   }
 
-  /** Checks the journals against `written`, the numbers of the jobs that the brokers acknowledged to the producer. */
+  /** Checks the workers' journals. `written` lists, by job number, the jobs that were successfully produced. */
   verdict(written: readonly number[]): Verdict {
     const tails = [...this.byPosition.values()].map(fromConfirmation).filter(({ length }) => length > 0)
     return {

@@ -20,8 +20,8 @@ const SLOW_EVERY = 5_000
 const { bootstrap, group, topic, file, workers, lockMs } = JSON.parse(process.argv[2] ?? '{}') as WorkerOptions
 const note = openJournal(file)
 
-// The process sends SIGSTOP to itself, because an external signal could arrive between the client's lock check and the
-// start of the handler.
+// On request, the process pauses itself with SIGSTOP. A signal from outside could arrive after the client has checked a
+// job's lock but before the handler starts, so the handler would start with an expired lock.
 process.on('message', () => process.send?.({ pauses: true }, () => process.kill(process.pid, 'SIGSTOP')))
 
 async function work(worker: number): Promise<void> {

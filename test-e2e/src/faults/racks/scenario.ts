@@ -12,8 +12,8 @@ const CONCURRENT_TOPICS = 10
 const PROGRESS_MS = 10_000
 const CALL = { timeoutMs: 120_000 }
 /**
- * The fraction of its fair share that the new broker must reach. The balancer tolerates a 2% difference between
- * brokers, and up to twice that for leaders.
+ * The new broker must receive at least this fraction of an even share of replicas and leaders. The fraction is below 1
+ * because the balancer tolerates a 2% difference between brokers, and up to twice that for leaders.
  */
 const FAIR = 0.94
 
@@ -42,7 +42,7 @@ export interface ScenarioOptions {
   say(text: string): void
 }
 
-/** One event, from its cause until the cluster has dealt with it. */
+/** The measurements for one event, such as a rack failure, from its start until the cluster has settled. */
 export interface Event {
   readonly name: string
   readonly tookMs: number
@@ -226,7 +226,10 @@ export class RackScenario {
     })
   }
 
-  /** Polls until `missing` returns null, printing its other results as progress. */
+  /**
+   * Polls until `missing` returns null. Until then, `missing` describes what is still outstanding, and that text is
+   * printed as progress.
+   */
   private async until(pauseMs: number, missing: () => Promise<string | null>): Promise<void> {
     const { timeoutMs } = this.options
     const startMs = performance.now()

@@ -12,10 +12,14 @@ import type { Workers } from './workers.ts'
 
 const POLL_INTERVAL_MS = 500
 /**
- * The maximum number of polls between comparisons. Comparisons are expensive, so they back off while nothing changes.
+ * The maximum number of polls between two comparisons of source and target. Comparing is expensive, so the interval
+ * grows up to this limit while nothing changes.
  */
 const MAX_POLLS_BETWEEN = 16
-/** A difference is reported after this many timeouts even if records keep arriving, since they might never stop. */
+/**
+ * The longest wait for a difference to go away, as a multiple of `stableMs`. New records normally extend the wait, so
+ * without this limit an endless stream of records would keep the difference from being reported.
+ */
 const MAX_STABLE_PERIODS = 6
 const SNAPSHOT_LOOKS = 400
 
@@ -100,8 +104,8 @@ export class ApplicationRun {
   }
 
   /**
-   * Runs a database outage between two statements, so that the application knows what was committed. Its open
-   * transactions are lost.
+   * Runs a database outage while no statement is in flight, so that the application knows exactly what was committed.
+   * The application's open transactions are lost.
    */
   outage(during: () => Promise<void>): Promise<void> {
     return this.inTurn(async () => {
@@ -125,7 +129,7 @@ export class ApplicationRun {
 
   /**
    * Waits until the topics and the target match the source. Returns any differences that stay unchanged for `stableMs`.
-   * This time is measured by counting polls, so a busy machine gets longer.
+   * That period is counted in polls rather than wall time, so it stretches on a busy machine.
    */
   async judge(stableMs: number): Promise<readonly string[]> {
     const { replay, sessions } = this
@@ -175,8 +179,8 @@ export class ApplicationRun {
   }
 
   /**
-   * Starts the connectors. The snapshot may begin during a commit, and an online schema change may swap tables as soon
-   * as the first rows arrive.
+   * Starts the connectors, and sometimes provokes races with their snapshot. A commit may be delayed so that the
+   * snapshot begins in the middle of it. An online schema change may swap tables as soon as the first rows arrive.
    */
   private async start(): Promise<void> {
     const { application, draw, options, replay } = this

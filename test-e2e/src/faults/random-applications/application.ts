@@ -11,8 +11,8 @@ const IDS = 900
 const WITHOUT_TARGET = ['t0', 't1']
 const MIGRATED = [...WITHOUT_TARGET, 't2', 't3']
 /**
- * The table with large values and transactions. A snapshot reads it first, which leaves time to migrate the other
- * tables.
+ * The table that receives large values and large transactions. A snapshot reads this table first and takes a while, so
+ * the application has time to migrate the other tables during the snapshot.
  */
 export const ARCHIVE = 'archive'
 /** Two tables without a primary key. `NOTES` is append-only. */
@@ -26,8 +26,8 @@ export const WITH_TARGET = CAPTURED.filter((name) => ![...WITHOUT_TARGET, NOTES,
 /** What an application knows of its connectors. */
 export interface ConnectorStatus {
   /**
-   * Whether the snapshot has finished. Tables with foreign keys are written only afterwards, because snapshot order
-   * would violate those keys.
+   * Whether the snapshot has finished. The application writes to tables with foreign keys only after the snapshot,
+   * because a snapshot could deliver a child row to the target before its parent.
    */
   readonly isStreaming: boolean
   /** The source's current activity other than streaming, for the statistics. */
@@ -47,8 +47,8 @@ export interface ApplicationOptions {
 }
 
 /**
- * Draws the percentage of steps for each kind of action. Fixed percentages would never produce rare combinations, and
- * one bug would mask the others.
+ * Draws how often this application takes each kind of action, as a percentage of its steps. The mix varies between
+ * applications, because a fixed mix would never produce rare combinations, and one bug would keep masking the others.
  */
 function drawHabits(draw: Draw) {
   return {
@@ -126,7 +126,7 @@ export class Application {
     return migration === null ? this.write(actor, table) : this.migrate(actor, migration)
   }
 
-  /** Starts online schema changes if this application uses them, and returns whether it does. */
+  /** Starts online schema changes. Returns false, and does nothing, if this application does not use them. */
   async beginCopies(): Promise<boolean> {
     if (this.habits.replace === 0) return false
     await this.migrateAll((table) => (table.copy === undefined ? this.replacements.beginCopy(table) : null))
@@ -143,7 +143,7 @@ export class Application {
     await this.sessions.run(this.sessions.actors[0], `INSERT INTO ${NOTES} VALUES (${++this.serial}, 'note')`)
   }
 
-  /** Commits a row that is too large for its topic, between two that fit. */
+  /** Commits three rows, of which the middle row exceeds the topic's size limit. */
   async writeOversized(): Promise<void> {
     const rows = range(++this.serial * 200_000, 3).map(
       (id, at) => `(${id}, 1, repeat('much', ${at === 1 ? 300_000 : 1}))`,
@@ -163,7 +163,8 @@ export class Application {
   private createArchive(): Migration {
     const { dialect } = this.options
     const create = `CREATE TABLE ${ARCHIVE} (id integer PRIMARY KEY, epoch integer NOT NULL, body ${dialect.document.sql})`
-    // Disable compression, or PostgreSQL would shrink the texts until none is stored out of line.
+    // Disable compression. PostgreSQL would compress these repetitive texts so well that none would be stored out of
+    // line (TOAST).
     const storage = dialect.hasTransactionalDdl ? [`ALTER TABLE ${ARCHIVE} ALTER body SET STORAGE EXTERNAL`] : []
     const columns = [{ name: 'body', kind: dialect.document, isNullable: true, since: 0 }]
     const next = { name: ARCHIVE, columns, key: ['id'], epoch: 1, hasTarget: true }
@@ -274,8 +275,8 @@ export class Application {
   }
 
   /**
-   * Commits a transaction with thousands of rows. At most once, it writes huge rows instead, to exceed the 32 MB that
-   * the MySQL source buffers in memory.
+   * Commits a transaction with thousands of rows. At most once per run, the transaction has 90 huge rows instead, to
+   * exceed the 32 MB that the MySQL source connector buffers in memory.
    */
   private async writeMuch(actor: Actor, table: Table): Promise<void> {
     const { journal, scale, connectors } = this.options

@@ -67,8 +67,9 @@ function ofRecord(row: TextRow, own: Row, columns: readonly Column[]): readonly 
   if (String(own['epoch']) !== String(row['epoch']))
     return [`epoch is ${String(own['epoch'])} instead of ${row['epoch']}`]
   return columns.flatMap((column) => {
-    // Skip values that the topic cannot have: ALTER TABLE emits no row changes, and unchanged large values are not
-    // logged.
+    // Skip the column if the topic cannot know its value. That is the case if the column was altered after the row's
+    // last write, because ALTER TABLE emits no row changes. It is also the case for an unchanged large value, which the
+    // database does not log.
     if (column.since > Number(row['epoch']) || own[column.name] === UNAVAILABLE) return []
     const [is, should] = [actual(own, column), expected(row, column)]
     return is === should ? [] : [`${column.name} (${column.kind.sql}) is ${is} instead of ${should}`]
@@ -88,7 +89,10 @@ function expected(row: TextRow, { name, kind }: Column): string | null {
   return value === null ? null : (kind.normal?.(value) ?? value)
 }
 
-/** Compares the rows of the keyless table and their logical messages. Duplicates after a crash are allowed. */
+/**
+ * Compares the topic of the keyless `notes` table with the source, and checks the logical messages that accompany its
+ * rows. Duplicates after a crash are allowed.
+ */
 async function ofNotes(source: Sql, replayed: ReadonlyMap<string, Row>, replay: Replay): Promise<readonly string[]> {
   const entries = (rows: Iterable<Row>): Set<string> => new Set(Array.from(rows, ({ entry }) => String(entry)))
   const committed = entries(await source.query(`SELECT entry FROM ${NOTES}`))

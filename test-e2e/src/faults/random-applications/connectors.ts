@@ -52,7 +52,7 @@ export interface ConnectorsOptions {
   readonly draw: Draw
 }
 
-/** The source and the sink of an application, and random administrative requests to them. */
+/** Manages an application's source and sink connectors, and sends them random administrative requests. */
 export class Connectors implements ConnectorStatus {
   isStreaming = false
   private readonly options: ConnectorsOptions
@@ -100,7 +100,8 @@ export class Connectors implements ConnectorStatus {
       if (this.creation === null) continue
       await this.creation
       this.isStreaming ||= await this.hasCommittedChange()
-      // Restart the source in the middle of a large transaction, where it is most vulnerable.
+      // If a large transaction is being streamed, restart the source connector now, because that is when a restart is
+      // most likely to expose a bug.
       const interrupts = this.isLoaded && this.orderShare > 0
       this.isLoaded = false
       if (interrupts) await this.restart('source')

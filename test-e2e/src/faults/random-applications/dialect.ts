@@ -55,7 +55,7 @@ export interface Column {
   readonly name: string
   readonly kind: ValueKind
   readonly isNullable: boolean
-  /** The table epoch since which the column has had its current definition. */
+  /** The table's `epoch` at the time when this column was added or last altered. */
   readonly since: number
 }
 
@@ -63,7 +63,10 @@ export interface Table {
   readonly name: string
   readonly columns: readonly Column[]
   readonly key: readonly string[]
-  /** A counter that increases with each schema change. Each row stores the epoch of its last write. */
+  /**
+   * The table's schema version, which increases with each schema change. Each row has an `epoch` column with the
+   * version under which it was last written.
+   */
   readonly epoch: number
   /**
    * Whether the sink copies the table to the target. If so, its key never changes and column names are never reused.
@@ -78,8 +81,8 @@ export interface Migration {
   /** The migration's name in the statistics. */
   readonly kind: string
   /**
-   * Statements that prepare the target for the new schema. If they are present, the migration is never rolled back or
-   * abandoned.
+   * Statements that prepare the target database for the new schema. If this field is set, the migration must complete
+   * in the source too, so it is never rolled back or abandoned.
    */
   readonly target?: readonly string[]
   readonly statements: readonly string[]
@@ -96,7 +99,9 @@ export interface Dialect {
   readonly dataDirectory: string
   /** Whether changes cascaded by a foreign key appear in the database's log. */
   readonly logsCascades: boolean
-  /** Whether DDL such as ALTER TABLE is transactional. If not, it commits the open transaction. */
+  /**
+   * Whether DDL such as ALTER TABLE is transactional. If not, a DDL statement implicitly commits the open transaction.
+   */
   readonly hasTransactionalDdl: boolean
   upsert(key: readonly string[], set: string): string
   /** Changes a column's type. In PostgreSQL, this also sets the column to `literal` in all rows. */
@@ -124,7 +129,10 @@ export interface Dialect {
 /** A row of a query, whose values are text. */
 export type TextRow = Readonly<Record<string, string | null>>
 
-/** Two databases for one application: the source that it writes, and the target of the sink. */
+/**
+ * An application's two databases: the source, which the application writes to, and the target, which the sink connector
+ * writes to.
+ */
 export interface World {
   readonly name: string
   readonly dialect: Dialect
@@ -135,7 +143,10 @@ export interface World {
   readonly schema: string
   /** A new session, which waits only briefly for locks. */
   connect(to: Side): Promise<Sql>
-  /** Makes the next commit appear in the log a few seconds before it becomes visible, if the server supports that. */
+  /**
+   * Delays the next commit so that it reaches the replication log a few seconds before queries can see it. Does nothing
+   * if the server does not support that.
+   */
   delayCommit(): Promise<void>
   /** Drops both databases. */
   close(): Promise<void>

@@ -14,7 +14,7 @@ export interface Evidence {
 }
 
 /**
- * Saves everything that could explain a difference to a directory. Anything that cannot be collected is listed in
+ * Saves the evidence needed to diagnose a mismatch into `directory`. Anything that cannot be collected is listed in
  * `missing.txt`.
  */
 export async function keepEvidence(run: ApplicationRun, { directory, faults, logs }: Evidence): Promise<void> {

@@ -1,5 +1,6 @@
-// Random applications write and migrate databases while workers and the server fail: topics and the tables of a JDBC
-// sink must equal the source. Takes ten minutes. Needs the test servers.
+// Runs random applications that write to databases and migrate their schemas, while Connect workers and the database
+// server fail. Afterwards, the topics and the tables of a JDBC sink must match the source database. Takes ten minutes.
+// Needs the test servers.
 import { existsSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { DATABASES } from '../../harness/databases/connection.ts'

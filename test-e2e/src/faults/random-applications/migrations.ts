@@ -1,8 +1,8 @@
 import { type Column, type Dialect, type Draw, type Migration, pick, type Table } from './dialect.ts'
 
 /**
- * The number of column names for tables that the sink does not copy. It is small, so that names are reused with other
- * types.
+ * The size of the pool of column names for tables that the sink does not copy. The pool is small, so that a name is
+ * often reused with a different type.
  */
 const COLUMN_NAMES = 12
 const FIRST_COLUMNS = 5
@@ -11,8 +11,8 @@ const MAX_COLUMNS = 9
 type Change = (table: Table, epoch: number) => Migration | null
 
 /**
- * Draws new tables and column changes. Target tables are only ever extended, and always before their source tables, so
- * they accept both old and new records however far the sink lags.
+ * Draws new tables and column changes. A target table is only ever extended, and is always changed before its source
+ * table. The target therefore accepts both old and new records, however far the sink lags.
  *
  * ALTER TABLE emits no change records, so a migration that changes values also runs an UPDATE on the rows.
  */
@@ -27,7 +27,7 @@ export class Migrations {
     this.draw = draw
   }
 
-  /** Draws a new table. If it has a target table, that must already exist with its primary key. */
+  /** Draws a new table. If the sink copies this table, the target table must already exist and have its primary key. */
   create({ name, hasTarget }: Pick<Table, 'name' | 'hasTarget'>): Migration {
     const { dialect, draw } = this
     const epoch = ++this.epochs
@@ -49,14 +49,20 @@ export class Migrations {
     return pick(this.draw, [...common, ...others]).call(this, table, ++this.epochs)
   }
 
-  /** Changes the primary key. Empties the table first, because the topic would keep the records with the old keys. */
+  /**
+   * Changes the primary key. The table is emptied first, because the topic would otherwise keep the existing rows under
+   * their old keys.
+   */
   changeKey(table: Table): Migration {
     const key = this.key(table.columns)
     const statements = this.dialect.emptyWithNewKey(table.name, key)
     return { kind: 'change the primary key', statements, next: { ...table, key, epoch: ++this.epochs } }
   }
 
-  /** A column that the table does not have yet, and the statement that adds it to `name`. */
+  /**
+   * Draws a column that `table` does not have yet. Returns the column and the statement that adds it to the table
+   * called `name`, or null if the column cannot be added.
+   */
   newColumn(table: Table, name: string): { readonly column: Column; readonly sql: string } | null {
     const { dialect, draw } = this
     const drawn = this.column(table, ++this.epochs)

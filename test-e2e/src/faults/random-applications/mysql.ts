@@ -142,7 +142,7 @@ export async function openMysql(flavour: Flavour, server: TestServer, name: stri
     name,
     dialect: {
       ...DIALECT,
-      // Skip `text` on MySQL, where its default values need parentheses.
+      // Skip the `text` type on MySQL, because MySQL accepts a default for a `text` column only in parentheses.
       kinds: KINDS.filter(({ sql }) => flavour === 'mariadb' || sql !== 'text'),
       logsCascades: flavour === 'mysql' && version.localeCompare('9.6', 'en', { numeric: true }) >= 0,
     },

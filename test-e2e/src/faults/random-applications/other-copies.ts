@@ -18,7 +18,10 @@ interface Hit {
   readonly _source: { readonly body?: string | null }
 }
 
-/** Two more pipelines: a JDBC source and sink copy a ledger within the target, and OpenSearch indexes the archive. */
+/**
+ * Two additional pipelines. In the first, a JDBC source and sink copy the table `ledger` to another table in the target
+ * database. In the second, a sink indexes the table `archive` in OpenSearch.
+ */
 export class OtherCopies {
   private readonly options: OtherCopiesOptions
 
@@ -66,7 +69,8 @@ export class OtherCopies {
       if (bodies.get(String(id)) !== body) found.push(`${id}: body is ${bodies.get(String(id))} instead of ${body}`)
       bodies.delete(String(id))
     }
-    // Tolerate surplus documents after a repeated snapshot, because its truncate event does not clear the index.
+    // Report surplus documents only if the topic has no truncate event. A repeated snapshot emits such an event, but
+    // the event does not clear the index, so old documents may remain.
     if (replay.lines.get(topicOf(world, ARCHIVE))?.some((line) => line.includes('"op":"t"')) !== true)
       for (const id of bodies.keys()) found.push(`${id}: surplus`)
     return found.map((problem) => `index ${ARCHIVE} ${problem}`)

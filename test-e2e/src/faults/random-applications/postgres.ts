@@ -12,7 +12,7 @@ function kind(sql: string, literal: ValueKind['literal'], more: Partial<ValueKin
 const day = (draw: Draw): string =>
   `${pick(draw, [1, 1600, 1969, 1970, 2024, 9999]).toString().padStart(4, '0')}-${pick(draw, ['01-01', '02-28', '12-31'])}`
 const time = (draw: Draw): string => pick(draw, ['00:00:00', '23:59:59.999999', '12:30:00.5'])
-/** Returns a value large enough that the WAL omits it when it is unchanged. */
+/** Returns a value so large that PostgreSQL leaves it out of the WAL when an update does not change it. */
 const large = (draw: Draw): string => `'${Array.from({ length: 900 }, () => draw(2 ** 32).toString(36)).join('')}'`
 const asJson = (column: string): string => `array_to_json(${column})::text`
 
@@ -73,8 +73,8 @@ const DIALECT: Dialect = {
     `ALTER TABLE ${table} ALTER COLUMN ${name} DROP DEFAULT, ALTER COLUMN ${name} TYPE ${sql} USING ${literal}::${sql}`,
   changeNull: ({ name: table }, { name, isNullable }) =>
     `ALTER TABLE ${table} ALTER COLUMN ${name} ${isNullable ? 'DROP' : 'SET'} NOT NULL`,
-  // Switch to the default replica identity first. With FULL, the log does not show which of a transaction's changes
-  // came before the key change.
+  // Switch to the default replica identity first. With REPLICA IDENTITY FULL, the connector cannot tell from the WAL
+  // which of a transaction's row changes still used the old primary key.
   emptyWithNewKey: (table, key) => [
     `ALTER TABLE ${table} REPLICA IDENTITY DEFAULT`,
     `DELETE FROM ${table}`,

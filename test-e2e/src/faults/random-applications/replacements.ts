@@ -2,8 +2,8 @@ import { type Dialect, type Draw, type Migration, pick, type Table } from './dia
 import { expansion, type Migrations } from './migrations.ts'
 
 /**
- * Draws migrations that swap a table for another table. The table's contents then change, although the database logs no
- * row changes under its name.
+ * Draws migrations that replace a table by giving its name to another table. The contents under that name then change,
+ * although the database logs no row changes for the name.
  */
 export class Replacements {
   private readonly dialect: Dialect
@@ -21,8 +21,9 @@ export class Replacements {
   }
 
   /**
-   * Starts an online schema change by creating an altered, partly filled shadow table. In the pt-online-schema-change
-   * variant, triggers keep it up to date. In the other variant it diverges from the original.
+   * Starts an online schema change by creating an altered, partly filled shadow table. Half of the time, triggers keep
+   * the shadow table up to date, as with pt-online-schema-change. Without triggers, the shadow table diverges from the
+   * original.
    */
   beginCopy(table: Table): Migration {
     const { dialect, draw } = this

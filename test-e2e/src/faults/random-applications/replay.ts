@@ -23,15 +23,15 @@ function parsed(json: string): unknown {
   return JSON.parse(json, revive as Parameters<typeof JSON.parse>[1])
 }
 
-/** The rows of the tables, by key, that result from applying the records of their topics in order. */
+/** Rebuilds the rows of each table by applying the records of its topic in order. */
 export class Replay {
   records = 0
   /** Whether the last record was a non-final row of the initial snapshot. */
   isInSnapshot = false
   hasChanges = false
   /**
-   * `messages` holds the transactional logical messages received. `announced` holds those that must arrive, according
-   * to the streamed rows.
+   * `messages` holds the transactional logical messages that have arrived. `announced` holds the messages that are
+   * expected, because a streamed row says that its transaction emitted one.
    */
   readonly messages = new Set<string>()
   readonly announced = new Set<string>()
@@ -39,7 +39,8 @@ export class Replay {
   readonly lines = new Map<string, string[]>()
   private readonly rows = new Map<string, Map<string, Row>>()
   /**
-   * For each topic, the rows of the table that its last record changed. A tombstone that follows applies to that table.
+   * For each topic, the rows of the table that was changed most recently. Several tables can share a topic, and a
+   * tombstone does not name its table, so a tombstone is applied to these rows.
    */
   private readonly lastRows = new Map<string, Map<string, Row>>()
   private readonly consumer: Consumer<string, string>

@@ -65,7 +65,7 @@ export interface Outcome {
   readonly seed: number
   readonly records: number
   readonly faults: readonly string[]
-  /** The directory with the evidence for the faults, or null if there are none. */
+  /** The directory with diagnostic files for the problems found, or null if there were no problems. */
   readonly evidence: string | null
 }
 
@@ -73,7 +73,8 @@ const MAX_CALM_MS = 10_000
 const STALL_MS = 4_000
 
 /**
- * Runs several applications whose connectors share the same workers. An application drops out once it has a difference.
+ * Runs several applications whose connectors share the same workers. An application is removed from the round once its
+ * copies differ from its source.
  */
 export class Round {
   readonly isExact: boolean
@@ -173,7 +174,8 @@ export class Round {
   }
 
   /**
-   * Signals a worker, usually while the sinks are stalled mid-write. Otherwise the signal would mostly find them idle.
+   * Sends a signal to a worker. Two times out of three, first stalls the sinks so that the signal arrives in the middle
+   * of a write. Without the stall, the sinks would usually be idle.
    */
   private async amidWrites(signal: () => Promise<void>): Promise<void> {
     if (this.draw(3) === 0) return signal()

@@ -8,7 +8,9 @@ export interface Actor {
   readonly name: string
   sql: Sql | null
   isOpen: boolean
-  /** The tables as they were at the beginning of the transaction, and at its savepoints. */
+  /**
+   * The table definitions to restore on a rollback: one set for the start of the transaction, and one per savepoint.
+   */
   readonly saved: Map<string, Table>[]
   /** The tables that the transaction has written, which other sessions avoid. */
   readonly held: Set<string>
@@ -39,7 +41,8 @@ export class Sessions {
 
   hold(actor: Actor, table: Table): void {
     if (!actor.isOpen || actor.held.has(table.name)) return
-    // Update the rollback state, because other sessions may have changed the table since it was saved.
+    // A rollback must return the table to its current definition. Overwrite the saved definitions, because another
+    // session may have altered the table since they were saved.
     for (const saved of actor.saved) saved.set(table.name, table)
     actor.held.add(table.name)
   }
@@ -124,7 +127,8 @@ export class Sessions {
   private insist(actor: Actor, sql: string): Promise<void> {
     const attempt = (): Promise<void> =>
       this.execute(actor, sql).catch(async (error: unknown) => {
-        // Commit all sessions, because the connector that holds the lock may be waiting for one of them.
+        // Commit all open transactions before retrying. The statement may be blocked by a connector that is itself
+        // waiting for one of those transactions.
         await this.commitAll()
         throw error
       })

@@ -1,12 +1,12 @@
-// Tables of nested folders and files, with foreign keys in both source and target. They share a topic, which preserves
-// the order of their changes.
+// Two tables that model nested folders and files, with foreign keys in both source and target. The tables share one
+// topic, so that the order of changes across them is preserved.
 import { type Dialect, type Draw, pick, type Side, type Table, type ValueKind } from './dialect.ts'
 
 export const DIRECTORIES = 'folders'
 export const FILES = 'files'
 /**
- * The number of distinct IDs to draw from. Modulo this number, a parent's ID is always lower than its children's, which
- * rules out cycles.
+ * The number of distinct IDs to draw from. A parent always has a lower `id % IDS` than its children, which rules out
+ * cycles.
  */
 const IDS = 30
 
@@ -17,8 +17,8 @@ export function treeTables({ kinds }: Dialect): readonly Table[] {
 }
 
 /**
- * Returns the DDL for both databases. The source uses cascading foreign keys only if it logs cascaded changes. The
- * target uses them if the source does, and otherwise at random.
+ * Returns the DDL for both databases. The source may use cascading foreign keys only if the database logs cascaded
+ * changes. If the source cascades, so does the target. If not, a random choice decides whether the target cascades.
  */
 export function createTree({ logsCascades }: Dialect, draw: Draw): Record<Side, readonly string[]> {
   const create = (cascades: boolean): readonly string[] =>

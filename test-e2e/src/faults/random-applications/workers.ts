@@ -49,14 +49,18 @@ export class Workers {
   async kill(process: NodeProcess): Promise<void> {
     this.disturbed = process
     await process.kill('SIGKILL')
-    // End a lone worker's sessions right away. With two workers, let them expire as in production.
+    // With a single worker, end its group sessions at once, so that the restart need not wait for a timeout. With two
+    // workers, let the sessions expire as they would in production.
     if (this.processes.length === 1) await endSessions(this.cluster)
     process.start()
     await this.ready(process)
     this.disturbed = null
   }
 
-  /** Pauses a worker until its sessions have expired, plus `longerMs` during which the other worker runs its tasks. */
+  /**
+   * Pauses a worker until its sessions have expired, and then for another `longerMs`, while the other worker runs the
+   * paused worker's tasks.
+   */
   async pause(process: NodeProcess, longerMs: number): Promise<void> {
     this.disturbed = process
     await process.kill('SIGSTOP')
@@ -66,7 +70,10 @@ export class Workers {
     this.disturbed = null
   }
 
-  /** Sends a request to an undisturbed worker, and retries while it or the cluster is not ready. */
+  /**
+   * Sends a request to a worker that is not being killed or paused. Retries until both the worker and the cluster are
+   * ready.
+   */
   ask(method: string, path: string, body?: object): Promise<unknown> {
     const { processes } = this
     const chosen = (): NodeProcess =>

@@ -33,8 +33,8 @@ interface Done {
 }
 
 /**
- * Kills, stops and adds members until the time is over. The group always has at least half of its initial members, and
- * at most two more.
+ * Kills, stops and adds members for the given time. The group size stays between half the initial size and the initial
+ * size plus two.
  */
 async function disturb(scenario: GroupScenario, seconds: number): Promise<Done[]> {
   const chance = seededRandom(Number(values.seed))

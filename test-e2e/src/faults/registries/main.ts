@@ -1,5 +1,5 @@
-// Writers use three schema registries while these and the brokers are killed or paused. Checks that no id is assigned
-// twice and no schema is lost. Takes five minutes. With --kafka it needs KAFKA_LIBS.
+// Runs writers against three schema registries, while the registries and the brokers are killed or paused. Checks that
+// no schema ID is assigned twice and no schema is lost. Takes five minutes. The --kafka option needs KAFKA_LIBS.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { seededRandom } from '../../harness/cluster/chance.ts'
 import { apacheKafka, MILLRACE } from '../../harness/cluster/node-program.ts'

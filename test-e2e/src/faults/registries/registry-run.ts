@@ -20,7 +20,9 @@ export const SETTINGS = [
 export const REGISTRIES = 3
 const WRITERS = 6
 const MAX_STEPS = 16
-/** The subject that all writers share. They often register the same schema in it concurrently. */
+/**
+ * The subject that all writers share. Several writers often register the same schema under this subject concurrently.
+ */
 const SHARED = 'shared-value'
 const SHARED_FOR_MS = 500
 
@@ -122,7 +124,10 @@ export class RegistryRun {
     await waitFor('more schemas', PROGRESS_MS, () => this.acknowledged >= enough || null)
   }
 
-  /** Stops the writers, and compares their models with every registry, including a newly started one. */
+  /**
+   * Stops the writers, and checks that every registry has the contents that the writers expect. One more registry is
+   * started now and checked too.
+   */
   async finish(): Promise<Outcome> {
     this.isEnding = true
     await this.writers

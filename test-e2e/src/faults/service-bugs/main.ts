@@ -1,5 +1,5 @@
-// Checks that `millrace chaos service` finds eight typical bugs in services on four clients, and passes the correct
-// ones. Takes five minutes, and needs Python and Apache Kafka's jars.
+// Checks that `millrace chaos service` finds eight typical bugs in services built on four client libraries, and that it
+// reports nothing for correct services. Takes five minutes, and needs Python and Apache Kafka's jars.
 import { readdirSync } from 'node:fs'
 import { checkService, formatServiceReport } from '@millrace/testing'
 import { exitWith, program } from '../../harness/program.ts'

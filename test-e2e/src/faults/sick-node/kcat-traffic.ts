@@ -41,7 +41,7 @@ export class KcatTraffic {
     )
   }
 
-  /** Whether each partition has delivered all its records up to and including one written after `sinceMs`. */
+  /** Whether every partition has delivered its first record written after `sinceMs`, and all earlier records. */
   hasPassed(sinceMs: number): boolean {
     return this.records.every((records) => {
       const next = records.findIndex(({ writtenMs }) => writtenMs >= sinceMs)
@@ -50,7 +50,8 @@ export class KcatTraffic {
   }
 
   /**
-   * Returns the highest end-to-end latency of the records written after `sinceMs`. Undelivered records count up to now.
+   * Returns the highest end-to-end latency of the records written after `sinceMs`. For a record that has not arrived
+   * yet, the latency is the time elapsed so far.
    */
   longestMs(sinceMs: number): number {
     const nowMs = performance.now()

@@ -1,5 +1,5 @@
-// Keeps one of three real nodes broken, and measures how long kcat's records take meanwhile.
-// Takes four minutes. Needs root on Linux, and kcat.
+// Keeps one of three real nodes faulty, and measures the end-to-end latency of kcat's records during the fault. Takes
+// four minutes. Needs root on Linux, and kcat.
 import { whyNoNamespaces } from '@millrace/chaos'
 import { hasKcat } from '../../harness/cluster/clients/writers.ts'
 import { exitWith, program } from '../../harness/program.ts'

@@ -26,7 +26,10 @@ export interface Observation {
   readonly node: number
   /** The longest time from a producer to the consumer, for clients that ran before the fault. */
   readonly oldClientsMs: number
-  /** The highest latency, including startup, for clients that start during the fault and try the faulty node first. */
+  /**
+   * The highest latency seen by clients that start during the fault and contact the faulty node first. It includes
+   * their startup time.
+   */
   readonly newClientsMs: number
   /** The reasons and warnings of the sick node's /readyz. */
   readonly says: readonly string[]
@@ -65,8 +68,8 @@ export class SickCluster implements AsyncDisposable {
   }
 
   /**
-   * Keeps the fault active for at least `forMs`, until old and new clients have written and read every partition.
-   * Throws on a timeout or a lost record.
+   * Keeps the fault active until both existing and newly started clients have written and read every partition, and for
+   * at least `forMs`. Throws on a timeout or a lost record.
    */
   async suffer(sickness: NodeFault, forMs: number): Promise<Observation> {
     const { fault, isActive } = SICKNESSES[sickness]

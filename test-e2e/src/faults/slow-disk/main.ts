@@ -1,5 +1,5 @@
-// Makes the disk of a leader a hundred times slower for ten seconds. Reports what clients notice.
-// Takes a minute. Needs root on Linux, with the blkio controller of version 1 of control groups.
+// Makes a leader's disk a hundred times slower for ten seconds, and reports the effect on clients. Takes a minute.
+// Needs root on Linux, and the cgroup v1 blkio controller.
 import { median } from '../../harness/cluster/members/pauses.ts'
 import { cleanAtSignal, exitWith, program } from '../../harness/program.ts'
 import { LEADER, type Observation, SlowLeader, whyNoSlowDisk } from './slow-leader.ts'

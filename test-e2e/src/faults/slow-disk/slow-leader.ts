@@ -35,8 +35,8 @@ export interface Observation {
 export const whyNoSlowDisk = (): string | null => whyNoDisk() ?? whyNoThrottle()
 
 /**
- * Three nodes, a producer and one partition. The partition's leader has a separate disk, which also holds its metadata
- * log.
+ * Three nodes, a producer and one partition. The node that leads the partition has a separate disk, which also holds
+ * that node's metadata log.
  */
 export class SlowLeader {
   private readonly cluster: ProcessCluster
@@ -52,7 +52,8 @@ export class SlowLeader {
     this.view = new ClusterView(cluster)
     this.view.silent.add(LEADER)
     this.node = cluster.node(LEADER)
-    // Bootstrap from the healthy nodes, because kafkajs refreshes metadata only from nodes that it is connected to.
+    // Bootstrap from the healthy nodes. kafkajs refreshes metadata only over existing connections, so it must not be
+    // connected to the slow node alone.
     this.writer = new KafkaJsWriter(cluster.bootstrap.slice(1), TOPIC, 500)
   }
 

@@ -5,7 +5,7 @@ import { PREFIX } from './cycles.ts'
 import { type SoakCluster, type SoakNode, STEADY_TOPIC } from './soak-cluster.ts'
 
 const POLL_INTERVAL_MS = 15_000
-/** Metrics to ignore, because they deliberately keep the traffic of recent clients. */
+/** Metrics that do not count as leftovers, because a node deliberately keeps traffic statistics for recent clients. */
 const OF_CLIENTS = /^millrace_traffic_client/
 const LISTENING = '0A'
 

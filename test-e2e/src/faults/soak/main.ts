@@ -25,7 +25,10 @@ const SAMPLE_MS = 15_000
 const EXPIRY_MS = 300_000
 const KIB = 1024
 
-/** The measured quantities. `noise` is how far a baseline can move without a leak; a pooled buffer alone is 1 MiB. */
+/**
+ * The measured quantities. `noise` is how much a quantity can grow without indicating a leak. For example, a single
+ * pooled buffer already takes 1 MiB.
+ */
 const MEASURES = {
   heap: { title: 'heap, KiB', unit: KIB, noise: 1024 * KIB },
   external: { title: 'external memory, KiB', unit: KIB, noise: 3072 * KIB },

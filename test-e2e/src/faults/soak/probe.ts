@@ -1,5 +1,5 @@
-// Preloaded into each soak test node with `node --expose-gc --import`. Shrinks its caches and reports its memory use to
-// the parent.
+// Preloaded into each soak test node with `node --expose-gc --import`. Shrinks the node's caches, and reports the
+// node's memory use to the parent process.
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { getHeapSpaceStatistics, writeHeapSnapshot } from 'node:v8'
 import { overrideLimits } from '../../../../packages/core/base/src/memory/limits.ts'

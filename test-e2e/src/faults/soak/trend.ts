@@ -3,8 +3,8 @@ export type Point = readonly [minute: number, value: number]
 
 export interface Trend {
   /**
-   * The baselines of the first and last quarter of the points. A baseline is the lower quartile, so that single dips
-   * are ignored.
+   * The baseline values in the first and the last quarter of the run. A baseline is the 25th percentile rather than the
+   * minimum, so that single dips are ignored.
    */
   readonly first: number
   readonly last: number

@@ -1,5 +1,5 @@
-// Counts orders in windows and joins them with payments, while workers and brokers are killed. The results must be
-// those of an undisturbed run. Takes some minutes.
+// Counts orders in windows and joins them with payments, while workers and brokers are killed. The results must match
+// the results of a run without faults. Takes some minutes.
 import { createClient } from '@millrace/client'
 import { ProcessCluster } from '../../harness/cluster/process-cluster.ts'
 import { type Outcome, runApplication, SETTINGS } from './application-run.ts'

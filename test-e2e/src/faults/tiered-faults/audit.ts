@@ -10,8 +10,8 @@ import {
 import type { TestBucket } from '../../harness/cluster/test-bucket.ts'
 
 /**
- * Checks that the bucket contains only each partition's newest manifest and its objects, and that the brokers report
- * that manifest.
+ * Checks that the bucket contains nothing but each partition's newest manifest and the objects listed in it. Also
+ * checks that the brokers' reports agree with those manifests.
  */
 export async function auditBucket(
   bucket: TestBucket,

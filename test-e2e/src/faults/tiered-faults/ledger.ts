@@ -8,7 +8,7 @@ const READ_TIMEOUT_MS = 180_000
 
 const valueOf = (number: number): string => ''.padEnd(RECORD_BYTES, `${number} `)
 
-/** Writes numbered records to one partition, and knows what it must contain. */
+/** Writes numbered records to one partition, and tracks what the partition must contain. */
 export class Ledger {
   readonly topicPartition: TopicPartition
   /** The number of the record at each offset. */
@@ -27,8 +27,8 @@ export class Ledger {
   }
 
   /**
-   * Writes until it is stopped and has written `minBytes`. No fault lasts as long as the delivery timeout, so no write
-   * may fail.
+   * Writes until `stop` is aborted and at least `minBytes` have been written. Every fault is shorter than the delivery
+   * timeout, so every write must succeed.
    */
   async write(stop: AbortSignal, minBytes: number): Promise<void> {
     await using producer = this.client.producer()
@@ -56,8 +56,8 @@ export class Ledger {
   }
 
   /**
-   * Compares the whole partition with the acknowledged records. `remote` counts those below the leader's local log
-   * start.
+   * Reads the whole partition and compares it with the acknowledged records. In the result, `remote` is the number of
+   * records that came from the bucket, because they are below the leader's local log start offset.
    */
   async check(): Promise<{ readonly read: number; readonly remote: number }> {
     const { admin } = this.client
@@ -89,7 +89,10 @@ export class Ledger {
     this.problems.push(`${this.topicPartition.topic}-${this.topicPartition.partition}: ${problem}`)
   }
 
-  /** Checks the log start offset, so that a broker cannot hide data loss by raising it. */
+  /**
+   * Checks that the log start offset is explained by retention or requested deletions. Without this check, a broker
+   * could hide data loss by raising the log start offset.
+   */
   private checkStart(start: number): void {
     const { requested, confirmed } = this.deleted
     // Allow for batch and record headers, which count toward the retention size.

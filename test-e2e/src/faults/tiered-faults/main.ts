@@ -1,5 +1,5 @@
-// Kills brokers and the S3 server while tiered topics are written. Checks every acknowledged record, and that the
-// bucket has exactly the objects of its manifests. Takes six minutes, and needs the S3 server.
+// Kills brokers and the S3 server while producers write to tiered topics. Checks that no acknowledged record is lost,
+// and that the bucket has exactly the objects listed in the manifests. Takes six minutes, and needs the S3 server.
 import { planFaults } from '../../harness/cluster/fault-plan.ts'
 import { TieredCluster } from '../../harness/cluster/tiered-cluster.ts'
 import { cleanAtSignal, exitWith, program } from '../../harness/program.ts'

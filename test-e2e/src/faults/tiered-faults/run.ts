@@ -31,8 +31,8 @@ export interface Outcome {
 }
 
 /**
- * Writes records during the faults, then checks the records and the bucket. Faults that target a worker are applied to
- * the S3 server.
+ * Writes records during the faults, then checks the records and the bucket. This run has no workers, so a fault that
+ * targets a worker hits the S3 server instead.
  */
 export async function runFaults(
   site: TieredCluster,
@@ -95,7 +95,10 @@ async function createTopics({ client }: TieredCluster): Promise<readonly Ledger[
   )
 }
 
-/** Waits for a new upload. Without this, faults on a busy machine would hit only nodes that are still starting. */
+/**
+ * Waits until a broker uploads a new object. Without this wait between faults, a busy machine would leave the nodes no
+ * time to finish starting, and no fault would hit a working node.
+ */
 async function nextUpload({ bucket }: TieredCluster): Promise<void> {
   const known = new Set((await bucket.list(TOPICS_PREFIX)).map(({ key }) => key))
   await waitFor('an upload between two faults', 180_000, async () => {

@@ -52,7 +52,7 @@ const CHECKS: readonly Check[] = [
 ]
 
 /**
- * Drives the pages and forms of a console for any Kafka cluster, with a topic of its own. Returns whether everything
+ * Tests the console's pages and forms against any Kafka cluster, using a dedicated topic. Returns whether everything
  * worked.
  */
 export async function useBesideKafka(bootstrap: readonly string[], say: (text: string) => void): Promise<boolean> {

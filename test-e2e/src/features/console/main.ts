@@ -1,6 +1,6 @@
-// Drives the console's pages and forms: in a cluster with 10,000 topics, in a topic with a million records, and beside
-// Apache Kafka. Takes ten minutes for --size, some for --million and one for --kafka. Needs Linux; --kafka needs a
-// cluster of Apache Kafka that runs.
+// Tests the console's pages and forms with 10,000 topics (--size), with a million records in a topic (--million), or
+// against Apache Kafka (--kafka). Takes ten minutes for --size, a few for --million and one for --kafka. Needs Linux,
+// and for --kafka a running Apache Kafka cluster.
 import { exitWith, program } from '../../harness/program.ts'
 import { useBesideKafka } from './kafka.ts'
 import { searchMillion } from './million.ts'

@@ -57,7 +57,10 @@ async function write({ bootstrap }: ProcessCluster, records: number): Promise<vo
     )
 }
 
-/** Looks for the record at an offset by a field of its value, while another client opens other pages. */
+/**
+ * Searches the topic for a field value that identifies the record at `offset`. Meanwhile, measures how long other pages
+ * take to load.
+ */
 async function search(pageClient: PageClient, offset: number): Promise<Found> {
   const found = searchAlone(pageClient, offset)
   const over = new AbortController()

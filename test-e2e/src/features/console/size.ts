@@ -40,8 +40,8 @@ interface PageTimes {
 }
 
 /**
- * Measures the pages of a console inside a node, and what the console costs this node. Returns whether each page was
- * quick enough.
+ * Runs the console inside a node, and measures its page load times and the extra load on that node. Returns whether
+ * every page loaded fast enough.
  */
 export async function measureSize(size: Size, say: (text: string) => void): Promise<boolean> {
   const cluster = await ProcessCluster.prepare(3)

@@ -1,5 +1,5 @@
-// Adds a disk to a broker and retires another one under load, with our CLI and with Kafka's tool, and kills the broker
-// during the moves. Takes about two minutes, and needs Kafka's jars.
+// Adds a disk to a broker and retires the old disk under load, using both our CLI and Kafka's tool. The broker is
+// killed while replicas move between the disks. Takes about two minutes, and needs Kafka's jars.
 import assert from 'node:assert/strict'
 import { hasKafka } from '../../harness/cluster/clients/kafka-tools.ts'
 import { readBack } from '../../harness/cluster/clients/read-back.ts'

@@ -42,7 +42,10 @@ export async function replaceDisk(site: Site, { from, to }: Disks, drain: Drain)
   )
 }
 
-/** Sets node 1's `log.dirs`. A secured node gets the setting from a flag, which overrides its config file. */
+/**
+ * Sets node 1's `log.dirs` with a command line flag. Editing the config file would not work, because a secured node
+ * already gets this setting from a flag.
+ */
 function setLogDirs(site: Site, paths: string): void {
   const node = site.node(1)
   const { overrides } = node

@@ -1,4 +1,4 @@
-// Changing the controllers, their addresses and their directories.
+// Procedures that change the set of controllers, or their addresses or directories.
 import { mkdirSync, renameSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { freePorts } from '../../../../packages/node/testing/src/ports.ts'

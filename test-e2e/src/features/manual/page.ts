@@ -1,4 +1,4 @@
-// Takes commands from the pages of the manual, so that a procedure does what its page says.
+// Extracts commands from the pages of the manual, so that the tests run exactly the documented commands.
 import { readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 

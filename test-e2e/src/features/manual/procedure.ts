@@ -1,7 +1,7 @@
 import type { TestContext } from 'vitest'
 import type { Site, SiteOptions } from './site.ts'
 
-/** A procedure of the manual, as a program that does what its page says. */
+/** An executable version of a procedure from the manual. */
 export interface Procedure {
   /** The goal of the procedure. */
   readonly name: string

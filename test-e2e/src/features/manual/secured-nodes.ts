@@ -11,8 +11,9 @@ import type { NodeProcess, ProcessCluster } from '../../harness/cluster/process-
 export type Security = 'optional' | 'required'
 
 /**
- * Generates security settings in the cluster's `secure` directory, and configures the nodes to use them. `lines` and
- * the extra listener are passed as flags, because the procedures edit the files.
+ * Generates security settings in the cluster's `secure` directory, and configures the nodes to use them. The settings
+ * in `lines` and the extra listener are passed as command line flags, so that they still apply after a procedure has
+ * edited the config files.
  */
 export async function secureNodes(
   { directory, nodes }: ProcessCluster,

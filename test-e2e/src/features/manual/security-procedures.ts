@@ -10,7 +10,10 @@ import { NodeProcess } from '../../harness/cluster/process-cluster.ts'
 import { addSaslListener } from '../../harness/cluster/secure-listeners.ts'
 import type { Procedure } from './procedure.ts'
 
-/** The error for the old password, expected if an interrupted command had already replaced or removed it. */
+/**
+ * The error for logging in with the old password. A repeated command is expected to fail with this error if the
+ * interrupted first attempt already replaced or removed the password.
+ */
 const REFUSED = 'invalid credentials'
 
 export const ACCESS: readonly Procedure[] = [

@@ -68,7 +68,10 @@ export interface SiteOptions {
   readonly cut: boolean
 }
 
-/** When to interrupt each command the next time it runs: after half of its measured duration. */
+/**
+ * For each command, half of its measured duration in milliseconds. The next run of the command is interrupted after
+ * that time.
+ */
 const middles = new Map<string, number>()
 
 function commandWith(page: Page, words: string, changes: Readonly<Record<string, string>>): string {
@@ -194,8 +197,9 @@ export class Site {
   }
 
   /**
-   * Runs the command from a manual page that starts with `words`, and returns its output. `changes` substitutes names
-   * in the example. `wasDone` is the output to accept if an interrupted attempt had already succeeded.
+   * Finds the command that starts with `words` on a page of the manual, runs it, and returns its output. `changes`
+   * replaces names in the documented command. `wasDone` is an error message to tolerate, because it shows that an
+   * earlier, interrupted attempt already succeeded.
    */
   async run(
     page: Page,
@@ -215,7 +219,10 @@ export class Site {
     return printed
   }
 
-  /** Like `run`, but does not wait. Use it for a command that blocks until the procedure's next step. */
+  /**
+   * Like `run`, but does not wait for the command to finish. Use it for a command that cannot finish until the
+   * procedure's next step has run.
+   */
   async begun(page: Page, words: string, changes: Readonly<Record<string, string>> = {}): Promise<Running> {
     const command = commandWith(page, words, changes)
     if (this.cut) await this.shell(command, middles.get(words) ?? CUT_MS).ended

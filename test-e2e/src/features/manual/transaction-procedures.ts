@@ -9,8 +9,8 @@ import { type Site, TOPIC } from './site.ts'
 const TWENTY_MINUTES_MS = 20 * 60_000
 
 /**
- * Creates a hanging transaction by leaving it open and deleting its ID from the coordinator's log. The coordinator
- * forgets it on restart.
+ * Creates a hanging transaction. Leaves a transaction open, and deletes its transactional ID from the coordinator's
+ * log, so that the coordinator forgets the transaction at its next restart.
  */
 async function leaveHanging(site: Site, transactionalId: string, partition: number): Promise<void> {
   const kafka = new Kafka({ brokers: site.cluster.bootstrap, logLevel: logLevel.NOTHING })

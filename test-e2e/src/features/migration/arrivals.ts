@@ -2,8 +2,8 @@ import { type Client, text } from '@millrace/client'
 import { idOf, type Kind, TOPIC } from './programs.ts'
 
 /**
- * Tracks when each writer's records first become readable in either cluster. Record timestamps would show only when
- * they were created.
+ * Tracks when each writer's records first become readable in either cluster. Record timestamps are no substitute,
+ * because they show only when a record was created.
  */
 export class Arrivals implements AsyncDisposable {
   private readonly seen = new Set<string>()

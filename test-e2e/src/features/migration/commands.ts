@@ -15,7 +15,7 @@ export interface CommandsDeps {
   readonly target: ProcessCluster
   /** The file of client settings for the source. */
   readonly from: string
-  /** Decides when brokers and commands are killed; null if none are. */
+  /** The random source that decides when brokers and commands are killed, or null to disable kills. */
   readonly kills: Draw | null
   readonly say: (text: string) => void
 }
@@ -38,8 +38,8 @@ export class Commands {
   }
 
   /**
-   * Runs `millrace` with these arguments. During the kill phase, the command is interrupted and rerun on its first use,
-   * and at random afterwards.
+   * Runs `millrace` with these arguments. While kills are enabled, the command may be killed and rerun: always the
+   * first time that this command is used, and at random later.
    */
   async run(...args: readonly string[]): Promise<CommandResult> {
     const { target, from, kills, say } = this.deps
@@ -70,7 +70,8 @@ export class Commands {
   }
 
   /**
-   * Runs `step` while killing brokers in both clusters, starting with one in each. Resolves when all are running again.
+   * Runs `step` while repeatedly killing and restarting brokers in both clusters, at least once per cluster. Resolves
+   * when all brokers are running again.
    */
   async underKills(what: string, step: () => Promise<void>): Promise<void> {
     const { source, target, kills, say } = this.deps
@@ -95,8 +96,8 @@ export class Commands {
       await sleep(draw.between(100, 2_000))
       node.start()
       await node.listening(START_MS)
-      // Lengthen the pause after each kill. A promotion needs stable leaders for several seconds, or more on a slow
-      // machine.
+      // Wait longer after each successive kill, so that the step eventually succeeds. A promotion needs stable leaders
+      // for several seconds, or longer on a slow machine.
       for (let looks = killed * draw.between(20, 60); looks > 0 && this.isKilling; looks--)
         await sleep(POLL_INTERVAL_MS)
     }

@@ -18,8 +18,9 @@ const COMPACTED = {
   'min.cleanable.dirty.ratio': '0.001',
 }
 /**
- * Settings that expire tombstones and transaction markers quickly. They are safe only with one replica. Otherwise the
- * mirror could switch to a replica that has already dropped a tombstone, and keep the deleted key.
+ * Settings that make the source expire tombstones and transaction markers quickly. Use them only if the source has one
+ * replica. With several replicas, the mirror could switch to a replica that has already dropped a tombstone, and would
+ * then keep the deleted key.
  */
 const WITHOUT_MARKERS = { 'delete.retention.ms': '1000' }
 const MARKER_ROUNDS = 10
@@ -93,7 +94,10 @@ export class Contents {
     return transactions
   }
 
-  /** Waits until the source has compacted away records, and markers if they can expire. Returns what remains. */
+  /**
+   * Waits until compaction in the source has removed records and, if `losesMarkers` is set, transaction markers too.
+   * Returns how many records and markers remain.
+   */
   private async compacted(
     client: Client,
     producer: Producer,

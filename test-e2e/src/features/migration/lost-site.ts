@@ -25,8 +25,8 @@ interface Acked {
 }
 
 /**
- * Destroys a Millrace cluster under load while another mirrors it, and checks that the promotion reports exactly the
- * lost records.
+ * Destroys a Millrace cluster under load while a second cluster mirrors it. Checks that promoting the mirror reports
+ * exactly which records were lost.
  */
 export async function loseSite(
   { seconds, nodes }: { readonly seconds: number; readonly nodes: number },

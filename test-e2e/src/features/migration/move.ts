@@ -23,13 +23,16 @@ export interface MigrationDeps {
   /** Whether to also test rollbacks, before and after the promotion. */
   readonly back: boolean
   readonly seed: number
-  /** The `consumer_byte_rate` of the migration at the source; 0 for none. */
+  /** The `consumer_byte_rate` quota that the source cluster applies to the migration, or 0 for no quota. */
   readonly quota: number
   readonly zooKeeper: ZooKeeper | null
   readonly say: (text: string) => void
 }
 
-/** For each kind of client, the longest time in which none of its records became readable, including its restart. */
+/**
+ * For each kind of client, the longest gap between two of its records becoming readable. The gap includes the time that
+ * the client takes to restart.
+ */
 type Pauses = Readonly<Record<string, number>>
 
 export interface MigrationResult {
@@ -77,7 +80,8 @@ export class Migration implements AsyncDisposable {
     await this.moveReaders()
     if (back) {
       await this.returnReaders()
-      // Delete the groups as the manual says, because offsets are not mirrored for a group that has run on the target.
+      // Before moving the consumers a second time, delete their groups on the target, as the manual says. The migration
+      // stops mirroring a group's offsets once the group has run on the target.
       for (const { group } of this.readers) await this.commands.repeat('group', 'delete', group)
       await this.moveReaders()
     }
@@ -214,8 +218,9 @@ export class Migration implements AsyncDisposable {
   }
 
   /**
-   * Returns the IDs that a group read. If brokers are killed, duplicates within one consumer run are dropped, because
-   * any coordinator failure can cause them. Only duplicates across runs point to wrongly migrated offsets.
+   * Returns the record IDs that a group has read. If brokers are being killed, duplicates within one run of the
+   * consumer are dropped, because any coordinator failure can cause those. Duplicates across runs are kept: the
+   * consumer switches clusters between runs, so they indicate wrongly migrated offsets.
    */
   private readBy({ group, ids, runs }: Reader): readonly string[] {
     const { kills, say } = this.deps

@@ -60,7 +60,7 @@ class Program {
   }
 }
 
-/** Writes numbered records as an idempotent producer, and resumes with the next number after it was started again. */
+/** An idempotent producer of numbered records. After a restart, it continues with the next number. */
 export class Writer extends Program {
   async start(bootstrap: readonly string[]): Promise<void> {
     if (this.kind === 'kafkajs') return this.startKafkajs(bootstrap)
@@ -149,8 +149,9 @@ export class Reader extends Program {
   }
 
   /**
-   * Rewinds the committed offset if kcat committed a record during shutdown without printing it. The offset is changed
-   * in the cluster that kcat just left, so the group must still read that record after it switches clusters.
+   * Works around kcat committing a record during shutdown without printing it, by moving the committed offset back by
+   * one. The fix is applied in the cluster that kcat just left, so the test still depends on the offset being migrated
+   * to the other cluster.
    */
   private async takeBackUnprinted(bootstrap: readonly string[]): Promise<void> {
     await using client = createClient({ bootstrap: [...bootstrap] })

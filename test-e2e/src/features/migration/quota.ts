@@ -5,7 +5,8 @@ import type { ProcessCluster } from '../../harness/cluster/process-cluster.ts'
 const READERS = { copy: 'millrace-migration', verify: 'millrace-migrate' } as const
 
 /**
- * Gives the migration a `consumer_byte_rate` at Apache Kafka, and lets its brokers log each fetch that they throttle.
+ * Sets a `consumer_byte_rate` quota for the migration's clients in Apache Kafka, and makes Kafka's brokers log each
+ * throttled fetch.
  */
 export async function setQuota({ admin }: Client, bytesPerSecond: number): Promise<void> {
   const quotas = { consumer_byte_rate: bytesPerSecond }
@@ -19,7 +20,7 @@ export async function setQuota({ admin }: Client, bytesPerSecond: number): Promi
   }
 }
 
-/** How many fetches the brokers have throttled, by their own logs. */
+/** Counts the throttled fetches in the brokers' log output. */
 export function throttledFetches({ nodes }: ProcessCluster): Readonly<Record<keyof typeof READERS, number>> {
   const lines = nodes.flatMap((node) => node.output()).filter((line) => line.includes('Quota violated'))
   const count = (clientId: string): number => lines.filter((line) => line.includes(`:${clientId})`)).length

@@ -18,7 +18,7 @@ const QUIET_MS = 10_000
 /** The per-broker throttle for the second, throttled run. */
 const LIMIT_MB = 5
 
-/** How long a producer of another topic waits for its acknowledgements. */
+/** The acknowledgement latency of a producer that writes to an unrelated topic during the copy. */
 interface Waits {
   readonly medianMs: number
   readonly worstMs: number

@@ -21,7 +21,10 @@ export class ZooKeeper extends KillableProcess implements AsyncDisposable {
   private readonly java: readonly ['java', ...string[]]
   private readonly address: string
 
-  /** Starts ZooKeeper, downloading the jars on first use. Brokers wait for it to listen. */
+  /**
+   * Starts ZooKeeper, downloading the jars on first use. Does not wait until ZooKeeper is listening, because the
+   * brokers do that themselves.
+   */
   static async start(version: string): Promise<ZooKeeper> {
     const libs = execFileSync('bash', [DOWNLOAD, version], { encoding: 'utf8' }).trim()
     const [port = 0] = await freePorts(1)

@@ -1,4 +1,5 @@
-// Removes the ACLs of the shop's services one at a time, each in a situation in which the service needs it.
+// Removes the ACLs of the shop's services one at a time. Each ACL is removed at a moment when its service needs that
+// ACL.
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -50,15 +51,16 @@ export const REMOVALS: readonly Removal[] = APPLICATIONS.flatMap((application) =
 
 function situationFor(user: string, { operation, resourceName }: Acl): Situation {
   if (operation === 'create' || operation === 'alter-configs') return 'first start'
-  // These ACLs need a restart to be exercised. A task reads configs and purges records when it starts, and a sink's
-  // worker writes only on status changes.
+  // A running service does not use these ACLs, so test them with a restart. A task reads configs and purges records
+  // when it starts, and a sink's worker writes to its own topics only when a status changes.
   const writesStatus = user === 'reports' && operation === 'write' && resourceName === 'reports-worker-'
   return operation === 'describe-configs' || operation === 'delete' || writesStatus ? 'restart' : 'under load'
 }
 
 /**
- * Whether the output names the principal and the command that grants this ACL. For a prefixed ACL, any matching
- * resource is accepted. In a checkout, the command appears as `npm run -s millrace -- acl add`.
+ * Whether the output names both the principal and the `millrace acl add` command that would grant this ACL. For a
+ * prefixed ACL, the command may name any resource with that prefix. Also accepts `npm run -s millrace -- acl add`, the
+ * form that is printed in a source checkout.
  */
 export function namesAcl(output: string, acl: Acl): boolean {
   const commands = output.matchAll(
@@ -109,7 +111,7 @@ export class AclTrial {
     )
     shop.start()
     const others = removals.filter(({ situation, user }) => situation !== 'first start' || user === SUPPORT.user)
-    // Test the `support` user's first-start removals before its other ones.
+    // Test the `support` user's 'first start' ACLs first, before any other test has run as that user.
     for (const removal of others.toSorted(
       (a, b) => Number(b.situation === 'first start') - Number(a.situation === 'first start'),
     )) {
@@ -136,11 +138,11 @@ export class AclTrial {
   }
 
   /**
-   * Starts a service with all of these ACLs removed at once, because its first start cannot be repeated. Grants each
-   * ACL as soon as the service reports it missing.
+   * Tests the ACLs that a service needs only at its first start. There is only one first start, so all of these ACLs
+   * are removed at once. Each ACL is granted again as soon as the service reports it missing.
    */
   async #startWithout(shop: Shop, admin: Admin, removals: readonly Removal[]): Promise<void> {
-    // Delete the topic, because a source connector creates it only if it is missing.
+    // Delete the topic, so that the source connector has to create it and therefore needs the `create` ACL.
     const createsTopic = removals.some(({ name }) => name === 'customers create topic customers')
     if (createsTopic) await admin.deleteTopic('customers')
     for (const { acl } of removals) await remove(admin, acl)
@@ -176,7 +178,8 @@ export class AclTrial {
     await sending
     process.off('warning', print)
     await sleep(PROPAGATION_MS)
-    // With the ACL restored, this must succeed. The first success also stores the progress that later runs read.
+    // With the ACL restored, the redrive must succeed. The first successful redrive also stores the progress that later
+    // redrives read.
     await shop.sendBack()
   }
 

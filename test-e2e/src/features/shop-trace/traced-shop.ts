@@ -1,5 +1,5 @@
-// Runs the unchanged services of the shop in this process, on a test cluster. It replaces only PostgreSQL and its
-// connectors.
+// Runs the shop's unmodified services in this process, against a test cluster. Only PostgreSQL and its connectors are
+// replaced with stand-ins.
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -24,7 +24,10 @@ const PROPERTIES = {
 
 type Trace = readonly ReadableSpan[]
 
-/** The spans of an order whose e-mail became a dead letter and was sent back. Call it once per process. */
+/**
+ * Runs the shop, and returns the trace of an order whose e-mail became a dead letter and was then redriven. Call it
+ * only once per process.
+ */
 export async function traceOrder(): Promise<Trace> {
   const exporter = new InMemorySpanExporter()
   trace.setGlobalTracerProvider(new TracerProvider({ spanProcessors: [new SimpleSpanProcessor({ exporter })] }))

@@ -51,7 +51,7 @@ function findSecrets({ directory, site }: Deployment): Readonly<Record<'password
   }
 }
 
-/** Returns a string and the encodings in which its bytes might appear in output. */
+/** Returns a string in plain, base64, hex and decimal byte form: the ways in which it might appear in output. */
 function encodings(text: string): readonly string[] {
   const bytes = Buffer.from(text)
   return [text, bytes.toString('base64'), bytes.toString('hex'), bytes.join()]

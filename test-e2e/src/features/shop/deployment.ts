@@ -23,7 +23,7 @@ export const TIMEOUT_MS = 180_000
 /** The ID of each cluster's spare node, which is not started initially. */
 export const SPARE = 4
 
-/** Returns a late payment, for which the checks accept either one reminder or none. */
+/** Returns a payment that counts as late. The checks allow, but do not require, a reminder for such a payment. */
 export function latePayment(orderId: string): Payment {
   return { orderId, invoicedAt: 0, paidAt: Infinity }
 }

@@ -4,8 +4,8 @@ import type { Deployment } from './deployment.ts'
 export interface ShopEvent {
   readonly name: string
   /**
-   * The kinds of operation that this event performs and no concurrent event may. The manual allows only one node
-   * outage, drain or cutover at a time.
+   * The kinds of operation that this event performs. Two events that share a kind never run concurrently, because the
+   * manual allows only one node outage, drain or cutover at a time.
    */
   readonly exclusive?: readonly ('node' | 'drain' | 'cutover')[]
   /** Whether the nodes must be running the last release when the event begins. */

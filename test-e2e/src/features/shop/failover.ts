@@ -1,5 +1,5 @@
-// Loses the first cluster and the shop's services, and fails over to a second cluster as described in
-// docs/operate/disaster-recovery.md.
+// Simulates the loss of the first cluster and of the shop's services, and fails over to a second cluster as described
+// in docs/operate/disaster-recovery.md.
 import { rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect } from 'vitest'
@@ -65,8 +65,8 @@ export const FAILOVER: ShopEvent = {
 }
 
 /**
- * Kills the first cluster, and returns its node IDs. The second is paused beforehand, so that some records are not
- * mirrored.
+ * Kills the first cluster, and returns its node IDs. The second cluster is paused beforehand, so that the last records
+ * are never mirrored.
  */
 async function loseFirstSite({ shop, site: first }: Deployment, second: Site): Promise<number[]> {
   const nodes = first.running()
@@ -90,8 +90,8 @@ async function promote(site: Site): Promise<Ends> {
 }
 
 /**
- * Compares the mirror topics with the lost cluster's disks. Exactly the records from the reported offsets on must be
- * missing.
+ * Checks that the promotion reported the loss accurately. Each mirror topic must have exactly those records from the
+ * lost cluster's disks that lie below the reported end offsets.
  */
 async function checkEnds(first: Site, second: Site, ends: Ends): Promise<void> {
   // Skip compacted topics, because only the source has been compacted.
@@ -124,9 +124,10 @@ async function read({ client }: Site, topic: string, options = { committedOnly: 
 }
 
 /**
- * Derives each order's expected outcome from the promoted mirror topics, before any service uses them. Orders that were
- * not mirrored are lost. Mirrored invoices and e-mail jobs remain, and are duplicated if billing resumes at an offset
- * before their order.
+ * Derives each order's expected outcome from the promoted mirror topics. Call it before any service uses those topics.
+ *
+ * An order that was not mirrored is lost. An invoice or e-mail job that was mirrored survives. It is also duplicated if
+ * the billing service resumes at an earlier offset and processes the order again.
  */
 async function writeOff(deployment: Deployment, ends: Ends): Promise<(facts: Facts) => Facts> {
   const { shop, site } = deployment
@@ -158,9 +159,12 @@ async function writeOff(deployment: Deployment, ends: Ends): Promise<(facts: Fac
 }
 
 /**
- * Adjusts the expected payment reminders after the failover. A reminder has three possible sources: the mirrored
- * reminder topic, the mirrored schedule topic, and billing the order again. With no source it is lost, and with several
- * it may be duplicated. If it is still in the mirrored schedule, its payment has not cancelled it.
+ * Adjusts the expected payment reminders after the failover. A reminder can come from three sources: the mirrored
+ * reminder topic, the mirrored schedule topic, or billing the order again. A reminder with no source is lost, and a
+ * reminder with several sources may be duplicated.
+ *
+ * If a reminder is still pending in the mirrored schedule, no cancellation was mirrored, so the reminder may be sent
+ * even for a paid order.
  */
 async function writeOffReminders(
   { shop, site }: Deployment,
@@ -188,8 +192,8 @@ async function writeOffReminders(
 }
 
 /**
- * Recomputes totals and reminders from the surviving orders, because the streams state, offsets and results were
- * mirrored up to different points.
+ * Recomputes totals and reminders from the surviving orders. The streams application cannot simply resume, because its
+ * state, offsets and results were each mirrored up to a different point.
  */
 async function recomputeRevenue({ shop, site, directory }: Deployment): Promise<void> {
   const { admin } = site.client

@@ -1,5 +1,5 @@
-// Applies faults and operations to examples/shop on a secured cluster under load, and checks the data against its
-// ledger after each.
+// Applies faults and operations to examples/shop on a secured cluster under load. After each event, checks the data
+// against the shop's ledger.
 // Takes up to half an hour for all events, and needs PostgreSQL.
 import { cleanAtSignal, exitWith, program } from '../../harness/program.ts'
 import { markdownTable } from '../../harness/report/markdown-table.ts'

@@ -16,7 +16,8 @@ import {
 } from './second-site.ts'
 
 /**
- * The consumer group of each service that has one. These services also produce, which has to wait for the promotion.
+ * The consumer group of each consuming service. These services also produce, so they can run on the second cluster only
+ * after the promotion has made its topics writable.
  */
 const CONSUMERS = { reports: 'connect-reports', revenue: 'revenue', billing: 'billing' } as const
 
@@ -28,14 +29,16 @@ export const MIGRATION: ShopEvent = {
     const second = await openSecondSite(deployment)
     // Wait for any concurrent event, which still acts on the source and may create topics.
     await others
-    // Redrive a dead letter before the migration, to test that the second cluster knows it has been redriven.
+    // Redrive a dead letter before the migration, to test that the second cluster still shows that dead letter as
+    // redriven.
     await until('a dead letter to send back', async () => (await deployment.shop.sendBack()) > 0)
     await copyTopics(second.site)
     await untilInStep(first, second.site)
     await createUsers(deployment, second.site)
     await grantReadingOrigins(second.site)
     await cutOver(deployment, second)
-    // Skip repartition topics, because streams deletes their records as soon as they are processed.
+    // Do not verify repartition topics, because the streams library deletes their records as soon as they are
+    // processed.
     const kept = (await deployment.topics()).filter((name) => !/^__|-repartition$/.test(name))
     const verified = await second.site.run('from-kafka', 'millrace migrate verify', {
       verify: `verify ${kept.join(' ')}`,

@@ -27,7 +27,7 @@ function procedureEvent(name: string, procedures: readonly Procedure[], procedur
   return { name, exclusive: ['node'], run: ({ site }) => carryOut(site, procedures, procedure) }
 }
 
-/** Returns an event that kills a node. The shop must keep working while it is down. */
+/** Returns an event that kills a node. The shop must keep working while the node is down. */
 function killed(name: string, choose: (site: Site) => Promise<number | null | undefined>): ShopEvent {
   return {
     name,

@@ -62,11 +62,11 @@ export const RESTORE_EVENTS = [
 
 /**
  * Takes a restore point that includes redriven dead letters, timers and scheduled reminders. Returns the orders and
- * payments that it must contain.
+ * payments that must survive a restore.
  */
 async function takePoint({ shop, site }: Deployment): Promise<{ saved: ReadonlySet<string>; savedPayments: number }> {
-  // Enable backups explicitly, in case an earlier event upgraded the cluster. The long interval prevents a later
-  // restore point, which could leave nothing to lose.
+  // Enable backups explicitly, because they may be off if an earlier event upgraded the cluster. The long interval
+  // prevents further automatic restore points: the test needs some orders that are newer than the last restore point.
   const changes = { 'log.backup.enable': 'true', 'backup.interval.ms': '3600000' }
   await site.client.admin.configs.alter([{ type: 'broker', changes }])
   await until('a dead letter to send back', async () => (await shop.sendBack()) > 0)
@@ -110,8 +110,9 @@ function hasEnded({ hour }: RevenueRow): boolean {
 }
 
 /**
- * Whether each revenue row of the current hour is due to be overwritten. PostgreSQL keeps the old row, which includes
- * lost orders, until the new total counts more orders.
+ * Whether enough new orders have arrived to replace every outdated revenue row of the current hour. A row from before
+ * the loss still includes the lost orders, and PostgreSQL overwrites it only with a total that has a higher order
+ * count.
  */
 function isOutnumbered(orders: readonly LedgerOrder[], { revenue, lost }: Loss): boolean {
   const kept = orders.filter(({ id, acknowledgement }) => acknowledgement !== null && !lost.has(id))
@@ -119,13 +120,14 @@ function isOutnumbered(orders: readonly LedgerOrder[], { revenue, lost }: Loss):
 }
 
 /**
- * Removes the lost orders and their external effects from the data to check. Records in the topics are still checked
- * strictly, except for reminders whose cancellation was lost.
+ * Adjusts the expected data after a restore, by removing the lost orders and their effects outside the cluster. The
+ * topics are still checked strictly, except that a reminder is tolerated if its cancellation was lost.
  */
 function writeOff(facts: Facts, loss: Loss): Facts {
   const invoiced = new Set(facts.invoices.map(({ orderId }) => orderId))
   const unanswered = new Set(facts.orders.filter((order) => order.acknowledgement === null).map(({ id }) => id))
-  // The lost cluster may have processed an order without acknowledging it.
+  // Also count an unacknowledged order as lost if it has no invoice now. The lost cluster may have processed that order
+  // even though the producer got no acknowledgement.
   const gone = loss.orders.filter(({ id }) => loss.lost.has(id) || (unanswered.has(id) && !invoiced.has(id)))
   const goneIds = new Set(gone.map(({ id }) => id))
   const orders = facts.orders.filter(({ id }) => !goneIds.has(id))

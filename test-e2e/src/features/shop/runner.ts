@@ -1,4 +1,4 @@
-// Applies events to a running shop, and checks its data after each.
+// Applies events to a running shop, and checks the shop's data after each event.
 import { type DatabaseServer, startDatabase } from '../../../../examples/shop/src/run/database.ts'
 import { LAST_RELEASE, releasedProgram } from '../../harness/cluster/released-program.ts'
 import { Deployment } from './deployment.ts'

@@ -40,8 +40,8 @@ export async function copyTopics(site: Site): Promise<void> {
 }
 
 /**
- * Enables the schema registry and returns its URLs. It must not start before mirroring, because it would create
- * `_schemas`, and an existing topic cannot become a mirror.
+ * Enables the schema registry and returns its URLs. Call this only after mirroring has started. A registry that started
+ * earlier would create its own `_schemas` topic, and an existing topic cannot become a mirror.
  */
 async function enableRegistry(site: Site): Promise<string> {
   const { listenerOf, registryUrl } = await registryListeners()

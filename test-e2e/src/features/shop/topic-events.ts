@@ -101,8 +101,8 @@ async function schemaIdAt({ client }: Site, { partition, offset }: Position): Pr
 }
 
 /**
- * Returns an event that deletes a topic for longer than clients wait for it, then undeletes it. The services must
- * recover unaided.
+ * Returns an event that deletes a topic, and undeletes it only after clients have timed out waiting for the topic. The
+ * services must recover without help.
  */
 function undeleted(topic: string): ShopEvent {
   return {

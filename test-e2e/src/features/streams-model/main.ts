@@ -1,5 +1,5 @@
-// Runs the streams example that uses a language model in a separate project, because the model and its library are too
-// large to be dependencies of this repository.
+// Runs the streams example that uses a language model. The example is installed in a separate project, because the
+// model and its library are too large to be dependencies of this repository.
 // Takes some minutes. Needs the npm registry and Hugging Face.
 import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -33,7 +33,10 @@ function install(): void {
   copyFileSync(join(ROOT, EXAMPLE), join(PROJECT, 'support.ts'))
 }
 
-/** Runs the example until it has printed `count` lines, and returns them. It exits by itself only if it fails. */
+/**
+ * Runs the example until it has printed `count` lines, then kills it and returns the lines. An earlier exit means that
+ * the example failed.
+ */
 async function run(broker: string, count: number): Promise<string[]> {
   const cwd = mkdtempSync(join(PROJECT, 'run-'))
   const program = join(dirname(cwd), 'support.ts')

@@ -1,5 +1,5 @@
-// Runs `millrace connector verify` on a table under writes, with planted differences and their repair, and measures its
-// time and memory. Needs the test servers.
+// Runs `millrace connector verify` on a table that is being written, with deliberately planted differences and again
+// after repairing them. Measures the command's time and memory use. Needs the test servers.
 import { countText } from '@millrace/base'
 import { KillableWorker } from '../../harness/cluster/killable-worker.ts'
 import { ProcessCluster } from '../../harness/cluster/process-cluster.ts'

@@ -14,13 +14,16 @@ const COLUMNS = '(id bigint PRIMARY KEY, item varchar(80) NOT NULL, price decima
 const WRITE_PAUSE_MS = 100
 /** Above this many rows, the planted differences are found only in the --repair run, to save a pass. */
 const FEW_ROWS = 100_000
-/** The lowest key that the writer changes. Differences are planted below it, where they cannot be overwritten. */
+/**
+ * The lowest key that the writer changes. Differences are planted in rows with lower keys, so that the writer cannot
+ * overwrite them.
+ */
 const FIRST_WRITTEN = 10
 const PLANTED = ['changed {"id":2} amount', 'missing {"id":1}', 'surplus {"id":-1}']
 
 /**
- * Verifies a table under writes: as it is, with three planted differences, and after their repair. Throws if a result
- * is wrong.
+ * Verifies a table while it is being written: first without differences, then with three planted differences, and again
+ * after they are repaired. Throws if any result is wrong.
  */
 export async function verifyUnderWrites(fixture: Fixture, { rows, withSink, onStep }: ScenarioOptions): Promise<void> {
   const verified = async (step: string, args: readonly string[], code: number): Promise<Report['tables'][number]> => {

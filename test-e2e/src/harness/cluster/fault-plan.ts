@@ -67,8 +67,8 @@ export function planFaults(options: PlanOptions): Fault[] {
 }
 
 /**
- * Injects a fault, and then brings the processes back. A worker is paused by sending it a message, upon which it
- * replies with `pauses` and suspends itself.
+ * Injects a fault, and then brings the processes back. To pause a worker, this function sends it a message. The worker
+ * replies with `pauses` and then suspends itself.
  */
 export async function inject(
   { kind, workers, brokers, forMs }: Fault,

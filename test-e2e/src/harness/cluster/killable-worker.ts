@@ -79,8 +79,8 @@ export class KillableWorker {
   }
 
   /**
-   * Kills and restarts the worker. Resolves when it is ready, which is only after the killed process's session has
-   * expired.
+   * Kills and restarts the worker. Resolves when the new process is ready, which cannot happen until the killed
+   * process's session has expired.
    */
   async replace(): Promise<void> {
     const { process } = this

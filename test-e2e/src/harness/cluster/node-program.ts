@@ -6,13 +6,13 @@ import { bundledMain } from '../../../../packages/cli/test/bundle.ts'
 
 const root = join(import.meta.dirname, '../../../..')
 /**
- * Whether this runs under Vitest. Tests take shortcuts to save CPU, which would distort the measurements of
- * `npm run e2e`.
+ * Whether this process runs under Vitest. Shortcuts that save CPU are enabled only then, because they would distort the
+ * measurements of `npm run e2e`.
  */
 const isTest = process.env['VITEST'] !== undefined
 /**
- * The CLI's unbundled entry file. It is needed for planted bugs, and for workers, which share classes with the
- * connectors that they load.
+ * The CLI's unbundled entry file. Planted bugs need it because they patch source files. Connect workers need it because
+ * they must share classes with the connectors that they load.
  */
 export const MAIN = join(root, 'packages/cli/src/main.js')
 /** The CLI's entry file. Tests use a bundle, which starts faster. */
@@ -20,7 +20,7 @@ export const CLI = isTest ? await bundledMain(root) : MAIN
 /** A module for `node --import` that makes a child exit when this process does. */
 export const END_WITH_PARENT = join(import.meta.dirname, 'end-with-parent.ts')
 
-/** Puts the program `millrace` into a directory, and returns a PATH with which shells find it. */
+/** Writes a `millrace` wrapper script into a directory, and returns a PATH value that includes the directory. */
 export function pathWithMillrace(directory: string): string {
   const program = join(directory, 'millrace')
   writeFileSync(program, `#!/bin/sh\nexec "${process.execPath}" "${CLI}" "$@"\n`)
@@ -54,8 +54,8 @@ const LOG4J = `Configuration:
 `
 
 /**
- * Runs Apache Kafka from the jars in `libs`, and throws if that is not set. `isShort` favors startup time, for runs
- * that measure nothing.
+ * Returns the program that runs Apache Kafka from the jars in `libs`. Throws if `libs` is empty. `isShort` tunes the
+ * JVM for fast startup, which suits runs that measure nothing.
  */
 export function apacheKafka({ isShort = isTest, libs = process.env['KAFKA_LIBS'] ?? '' } = {}): NodeProgram {
   if (libs === '') throw new Error('the jars of Apache Kafka are missing: run `npm run setup -- kafka`')

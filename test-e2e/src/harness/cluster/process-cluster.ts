@@ -65,7 +65,7 @@ export class NodeProcess extends KillableProcess {
     this.data = join(directory, `n${id}`, 'data')
   }
 
-  /** Starts the node with its existing files. A new `program` upgrades it. */
+  /** Starts the node with its existing files. Pass a different `program` to upgrade the node. */
   start(program = this.program): void {
     this.program = program
     const flags = this.overrides().flatMap((line) => ['--override', line])

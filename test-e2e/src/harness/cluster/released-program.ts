@@ -16,7 +16,7 @@ const RELEASES = [FIRST_RELEASE, 'bfbfe45b', '3521d7e3', '3bae461c', LAST_RELEAS
 const root = join(import.meta.dirname, '../../../..')
 const mains = new Map<string, Promise<string>>()
 
-/** The releases that the repository has. A shallow clone lacks them. */
+/** The releases whose commits exist in this clone. A shallow clone may have none. */
 export const releases = RELEASES.filter((commit) => git('cat-file', '-e', `${commit}^{commit}`).status === 0)
 
 /** Returns the program that runs a release's nodes. */
@@ -49,8 +49,8 @@ export async function upgradeNode(cluster: ProcessCluster, id: number): Promise<
 }
 
 /**
- * Translates a path of this checkout to the layout of a release. Early releases have the streams examples in `test/`,
- * and the first ones have no groups in `packages/`.
+ * Translates a path in this checkout to the corresponding path in a release. Early releases keep the streams examples
+ * in `test/`. The earliest releases also have every package directly under `packages/`, without group directories.
  */
 export function releasedPath(commit: string, path: string): string {
   const has = (directory: string): boolean => git('cat-file', '-e', `${commit}:${directory}`).status === 0

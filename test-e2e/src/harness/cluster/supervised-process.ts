@@ -28,7 +28,7 @@ export class SupervisedProcess extends KillableProcess {
     child.once('exit', () => void this.ended(child))
   }
 
-  /** Resolves when the process has ended. It is not started again. */
+  /** Stops the process without restarting it, and resolves when it has exited. */
   async stop(signal: 'SIGKILL' | 'SIGTERM' = 'SIGKILL'): Promise<void> {
     this.wanted = false
     await this.kill(signal)

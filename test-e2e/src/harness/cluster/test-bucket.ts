@@ -3,7 +3,7 @@ import type { ObjectEntry } from '@millrace/base'
 import { startServer, type TestServer } from '@millrace/test-servers'
 import { MILLRACE, type NodeProgram } from './node-program.ts'
 
-/** An empty bucket on an S3 server of its own, which tests can kill. */
+/** An empty bucket on a dedicated S3 server. Tests may kill the server. */
 export class TestBucket {
   readonly name = 'millrace'
   readonly server: TestServer

@@ -11,7 +11,10 @@ export interface ColumnKind {
   readonly isNumbered?: true
   /** Set for a virtual column, which is computed only in queries and does not appear in records. */
   readonly isUnread?: true
-  /** SQL for the expected value in a table that the sink creates, or null if the sink stores it as JSON. */
+  /**
+   * SQL for the value expected in this column when the sink creates the target table itself. Null if the sink stores
+   * the value as JSON.
+   */
   readonly created?: string | null
 }
 

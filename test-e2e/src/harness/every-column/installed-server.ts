@@ -34,8 +34,8 @@ export async function ensureInstalled(name: InstalledName | 'seaweedfs=4.18' | '
 }
 
 /**
- * Wraps a command to drop root, as PostgreSQL requires. It keeps one capability, to traverse the directories above the
- * installation.
+ * Wraps a command so that it does not run as root, which PostgreSQL refuses to do. The process keeps the `dac_override`
+ * capability, so that it can traverse the parent directories of the installation.
  */
 function withoutRoot(command: readonly string[]): readonly string[] {
   const rights = ['--securebits=+no_setuid_fixup', '--inh-caps=-all,+dac_override', '--ambient-caps=-all,+dac_override']
@@ -121,7 +121,8 @@ export async function startInstalled(name: InstalledName): Promise<Pick<TestServ
 async function stopProcess(child: ChildProcess): Promise<void> {
   if (child.exitCode !== null || child.signalCode !== null) return
   const gone = once(child, 'exit')
-  // SIGINT is PostgreSQL's fast shutdown; its child processes would outlive a SIGKILL for a while. MySQL needs SIGTERM.
+  // Stop MySQL with SIGTERM, and PostgreSQL with SIGINT (fast shutdown). SIGKILL would leave PostgreSQL's child
+  // processes running for a while.
   child.kill(child.spawnargs.some((arg) => arg.endsWith('mysqld')) ? 'SIGTERM' : 'SIGINT')
   await gone
 }

@@ -8,8 +8,8 @@ export const POSTGRES_TYPES = [
 ]
 
 /**
- * Every type and column option of PostgreSQL 15, each with an ordinary value and an extreme one that records can still
- * represent.
+ * Every type and column option of PostgreSQL 15. Each column has two values: an ordinary value, and an extreme value
+ * that a change record can still represent.
  */
 const POSTGRES_COLUMNS: readonly ColumnKind[] = [
   { name: 'small', sql: 'smallint', values: ['1', '-32768'] },

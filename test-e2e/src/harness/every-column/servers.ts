@@ -8,7 +8,7 @@ import { POSTGRES_15_COLUMNS, POSTGRES_18_COLUMNS, POSTGRES_TYPES } from './post
 /** A database server with a table that has every kind of column. */
 export interface Server extends AsyncDisposable {
   readonly columns: readonly ColumnKind[]
-  /** Creates the table `every_column`, and an empty one like it, `copied`. */
+  /** The statements that create the table `every_column`, and an empty table `copied` with the same columns. */
   readonly creation: readonly string[]
   /** The settings of a connector that reads the changes of the table. */
   readonly source: Readonly<Record<string, string>>
@@ -74,7 +74,10 @@ function tableOf(columns: readonly ColumnKind[]): string {
   return `CREATE TABLE every_column (id integer PRIMARY KEY, ${columns.map(({ name, sql }) => `${name} ${sql}`).join(', ')})`
 }
 
-/** Returns SQL that compares a column by meaning, because equal intervals and zoned times can have different text. */
+/**
+ * Returns the SQL expression by which a column is compared. Most columns are compared as text. Intervals and times with
+ * a time zone are not, because equal values can have different text.
+ */
 function comparedValue(name: string, { sql }: ColumnKind): string {
   if (sql.startsWith('interval')) return name
   return sql === 'timetz' ? `${name} AT TIME ZONE 'UTC'` : `${name}::text`

@@ -116,7 +116,8 @@ async function restoreLocally(
   options: Options & { readonly data: string },
 ): Promise<void> {
   const { data, nodes = 1, port = 9092, maxReplicationFactor = nodes, json = false } = options
-  // Check the bucket before starting the cluster, so that the cluster does not take ownership of a mistyped bucket URL.
+  // Check the bucket before starting the cluster. Otherwise a mistyped URL could make the cluster take ownership of the
+  // wrong bucket.
   const report = await readBucket(url, ({ previewRestore }, store, timers) =>
     previewRestore(store, timers, {
       maxReplicationFactor,

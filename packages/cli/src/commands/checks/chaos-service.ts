@@ -26,7 +26,7 @@ interface ServiceCommandOptions
   readonly json?: boolean
 }
 
-/** Checks the user's service. The exit code is 1 unless it passes. */
+/** Checks the user's service. The exit code is 1 if the service does not pass. */
 export async function chaosService(command: readonly string[], options: ServiceCommandOptions): Promise<void> {
   const checkOptions = toCheckOptions(command, options)
   watchReader({ outlivesReader: true })

@@ -21,8 +21,8 @@ export async function listChanges(options: ChangesOptions): Promise<void> {
     const { records, unreadable } = await readChangeRecords(consumer)
     const found = records.filter((record) => isWanted(record, options))
     if (unreadable > 0) note(`${pluralize(unreadable, 'record')} of ${CHANGES_TOPIC} could not be read.`)
-    // If no change mentions the topic, check its name for a typo. Skip this with --since, because the topic may have
-    // been deleted before that time.
+    // If no change mentions the topic, the name may be a typo, so check that the topic exists. Skip the check with
+    // --since, because the topic may have been deleted before the period that we read.
     const { topic, since } = options
     if (topic !== undefined && since === undefined && !records.some((record) => isWanted(record, { topic })))
       await requireTopic(client, topic)

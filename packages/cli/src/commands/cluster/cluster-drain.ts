@@ -39,7 +39,7 @@ interface DrainOptions extends MoveOptions {
 }
 
 const POLL_INTERVAL_MS = 500
-/** A broker is treated as stopped once it is missing from this many consecutive responses. */
+/** A broker is considered stopped once this many consecutive polls of the cluster have not listed it. */
 const STOPPED_POLLS = 5
 
 /** Moves all replicas and leaderships off a broker. */
@@ -61,8 +61,8 @@ export async function drain(id: number, options: DrainOptions): Promise<void> {
     for (const warning of drainWarnings(view, plan)) note(warning)
     if (options.dryRun === true) return printPlan(plan, view, options.json)
     const isVoter = options.remove === true && (await announceRemoval(client, id))
-    // Remove the voter before asking the user to stop the node. Afterwards, the remaining voters might not have a
-    // majority.
+    // Remove the node from the voters while it is still running. Once the user has stopped it, the other voters might
+    // lack the majority that the removal needs.
     const emptied = async (): Promise<boolean> => {
       if (isVoter) await removeVoter(client, { id, options })
       return options.remove === true || mayStop(client, id)
@@ -158,8 +158,8 @@ async function cancel(client: Client, id: number, options: DrainOptions): Promis
 }
 
 /**
- * Whether the node is an observer that could become a voter. An interrupted removal can leave a controller in this
- * state.
+ * Whether the node is an observer that could become a voter. A controller can be left in this state if an earlier
+ * attempt to remove it was interrupted.
  */
 async function isObserver({ admin }: Client, id: number): Promise<boolean> {
   const members = await admin.quorum.describe().then(quorumMembers, () => [])

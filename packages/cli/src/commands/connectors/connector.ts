@@ -36,7 +36,7 @@ interface ConnectorStatus {
 
 const TIMEOUT_MS = 90_000
 
-/** Lists the connectors with their state, and the errors of those that have failed. */
+/** Lists the connectors with their states, and prints the errors of failed connectors. */
 export async function listConnectors(options: WorkerOptions): Promise<void> {
   const all = await requestJson<Record<string, { readonly status: ConnectorStatus }>>(options, {
     path: '/connectors?expand=status',
@@ -231,8 +231,8 @@ function readConfig(path: string, name: string): Readonly<Record<string, unknown
 }
 
 /**
- * Checks that all values are strings, numbers or booleans, as a worker requires, and joins arrays of them with commas.
- * Throws `UsageError` for any other value.
+ * Checks that every setting is a string, number or boolean, as the worker requires. An array of such values is
+ * converted to a comma-separated string. Throws `UsageError` for any other value.
  */
 function textOnly(path: string, config: object): Readonly<Record<string, unknown>> {
   return Object.fromEntries(

@@ -62,7 +62,8 @@ async function collect(
   const ids = options.node ?? (await findNodes(admin, (error) => bundle.addMissing('the list of controllers', error)))
   const profiling = profileMs === 0 ? '' : `, with a CPU profile of ${durationText(profileMs)}`
   note(`Collecting from ${pluralize(ids.length, 'node')}${profiling}.`)
-  // Run the checks before profiling. Starting a profile pauses the node, which would show up in their results.
+  // Run the checks before profiling. Starting a profile pauses the node, and that pause would distort the check
+  // results.
   const [findings] = await Promise.all([
     bundle.attempt('the findings of millrace doctor', runChecks(options)),
     withOwnAdmin(connection, (own) => addClusterFiles(bundle, own)),

@@ -42,7 +42,10 @@ export async function doctor(options: ClusterOptions): Promise<void> {
   if (findings.some(({ severity }) => severity === 'problem')) commandProcess().exitCode = 1
 }
 
-/** Runs all checks. If the client rejects the broker's certificate, none of the other checks can run. */
+/**
+ * Runs all checks. If there is a problem with a broker's certificate, returns only the certificate findings, because
+ * the other checks would be unable to connect.
+ */
 export async function runChecks(
   options: ClusterOptions,
   details: RetryCheckOptions = {},

@@ -41,8 +41,8 @@ export async function health(options: HealthOptions): Promise<void> {
 }
 
 /**
- * Returns the local address of the node's plaintext listener, if any. It is used to check a node that has no HTTP
- * endpoint.
+ * Returns the local address of the node's plaintext listener, if any. The health check falls back to this address if
+ * the node has no HTTP endpoint.
  */
 function plainAddress(node: NodeConfig | null | undefined): string | undefined {
   const listener = node?.listeners.find(({ securityProtocol }) => securityProtocol === 'PLAINTEXT')

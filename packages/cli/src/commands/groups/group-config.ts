@@ -37,8 +37,8 @@ export async function alterGroup(name: string, options: ClusterOptions & Setting
 }
 
 /**
- * Warns if the group does not exist. A failed lookup is ignored, because group settings need neither the coordinator
- * nor permission to describe the group.
+ * Warns if the group does not exist. A failed lookup is ignored, because a group's settings are accessible even if its
+ * coordinator is down or the user may not describe the group.
  */
 async function warnIfUnknown(admin: Admin, name: string): Promise<void> {
   const [group] = await admin.groups.describe([name], { timeoutMs: LOOKUP_TIMEOUT_MS }).catch(() => [])

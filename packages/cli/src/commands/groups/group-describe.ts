@@ -13,8 +13,8 @@ interface DescribeOptions extends ClusterOptions {
 }
 
 /**
- * Shows the offsets and lag, the members or the state of groups, or all three with `--json`. If a group is unknown,
- * fails after showing the other groups.
+ * Describes groups. The options select one view: offsets and lag, members, or state. `--json` includes all three. If a
+ * group does not exist, the command shows the other groups and then fails.
  */
 export async function describeGroups(names: readonly string[], options: DescribeOptions): Promise<void> {
   if (names.length === 0 && options.all !== true)
@@ -66,8 +66,8 @@ interface OffsetRow extends TopicPartition {
 }
 
 /**
- * Returns a row per partition. Assigned partitions come first, starting with the member that has the most. Unassigned
- * partitions with a committed offset follow.
+ * Returns one row per partition. Assigned partitions come first, grouped by member, with the largest assignment first.
+ * Unassigned partitions that have a committed offset follow.
  */
 async function offsetRows({ admin }: Client, group: GroupDescription): Promise<readonly OffsetRow[]> {
   if (group.type === 'share') return shareOffsetRows(admin, group.groupId)

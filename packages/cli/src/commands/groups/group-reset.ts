@@ -26,8 +26,8 @@ interface ResetOptions extends ClusterOptions, TargetOptions, ScopeOptions, Conf
 }
 
 /**
- * Resets and prints the offsets of an empty group (the start offsets, for a share group). With `dryRun`, only prints
- * them.
+ * Resets the offsets of a group that has no members, and prints the new offsets. For a share group, resets the start
+ * offsets. With `dryRun`, prints the offsets without applying them.
  */
 export async function resetOffsets(groupId: string, options: ResetOptions): Promise<void> {
   const target = parseTarget(options, groupId, Date.now())

@@ -76,7 +76,10 @@ function timeAt(text: string): number {
   return timestamp
 }
 
-/** Returns the selected partitions; null if a file lists them. Throws `UsageError`. */
+/**
+ * Returns the partitions that the options select, or null with `--from-file`, where the file determines the partitions.
+ * Throws `UsageError` for invalid options.
+ */
 export function parseScope({ allTopics, topic }: ScopeOptions, target: Target): Scope | null {
   const given = topic ?? []
   if (target.kind === 'plan') {

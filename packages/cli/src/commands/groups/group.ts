@@ -52,8 +52,8 @@ function displayType({ type, protocolType }: GroupListing): string {
 }
 
 /**
- * Whether a group is a consumer group, a share group or a streams application. A group that only has committed offsets
- * has an empty protocol type.
+ * Whether a group is a consumer group, a share group or a streams application. The empty protocol type also counts: it
+ * belongs to groups that only store committed offsets.
  */
 export function isConsumerGroup({ protocolType }: { readonly protocolType: string }): boolean {
   return ['consumer', 'share', 'streams', ''].includes(protocolType)

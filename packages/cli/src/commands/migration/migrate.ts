@@ -126,8 +126,8 @@ export async function promoteTopics(names: readonly string[], options: PromoteOp
 }
 
 /**
- * Warns about groups whose position differs at the source, because offsets are not copied after promotion. Errors are
- * ignored, so that the promotion does not appear to have failed.
+ * Warns about groups whose position on the source cluster differs from that on the target, because offsets are no
+ * longer copied after promotion. Errors are ignored, so that the promotion does not appear to have failed.
  */
 async function warnOfGroups(source: Client, target: Client, topics: readonly MovedTopic[]): Promise<void> {
   const groups = await groupProgress(source, target, topics).catch(() => [])
@@ -223,8 +223,9 @@ export async function migrateBack(names: readonly string[], options: MigrateOpti
       note(
         `If you have stopped the scheduler of the source, start it again. On Millrace: ${schedulerCommand(topic, 'true')}`,
       )
-    // Active groups count as a failure only if some topic has not been promoted. After a promotion they are expected,
-    // because producers move back to the source before consumers do.
+    // Groups that are still consuming make the command fail only if some topic has not been promoted. If all topics
+    // have been promoted, such groups are expected, because producers move back to the source cluster before consumers
+    // do.
     const isIncomplete = reading.length > 0 && topics.some(({ isPromoted }) => !isPromoted)
     if (problems.length > 0 || isIncomplete) commandProcess().exitCode = 1
   })

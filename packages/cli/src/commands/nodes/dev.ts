@@ -16,8 +16,8 @@ import { WaitingLine } from '../../waiting-line.ts'
 import type { DevWorker } from '../connectors/connect-dev.ts'
 
 /**
- * Runs a development cluster: one node in this process, or several nodes as processes. It is ready when its topics can
- * be read.
+ * Runs a development cluster. A single node runs in this process, and multiple nodes run as separate processes. The
+ * cluster is reported as ready once its topics can be read.
  */
 export async function dev(options: DevOptions): Promise<void> {
   check(options)
@@ -67,7 +67,10 @@ export async function dev(options: DevOptions): Promise<void> {
   announce({ ...layout, cluster, topics, worker, registry, console, seconds }, options)
 }
 
-/** Applies a cluster file. If existing data makes a change risky, the change is refused, as on any other cluster. */
+/**
+ * Applies a cluster file. Changes that put existing data at risk are refused, even though this is a development
+ * cluster.
+ */
 async function applyFile(file: ClusterFile, target: TargetOptions): Promise<void> {
   const { applyCluster } = await import('@millrace/operations')
   const { warnings } = await applyCluster(file, {
@@ -125,8 +128,8 @@ function checkMissingNodes({ data, nodes }: DevOptions): void {
 }
 
 /**
- * Starts the cluster. Loading the server code can take a second, so it happens here, after the first message is
- * printed.
+ * Starts the cluster. The server code is loaded only now, because loading can take a second and would delay the
+ * command's first message.
  */
 async function start(options: DevOptions, { nodes, local }: DevNodes, worker: DevWorker | null): Promise<DevCluster> {
   const ports = await withVariables(nodes, options)
@@ -160,8 +163,8 @@ async function withVariables(nodes: readonly NodePorts[], { settings }: DevOptio
 }
 
 /**
- * Waits until all nodes serve clients, and returns the cluster ID. Log recovery can make this slow. If a node exits, so
- * does the command.
+ * Waits until all nodes serve clients, and returns the cluster ID. There is no timeout, because log recovery can be
+ * slow. A crashed node cannot cause an endless wait, because the command exits when a node does.
  */
 export async function untilServing(bootstrap: readonly string[], report: (serving: number) => void): Promise<string> {
   await using client = createClient({ bootstrap, clientId: CLIENT_ID, retryTimeoutMs: 0 })
@@ -181,8 +184,8 @@ const POLL_INTERVAL_MS = 50
 const FIRST_TOPIC = 'hello'
 
 /**
- * Creates the initial topics and returns their names. The user's topics stay empty. The default topic is seeded with a
- * few records, so that the first `consume` prints something.
+ * Creates the initial topics and returns their names. Topics that the user named are left empty. If the user named
+ * none, a default topic is created with a few records, so that the first `consume` prints something.
  */
 async function createTopics(bootstrap: readonly string[], { topic }: DevOptions): Promise<readonly string[]> {
   const names = [...new Set(topic ?? [FIRST_TOPIC])]

@@ -16,7 +16,7 @@ import type { Decode, DecodeOptions } from '../../schemas/consumed-records.ts'
 import { onShutdownSignal } from '../../signals.ts'
 import { startPosition } from '../../start-position.ts'
 
-/** The limit for reading the last records of a topic, which are held in memory until they are printed. */
+/** The maximum for `--tail`. A limit is needed because the records are held in memory until they are printed. */
 const MAX_RECORDS = 100_000
 
 interface Selection {
@@ -108,7 +108,10 @@ async function reportBeyondEnd(
   printError(`No records were read: offset ${offset} is beyond the end offset ${end}.\n`)
 }
 
-/** Replaces the hint of an out-of-range error, because it mentions client options that this command lacks. */
+/**
+ * Replaces the hint in an offset-out-of-range error. The original hint refers to options of the client library, which
+ * this command does not have.
+ */
 function withOwnAdvice(error: unknown, topic: string): unknown {
   if (!(error instanceof KafkaError) || error.code !== ErrorCode.OFFSET_OUT_OF_RANGE) return error
   const fix = `Use --from earliest, or check the offset range: millrace topic describe ${commandText(topic)}`

@@ -82,8 +82,8 @@ export async function produce(topic: string, options: ProduceOptions): Promise<v
 }
 
 /**
- * Whether standard input is a pipe or a non-empty file. This reads nothing, because the input may belong to an
- * enclosing shell loop.
+ * Whether standard input is a pipe or a non-empty file. The check does not read from the input, because that could
+ * consume data meant for an enclosing shell loop.
  */
 function hasInput(): boolean {
   try {
@@ -113,7 +113,8 @@ async function produceInput(
 ): Promise<void> {
   const { stdin } = commandProcess()
   if (stdin.isTTY) printError('Type records, one per line. Ctrl-D ends the input.\n')
-  // After a failure, we read the rest of a file to count its lines. A pipe may never end, so we close it instead.
+  // If sending fails and the input is a file, we keep reading to count the remaining lines. A pipe may never end, so we
+  // close it instead.
   const kind = fstatSync(stdin.fd)
   if (kind.isDirectory()) throw new UsageError('Standard input is a directory.', 'Give a file, or pipe lines into it.')
   const isFile = kind.isFile()
@@ -207,8 +208,8 @@ class JsonDocument {
   }
 
   /**
-   * Returns a hint if the input was a JSON document, or else null. With `hasSchema`, a one-line array needs no hint,
-   * because the schema accepted it as a value.
+   * Returns a hint if the whole input was a single JSON document, or else null. With `hasSchema`, an array on one line
+   * gets no hint: the schema accepted the array, so it was meant as one record.
    */
   advice({ hasSchema }: { readonly hasSchema: boolean }): string | null {
     const { first, last } = this

@@ -166,7 +166,10 @@ function withOptions(error: unknown): unknown {
   return /schema registry/.test((error as Error).message) ? toCliError(error) : error
 }
 
-/** Returns a printer that writes the column titles before the first rows, or at the end if the result is empty. */
+/**
+ * Returns a function that formats result rows. For CSV and tables, it includes the column titles only once, before the
+ * first rows. An empty result has titles only in CSV.
+ */
 function rowPrinter(format: RowFormat): RowPrinter {
   if (format === 'json') return jsonRows
   let isFirst = true

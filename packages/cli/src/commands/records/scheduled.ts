@@ -101,8 +101,8 @@ export async function showScheduled(topic: string, id: string, options: ReadOpti
 }
 
 /**
- * Cancels scheduled records. If any ID is not pending, nothing is cancelled. This check is skipped for a user who may
- * not read the schedule.
+ * Cancels scheduled records. First checks that every ID belongs to a pending record, and cancels nothing if that check
+ * fails. The check is skipped if the user is not allowed to read the schedule topic.
  */
 export async function cancelScheduled(
   topic: string,
@@ -182,8 +182,8 @@ function confirmRelease(topic: string, count: number, options: ConfirmOptions): 
 }
 
 /**
- * Whether the topic has a schedule topic. Rejects for an unknown topic. It lists all topics, because requesting the
- * schedule topic by name would auto-create it.
+ * Whether the topic has a schedule topic. Rejects if the topic itself is unknown. We list all topics to find out,
+ * because requesting the schedule topic by name would auto-create it.
  */
 async function hasSchedule({ admin }: Client, topic: string): Promise<boolean> {
   const topics = await admin.listTopics()

@@ -95,8 +95,8 @@ function showOpen(found: readonly PartitionTransaction[], { json }: ClusterOptio
 }
 
 /**
- * Fences the producers of transactional ids, or aborts the hanging transactions in partitions. Other transactions are
- * not affected.
+ * Aborts transactions. Given transactional IDs, it fences their producers. Given partitions, it aborts only the hanging
+ * transactions in those partitions.
  */
 export async function abortTransactions(ids: readonly string[], options: ChoiceOptions): Promise<void> {
   checkChoice(ids, options)

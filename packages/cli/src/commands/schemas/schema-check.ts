@@ -9,7 +9,10 @@ import { eachSchema } from './schema.ts'
 
 /** A problem that the registry found in a schema. */
 interface Problem {
-  /** The rule, such as READER_FIELD_MISSING_DEFAULT_VALUE; null if the registry names none. */
+  /**
+   * The compatibility rule that was violated, such as READER_FIELD_MISSING_DEFAULT_VALUE, or null if the registry did
+   * not report a rule.
+   */
   readonly type: string | null
   readonly path: string | null
   readonly description: string
@@ -136,8 +139,8 @@ function parseProblem(text: string): Problem | null {
 }
 
 /**
- * Describes which consumers could no longer read which records. FULL checks both directions, so the failing direction
- * is inferred from the problem's description.
+ * Explains an incompatibility: either new consumers cannot read old records, or old consumers cannot read new records.
+ * The FULL level checks both directions, so for that level we infer the direction from the problem descriptions.
  */
 function affectedBy(level: CompatibilityLevel, version: number, problems: readonly Problem[]): string {
   const newReaders = `Consumers with the new schema cannot read the records that were written with version ${version}.`

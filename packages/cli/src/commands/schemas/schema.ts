@@ -79,8 +79,8 @@ function indentJson(json: string): string {
 }
 
 /**
- * Registers the given files under one subject, in order. For a directory, registers each file under a subject named
- * after it.
+ * Registers the given files under one subject, in order. Given a directory, registers each of its files under a subject
+ * named after the file.
  */
 export async function registerSchemas(first: string, files: readonly string[], options: GivenOptions): Promise<void> {
   const given = givenSchemas('millrace schema register', first, files, options)

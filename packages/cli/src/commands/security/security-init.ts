@@ -48,8 +48,8 @@ const NODES = 3
 const MAX_NODES = 99
 const OWNER_ONLY = 0o600
 /**
- * Files for containers must be world-readable, because the container's user does not own them. The directory's mode
- * keeps other users out.
+ * The mode of files that are mounted into containers. They must be world-readable, because the container's user does
+ * not own them. The directory's permissions still keep out other users of the host.
  */
 const ALL = 0o644
 const CA_FILE = 'authority.pem'
@@ -88,8 +88,8 @@ export function initSecurity(dir: string, options: InitOptions): void {
   write(join(path, CA_KEY_FILE), ca.key)
   write(join(path, CA_FILE), ca.certificate)
   const forAdmin = clientProperties(bootstrap, ca.certificate, administrator)
-  // Write the administrator's files before the node files. They list all nodes, so a rerun after an interruption can
-  // create the missing nodes.
+  // Write the administrator's files before the node files. The administrator's files list all nodes, so if this run is
+  // interrupted, the next run knows which node files are missing.
   const forExternal = clientProperties(external, ca.certificate, administrator)
   if (known === null && external !== '') write(join(path, EXTERNAL_ADMIN), forExternal)
   if (known === null) write(join(path, ADMIN), forAdmin)

@@ -37,8 +37,8 @@ export async function importUsers(file: string, options: ImportOptions): Promise
 }
 
 /**
- * Warns about users that were removed at the source but exist here, perhaps from an earlier import. They are kept,
- * because they could be unrelated users with the same names.
+ * Warns about users that were removed from the source cluster but exist in this cluster, perhaps from an earlier
+ * import. We do not delete them, because they could be unrelated users with the same names.
  */
 async function warnOfRemoved({ admin }: Client, removed: DumpedUsers['removed']): Promise<void> {
   if (removed.length === 0) return

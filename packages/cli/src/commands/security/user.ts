@@ -40,8 +40,8 @@ export async function addUser(user: string, options: AddUserOptions): Promise<vo
   const password = await newPassword(user, options.passwordFile)
   await withClient(options, async ({ admin }, { sasl }) => {
     const known = (await admin.scram.list()).some((entry) => entry.user === user)
-    // Start with the mechanism of our own login. If users are interrupted while changing their own password, they can
-    // then rerun the command with the new one.
+    // First update the mechanism that this command logged in with. Users who are changing their own password can then
+    // log in with the new password to rerun the command, if it is interrupted between mechanisms.
     const mechanisms = selectedMechanisms(options).toSorted(
       (a, b) => Number(b === sasl?.mechanism) - Number(a === sasl?.mechanism),
     )
@@ -84,8 +84,8 @@ export async function removeUser(user: string, options: UserOptions & ConfirmOpt
 }
 
 /**
- * Sends one request per mechanism, because Kafka rejects a request that changes two mechanisms of a user. `done`
- * describes the change in the error after a partial failure.
+ * Calls `change` for each mechanism in turn, because Kafka rejects a single request that changes two mechanisms of a
+ * user. If only some calls succeed, the error message uses the text `done` to say what was completed.
  */
 async function forEach(
   mechanisms: readonly ScramMechanism[],

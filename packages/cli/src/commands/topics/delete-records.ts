@@ -54,8 +54,8 @@ export async function planDeletions(
     return topicPartitions.map((topicPartition) => ({ ...topicPartition, before: before.offset }))
   // Read the end offsets first, so that records that arrive in the meantime are kept.
   const ends = await boundaryOffsets(admin, topicPartitions, before === 'earliest' ? 'earliest' : 'latest')
-  // Use `offsetsAt`, because it throws for a leaderless partition. `partitionOffsets` would return no offset, and we
-  // would wrongly delete all of the partition's records.
+  // Use `offsetsAt`, because it throws for a leaderless partition. `partitionOffsets` would return no offset for that
+  // partition, so we would fall back to the end offset and delete all its records.
   const found = typeof before === 'object' ? await admin.offsetsAt(topic, before.timestamp) : []
   return ends.map(({ partition, offset }) => ({ topic, partition, before: found[partition]?.offset ?? offset }))
 }

@@ -94,7 +94,10 @@ async function requireBrokers({ admin }: Client, ids: readonly number[], replica
     })
 }
 
-/** Submits the reassignments. Each topic takes a separate request, so all topics are validated before any is moved. */
+/**
+ * Submits the reassignments, in one request per topic. All topics are validated first, so that an invalid entry does
+ * not leave the plan half applied.
+ */
 async function move(
   client: Client,
   plan: ReadonlyMap<string, readonly PartitionMove[]>,
@@ -148,7 +151,10 @@ function missedText({ topic, partition, to, actual }: MissedMove): string {
   return `${topic}-${partition} was not moved to ${to.join(', ')}: ${state}.`
 }
 
-/** Warns about replicas that share a rack. The user chose these brokers explicitly, so they are used anyway. */
+/**
+ * Warns if a partition would have several replicas in one rack. This is only a warning, because the user chose the
+ * brokers explicitly.
+ */
 async function warnOfSharedRacks({ admin }: Client, targets: readonly MoveTarget[]): Promise<void> {
   const { brokers } = await admin.describeCluster()
   const planner = new ReplicaPlanner(brokers, brokers)

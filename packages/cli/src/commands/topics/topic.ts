@@ -190,7 +190,7 @@ export async function alterTopic(name: string, options: AlterOptions): Promise<v
     )
   const hasSettings = Object.keys(changes).length > 0
   await withClient(options, async ({ admin }) => {
-    // The change takes several requests, so validate all of them before applying any.
+    // Altering a topic can take several requests, so validate every part of the change before applying any part.
     let preview = await previewChanges(admin, { type: 'topic', name }, changes)
     // Describe the topic only if necessary, so that changing just its settings does not require the Describe
     // permission.
@@ -201,7 +201,8 @@ export async function alterTopic(name: string, options: AlterOptions): Promise<v
     if (!(await confirm(options, { question: `Change topic ${name}?`, effects }))) return
     // Skip this step if the partition count already matches, so that an interrupted command can be rerun.
     const grows = partitions !== undefined && before.length !== partitions
-    // Add the partitions before changing settings, because a quota or a missing broker can still make this step fail.
+    // Add partitions before changing settings. Adding partitions can still fail because of a quota or a missing broker,
+    // and in this order such a failure leaves the topic unchanged.
     if (grows) {
       await admin.createPartitions(name, partitions, { validateOnly: true })
       note('The partition count cannot be reduced later. Keys may now map to different partitions.')
@@ -250,8 +251,8 @@ async function alterationEffects(
 }
 
 /**
- * Changes the replication factor of a topic and its companion topics, such as its schedule. Returns only the main
- * topic's moves.
+ * Changes the replication factor of a topic and its companion topics, such as its schedule topic. Returns only the
+ * reassignments of the main topic.
  */
 async function changeFactor(
   admin: Client['admin'],

@@ -19,8 +19,8 @@ export interface BackupStatus {
   /** The wall-clock time of the newest restore point, or null if none is known. */
   readonly pointAt: number | null
   /**
-   * The time since the newest restore point was taken or last found to be current. If there is no point, the time since
-   * the broker started.
+   * The time since the newest restore point was taken, or since a later check found that the cluster had not changed.
+   * If there is no restore point, this is the time since the broker started.
    */
   readonly ageMs: number
   readonly intervalMs: number
@@ -45,7 +45,10 @@ export interface BackupCalls extends CutCalls {
   /** Tells a broker which tiered data it must keep for restore points, and which deleted topics it may purge. */
   protect(request: { kept: readonly KeptHeads[]; purgeable: readonly Uuid[] }): Promise<void>
   announce(status: BackupStatus): Promise<void>
-  /** Asks the broker in charge of restore points to take one. Returns the outcome of that broker's next attempt. */
+  /**
+   * Requests a new restore point from the broker that is responsible for taking them. Returns the outcome of that
+   * broker's next attempt.
+   */
   take(request: null): Promise<TakenPoint>
   progress(request: null): Promise<string>
 }
@@ -53,8 +56,8 @@ export interface BackupCalls extends CutCalls {
 type Outcome = { readonly result?: unknown; readonly error?: Pick<IoError, 'code' | 'message'> } | 'pending'
 
 /**
- * The `BackupError` code for records that were deleted before they could be uploaded. The next attempt will not include
- * them.
+ * The `BackupError` code for an attempt that failed because records were deleted before they could be uploaded. A retry
+ * can succeed, because the next restore point will not include those records.
  */
 export const RECORDS_GONE = 'ECLOSED'
 
@@ -74,8 +77,8 @@ export class BackupError extends Error {
 }
 
 /**
- * Returns a function that calls other brokers. A call has no time limit as long as the other broker keeps responding to
- * polls.
+ * Returns a function that makes calls to other brokers. While a call is running, we poll the other broker for the
+ * result. The call never times out as long as that broker responds to the polls.
  */
 export function backupCaller(world: Pick<World, 'random'>, requests: BrokerRequests): BrokerCall<BackupCalls> {
   const call = async (brokerId: number, method: string, request: unknown): Promise<unknown> => {

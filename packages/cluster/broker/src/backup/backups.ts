@@ -35,8 +35,8 @@ const MAX_COLLECTION_INTERVAL_MS = 600_000
 /** How long an explicitly requested restore point is retried after its first failure. */
 const REQUEST_RETRY_MS = 30_000
 /**
- * A failed attempt still counts as progress if it uploaded this many bytes. Pending requests then keep waiting instead
- * of failing.
+ * A failed attempt to take a restore point counts as progress if it uploaded at least this many bytes. Callers that
+ * requested the restore point then wait for the next attempt instead of getting an error.
  */
 const PROGRESS_BYTES = 256 * 2 ** 20
 /** Failures are logged only after this many in a row, because leader elections routinely abort an attempt. */
@@ -96,8 +96,8 @@ export class Backups {
   }
 
   /**
-   * Enables restore points. Call it before the broker starts, so that no sweep deletes objects that a restore point
-   * needs.
+   * Enables restore points. Call it before the broker starts. Otherwise the cleanup of tiered storage could delete
+   * objects that a restore point still needs.
    */
   enable(): void {
     const { tiering, requests } = this.deps
@@ -116,7 +116,10 @@ export class Backups {
     this.run().catch(() => undefined)
   }
 
-  /** Takes a final restore point before shutdown, if this broker is in charge of them. Gives up after a few seconds. */
+  /**
+   * Takes a final restore point before shutdown, if this broker is the one that takes the cluster's restore points.
+   * Gives up after a few seconds.
+   */
   async flush(): Promise<void> {
     if (this.taker !== null)
       await Promise.race([this.enqueue(() => this.attempt()), this.bucket.sleep(SHUTDOWN_MS)]).catch(() => undefined)
@@ -265,8 +268,8 @@ export class Backups {
     if (cut?.isOverdue !== true) this.failures++
     const hasAdvanced = cut !== null && (cut.isOverdue || cut.uploadedBytes >= PROGRESS_BYTES)
     this.failureStreak = hasAdvanced ? 0 : this.failureStreak + 1
-    // Retry immediately if the upload made progress or its records were deleted. Waiting would lengthen the next
-    // upload, giving retention more time to delete its records.
+    // Retry immediately if the upload made progress, or if it failed because records were deleted first. A delay would
+    // let more records accumulate, and the longer upload would be more likely to lose the race against retention.
     this.attemptedMs = hasAdvanced || code === RECORDS_GONE ? -Infinity : this.nowMs
     if (hasAdvanced) log.info({ progress: cut.progress }, 'the upload for a restore point continues with a new cut')
     if (this.failureStreak === LOGGED_STREAK)
@@ -278,7 +281,7 @@ export class Backups {
       await taker.collectGarbage()
       this.collectionFailure = null
     } catch (error) {
-      // Log this only while new restore points succeed. Otherwise a failure is already being reported.
+      // Skip the warning if taking restore points is failing too, because that failure is already being reported.
       if (this.collectionFailure === null && this.failure === null)
         this.world.log.warn({ error }, 'cannot remove expired restore points; retrying')
       this.failures++
@@ -300,8 +303,8 @@ export class Backups {
 
   private adopt({ pointAt, bytes, ageMs, failure }: BackupStatus): void {
     if (this.taker !== null) return
-    // Keep the known restore point if the announcement has none: a broker that has just taken over may be unable to
-    // read the bucket.
+    // If the announcement names no restore point, keep the one that we know. The sender may have just taken over, and
+    // not yet been able to read the existing restore points from the bucket.
     if (pointAt !== null) this.newest = { pointAt, bytes, currentMs: this.nowMs - ageMs }
     this.failure = failure
     this.collectionFailure = null

@@ -15,8 +15,8 @@ import { isCovered } from './coverage.ts'
 
 const NOTES_PER_CALL = 1000
 /**
- * The number of records per part of the metadata image. Parts are small, because a restore point stores only the parts
- * that have changed since its base.
+ * A restore point splits the metadata image into parts of this many records. It stores only the parts that differ from
+ * an earlier full copy (its base), so small parts save space.
  */
 const RECORDS_PER_IMAGE_PART = 200
 /**
@@ -40,9 +40,11 @@ export interface ClusterCutDeps {
 /**
  * One attempt at a cut: a consistent snapshot of the offsets of all partitions.
  *
- * Leaders record their high watermarks and freeze them until all brokers have done so, so the offsets describe one
- * instant. The metadata is read afterwards. If it still has the recorded leader epochs, no other leader can have
- * acknowledged records before that instant.
+ * Each leader records its high watermarks and keeps them frozen until all leaders have done so. The offsets therefore
+ * describe a single instant.
+ *
+ * A deposed leader could report an outdated high watermark. To rule that out, we read the metadata afterwards and check
+ * that no leader epoch has changed.
  */
 export class ClusterCut {
   uploadedBytes = 0
@@ -122,8 +124,8 @@ export class ClusterCut {
     let previous: LogSummary | undefined
     const check = (next: LogRange): void => {
       const note = this.notes.get(partitionIdKey(next))
-      // Do not stop in the middle of a compacted log that spans several packs, because its upload might have to start
-      // over.
+      // Check whether to abandon the cut, unless we are in the middle of a compacted log. If we stopped there, the next
+      // cut might have to upload that log from the beginning.
       if (note !== previous || note?.isCompacted !== true) this.check()
       previous = note
     }
@@ -139,8 +141,8 @@ export class ClusterCut {
     } catch (error) {
       this.failure ??= BackupError.from(error)
     }
-    // Keep large compacted logs pinned until the other brokers finish. If compaction purged records above the cut, the
-    // next cut would have to upload those logs again.
+    // If this broker has large compacted logs, keep holding back their compaction until the other brokers finish. This
+    // cut may still fail, and if compaction had advanced beyond it, the next cut would have to upload those logs again.
     if (notes.some(({ isCompacted, localBytes }) => isCompacted && localBytes > LIMITS.packBytes))
       this.keepPinned(brokerId).catch(() => undefined)
     else this.end(brokerId)

@@ -4,8 +4,9 @@ import { parseBoolean, type Properties } from '@millrace/settings'
 import type { BackupStatus } from './backup-calls.ts'
 
 /**
- * Whether restore points include untiered topics that do not set `backup.enable`. An upgraded cluster must opt in, so
- * that it does not start uploading these topics unexpectedly.
+ * Whether restore points include, by default, topics that neither use tiered storage nor set `backup.enable`. A cluster
+ * upgraded from a release without restore points must opt in, so that it does not start uploading these topics
+ * unexpectedly.
  */
 export function coversAllTopics(image: ClusterImage, brokerProperties: Properties): boolean {
   const value = brokerProperties.get('log.backup.enable')
@@ -33,8 +34,8 @@ export function countUncovered(image: ClusterImage, brokerProperties: Properties
 }
 
 /**
- * Returns the topics that reject writes until a restore or deletion finishes. Companion topics are omitted, because
- * they reopen with their main topic.
+ * Returns the topics that reject writes until a restore or deletion finishes. Companion topics, such as schedule
+ * topics, are not listed, because they become writable together with their main topic.
  */
 export function closedTopics(image: ClusterImage): BackupStatus['closedTopics'] {
   const ids = new Set([...image.table('restoreTopicSource').keys(), ...image.table('topicDeletion').keys()])
@@ -54,12 +55,18 @@ export function unfencedBrokers({ brokers }: ClusterImage): number[] {
   return [...brokers.values()].filter(({ fenced }) => !fenced).map(({ id }) => id)
 }
 
-/** Returns the brokers whose release does not support restore points. While there are any, no points can be taken. */
+/**
+ * Returns the brokers whose release does not support restore points. No restore point can be taken while such a broker
+ * is registered.
+ */
 export function outdatedBrokers(image: ClusterImage): number[] {
   return brokersWithout(image, 'restorePoints')
 }
 
-/** Returns a list of values for detecting changes to the restorable metadata. Compare its elements by identity. */
+/**
+ * Returns a fingerprint of the metadata that restore points save, as a list of values. To detect a change, compare two
+ * such lists element by element with `===`.
+ */
 export function* metadataMarks(image: ClusterImage): Steps<unknown[]> {
   const marks: unknown[] = []
   for (const chunk of toChunks(eachMark(image), 10_000)) {

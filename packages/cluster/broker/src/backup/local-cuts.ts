@@ -33,15 +33,18 @@ import { isCovered } from './coverage.ts'
  */
 const HOLD_US = 500_000
 const HOLD_US_PER_REPLICA = 10
-/** How long deleted segments are kept so that they can still be uploaded: one minute more than a cut's time limit. */
+/**
+ * How long deleted segments stay on disk, so that the restore point in progress can still upload them. This is one
+ * minute longer than the upload's time limit.
+ */
 const RETENTION_WAIT_US = 360_000_000
 /** A cut is abandoned if the coordinating broker sends nothing for this long. */
 const IDLE_US = 30_000_000
 const READ_TIMEOUT_US = 30_000_000
 const REPLICAS_PER_TURN = 5000
 /**
- * How many recent leader epochs are recorded per log. A log with more leader changes between two restore points is
- * uploaded again.
+ * How many recent leader epochs are recorded per log. If a log changes leaders more often than this between two restore
+ * points, it is uploaded again in full.
  */
 const NOTED_EPOCHS = 16
 
@@ -55,7 +58,10 @@ export interface LocalCutsDeps {
 
 interface LocalCut {
   readonly id: Uuid
-  /** Whether the high watermarks are frozen. All pinned replicas share this object, so they can be unfrozen at once. */
+  /**
+   * Whether the high watermarks are frozen. All replicas in the cut share this object, so one assignment unfreezes them
+   * all.
+   */
   readonly hold: { isActive: boolean }
   readonly pinned: BrokerReplica[]
   readonly notes: LogSummary[]
@@ -201,8 +207,8 @@ export class LocalCuts {
   }
 
   /**
-   * Reads a range for upload. Rejects if the log has lost those records since the cut. This broker need not still be
-   * the leader.
+   * Reads a range of a log for upload. Rejects if the records have been removed since the cut was taken. The read works
+   * even if this broker is no longer the leader.
    */
   private async read(cut: LocalCut, range: LogRange, memory: ReadMemory): Promise<LogSlice> {
     const replica = this.deps.slots.local(range.topicId, range.partition)

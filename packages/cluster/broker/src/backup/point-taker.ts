@@ -27,8 +27,8 @@ import { countUncovered, coversAllTopics, isCovered, metadataMarks, unfencedBrok
 const RETENTION = ['retention.ms', 'retention.bytes', 'cleanup.policy']
 const UNFINISHED_MS = 3_600_000
 /**
- * Extra retention time for restore points while a topic restore is in progress. It is finite, because the restore may
- * have been abandoned.
+ * Restore points are retained this much longer while a topic is being restored, so that the point being read does not
+ * expire. The extension is limited, because the restore may have been abandoned.
  */
 const COPY_GRACE_MS = 86_400_000
 const HEADS_PER_CALL = 1000
@@ -48,8 +48,8 @@ export interface PointTakerDeps {
 }
 
 /**
- * Takes restore points and removes expired ones, never concurrently. An instance lives until this broker loses that
- * role or the bucket's owner changes.
+ * Takes restore points and removes expired ones. The two operations never overlap. An instance is discarded when this
+ * broker stops being responsible for restore points, or when the bucket's owner changes.
  */
 export class PointTaker {
   readonly writer: PointWriter
@@ -92,7 +92,10 @@ export class PointTaker {
     }
   }
 
-  /** Removes expired restore points, and tells the brokers which objects their sweeps must keep. */
+  /**
+   * Removes expired restore points, and tells the brokers which tiered storage objects the remaining restore points
+   * still need.
+   */
   async collectGarbage(): Promise<void> {
     const { bucket, owner, clock, image } = this.deps
     const { coversAll, refusedSinceUs } = this
@@ -103,8 +106,9 @@ export class PointTaker {
       takenMs > clock.wallMs() ? -1 : Math.max(0, clock.earliestMs() - Math.max(takenMs, corrected(takenMs)))
     const isCopying = [...image.topics.keys()].some((topicId) => topicSource(image, topicId) !== null)
     const keptMs = retentionMs + (isCopying ? COPY_GRACE_MS : 0)
-    // If the store has been full for a whole retention period, stop protecting the newest point's data. Otherwise space
-    // for a new point would never be freed.
+    // If the store has been full for a whole retention period, allow the removal of deleted tiered records even if the
+    // newest restore point refers to them. That point expires only after a new one is written, so the store would
+    // otherwise stay full forever.
     const isStuck = refusedSinceUs !== null && clock.monotonicUs() - refusedSinceUs > retentionMs * 1000
     const expiry = { owner, retentionMs: keptMs, ageMs, isStoreFull: isStuck }
     const kept = await expirePoints(bucket, expiry).catch((error: unknown) => {
@@ -115,8 +119,8 @@ export class PointTaker {
     await this.protect(isStuck ? [] : kept)
     await this.writer.open()
     await this.writer.verify()
-    // Ignore failures: aborting uploads needs a separate permission, and the bucket's lifecycle rules can do it
-    // instead.
+    // Abort unfinished uploads, and ignore failures. We may lack the separate permission that this needs, and the
+    // bucket's lifecycle rules can do the same cleanup.
     await bucket.abortUploads(POINTS_PREFIX, UNFINISHED_MS).catch(() => undefined)
     if (refusedSinceUs === null) return
     await this.writer.removeAbandoned((topicId) => {
@@ -134,8 +138,8 @@ export class PointTaker {
   }
 
   /**
-   * Checks up front that a cut can succeed, so that producers are not blocked in vain. Returns a fingerprint of the
-   * cluster's state.
+   * Checks that a cut can succeed before any high watermark is frozen, because freezing blocks producers. Returns a
+   * fingerprint of the cluster's state, which shows whether anything has changed since the last restore point.
    */
   private async prepare(brokers: readonly number[], coverage: { coversAll: boolean }): Promise<unknown[]> {
     const { image, bucket, call } = this.deps
@@ -181,7 +185,8 @@ export class PointTaker {
       for (const partitions of toChunks(image.partitionsOf(brokerId), HEADS_PER_CALL)) {
         const kept = partitions.flatMap(({ topicId, partition }): KeptHeads[] => {
           const head = image.tierHead(topicId, partition)
-          // Also protect the current tier head, because the next restore point will refer to it or to a later one.
+          // Also protect the partition's current state in tiered storage (its tier head). The next restore point will
+          // refer to this head or a later one.
           return head === null
             ? []
             : [{ topicId, partition, heads: [...oldestHeads(references, { topicId, partition }), head] }]

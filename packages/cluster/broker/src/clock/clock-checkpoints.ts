@@ -11,7 +11,10 @@ const NAME = 'clock-checkpoint'
  */
 const INTERVAL_US = 30_000_000
 
-/** Persists the state of the trusted clock in each log directory. An outdated checkpoint only delays expiry. */
+/**
+ * Persists the state of the trusted clock in each log directory. Restarting from an outdated checkpoint is safe: data
+ * can then expire late, but not early.
+ */
 export class ClockCheckpoints {
   private readonly world: World
   private readonly clock: TrustedClock
@@ -27,8 +30,8 @@ export class ClockCheckpoints {
   }
 
   /**
-   * Restores the newest checkpoint. If there is none, as after an upgrade, the directory generations show when the
-   * broker last ran.
+   * Restores the clock state from the newest checkpoint. If there is no checkpoint, as after an upgrade, we estimate
+   * when the broker last ran from the log directory generations, which are based on wall-clock time.
    */
   read(generations: readonly { readonly generation: number }[], done: () => void): void {
     const found: ClockCheckpoint[] = []
@@ -38,8 +41,8 @@ export class ClockCheckpoints {
         const checkpoint = error === null && content !== null ? decode(content) : null
         if (checkpoint !== null) found.push(checkpoint)
         if (--left > 0) return
-        // Cap the value at the current time. Generations never decrease, so a future value may come from a clock that
-        // was wrong.
+        // Cap the estimate at the current time. Generations never decrease, so they can remain in the future after a
+        // clock that was ahead has been corrected.
         const generationMs = Math.min(this.clock.wallMs(), Math.max(...generations.map(({ generation }) => generation)))
         const [newest] = found.sort((a, b) => b.establishedMs - a.establishedMs)
         if (newest !== undefined) this.clock.restore(newest)

@@ -27,8 +27,8 @@ export function isWithinTolerance(aMs: number, bMs: number): boolean {
 export class ClockHistory {
   private readonly periods: Period[] = []
   /**
-   * The periods saved by earlier processes. They are kept separately, because those processes had different monotonic
-   * clocks.
+   * The periods loaded from a checkpoint. They cannot be merged into `periods`, whose offsets are relative to the
+   * monotonic clock of this process.
    */
   private restored: readonly LatePeriod[] = []
 
@@ -50,8 +50,8 @@ export class ClockHistory {
   }
 
   /**
-   * Drops the periods loaded from a checkpoint whose corrected end is after `latestMs`. Their clocks were not really
-   * behind: the reference clock was ahead.
+   * Drops each period loaded from a checkpoint whose correction would move timestamps into the future, past `latestMs`.
+   * Such a period was recorded by mistake: its clock seemed to be behind only because the reference clock was ahead.
    */
   discardAfter(latestMs: number): void {
     this.restored = this.restored.filter((period) => hasEnded(period, latestMs))
@@ -64,11 +64,14 @@ export class ClockHistory {
   }
 
   /**
-   * Converts a timestamp from a possibly wrong clock to the reference clock's time. If several clocks could have
-   * produced it, the latest result is used. The reference clock has the offset `referenceMs` and now shows `nowMs`.
+   * Corrects a timestamp that may have come from a wrong clock. Returns what the reference clock showed when the
+   * timestamp was produced. If several clocks could have produced it, returns the latest of the possible times.
+   *
+   * `referenceMs` is the reference clock's offset from the monotonic clock, and `nowMs` is its current time.
    */
   correct(timestampMs: number, referenceMs: number, nowMs: number): number {
-    // Only future timestamps are ever moved back, because a past timestamp could have come from a correct clock.
+    // Allow a negative correction only if the timestamp is in the future. A timestamp in the past could have come from
+    // a correct clock, so it must not be made older.
     let byMs = timestampMs > nowMs + TOLERANCE_MS ? -Infinity : 0
     for (const period of this.periods)
       if (contains(period, timestampMs)) byMs = Math.max(byMs, referenceMs - period.offsetMs)

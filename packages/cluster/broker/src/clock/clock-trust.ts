@@ -20,8 +20,8 @@ export interface NodeClock {
 }
 
 /**
- * A clock jump that is not trusted yet: the smallest gap seen between the observed and established times, and how long
- * it has lasted.
+ * A clock jump that is not trusted yet. `byMs` is the size of the jump: the smallest gap seen so far between the
+ * observed and established times (see `ClockTrust`). `lastedMs` is how long the gap has persisted.
  */
 interface ClockStep {
   readonly byMs: number
@@ -50,13 +50,14 @@ export interface TimeBounds {
 /**
  * Decides how far to trust the wall clock (docs/internals/clocks.md). It tracks two times:
  *
- * - The *observed* time is what a majority of the wall clocks show.
- * - The *established* time advances with the monotonic clock, and resumes after a restart where it stopped.
+ * - The *observed* time is what a majority of the cluster's wall clocks show.
+ * - The *established* time is the last time that we accepted, advanced by the monotonic clock.
  *
- * While they differ, expiry uses the earlier time and timestamps use the later. The observed time becomes established
- * after the difference has lasted an hour, or once the peers have established it.
+ * The established time does not advance while the broker is down. While the two times differ, expiry uses the earlier
+ * time and new timestamps use the later. We accept the observed time once the difference has lasted an hour, or once
+ * the other brokers have accepted it.
  *
- * Times are stored as offsets from the monotonic clock, so they stay constant as time passes.
+ * Times are stored as offsets from the monotonic clock, so the stored values stay constant as time passes.
  */
 export class ClockTrust {
   readonly history = new ClockHistory()
@@ -64,7 +65,10 @@ export class ClockTrust {
   private peers: readonly NodeClock[] = []
   private establishedMs: number | null = null
   private step: ClockStep | null = null
-  /** The first established time. Unlike the other fields, it is absolute rather than an offset. */
+  /**
+   * The established time when this broker first started with empty disks. This is an absolute time, not an offset from
+   * the monotonic clock.
+   */
   private firstMs: number | undefined
   /** The monotonic time of the last comparison with the cluster's clocks. */
   private comparedMs: number | null = null
@@ -172,8 +176,9 @@ function majorityTime(times: readonly number[]): number | null {
 }
 
 /**
- * Adds `elapsedMs` to the duration of a clock jump that is not trusted yet. If the jump has grown, as it does on each
- * restart, we keep the smaller size, because the increase has not been observed for as long.
+ * Adds `elapsedMs` to the duration of a clock jump that is not trusted yet. The jump can grow meanwhile, because the
+ * downtime of each restart adds to it. We keep the smallest size seen, because only that much of the jump has persisted
+ * for the whole duration.
  */
 function extendStep(step: ClockStep | null, byMs: number, elapsedMs: number): ClockStep {
   if (step === null || Math.sign(step.byMs) !== Math.sign(byMs)) return { byMs, lastedMs: 0 }

@@ -66,10 +66,11 @@ export class TrustedClock implements Clock {
   }
 
   /**
-   * The time that more than half of the cluster's clocks have reached, or 0 before the first comparison.
+   * The latest time that more than half of the cluster's clocks have reached, or 0 until we have received their
+   * readings.
    *
-   * Unlike `earliestMs`, it corrects even a small local skew. It also does not treat downtime as a clock jump, which
-   * would delay scheduled records by an hour.
+   * Scheduled records use this instead of `earliestMs`, for two reasons. `earliestMs` tolerates a small skew of the
+   * local clock. It also treats downtime as a clock jump, which would delay deliveries by an hour.
    */
   reachedMs(): number {
     return this.trust.hasCompared ? this.trust.reached(this.sample()) : 0

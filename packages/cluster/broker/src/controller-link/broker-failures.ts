@@ -39,9 +39,9 @@ export type Liveness = 'alive' | 'suspect' | 'lost'
 export type Isolation = 'none' | 'possible' | 'certain'
 
 /**
- * Tracks brokers that may have just failed. The metadata still shows a dead leader until the controller elects a new
- * one, and a client sent there backs off for a second or more. Responses that would name a suspected broker therefore
- * wait for the election.
+ * Tracks brokers that may have just failed. Until the controller elects new leaders, the metadata still lists a dead
+ * broker as leader. A client that tried that broker would back off for a second or more, so we delay responses that
+ * would name it until the election is over.
  */
 export class BrokerFailures {
   /** Whether this broker is itself isolated from the cluster. */
@@ -100,9 +100,9 @@ export class BrokerFailures {
   }
 
   /**
-   * Returns a broker's liveness, which decides whether clients are directed to it. Without a controller, a broker
-   * counts as lost for only a few seconds, because we may be the isolated node while clients can still reach that
-   * broker.
+   * Returns a broker's liveness, which decides whether we direct clients to it. While we have no connection to a
+   * controller, the `lost` state expires after a few seconds. The fault may then be on our side, and clients may still
+   * be able to reach that broker.
    */
   liveness(brokerId: number): Liveness {
     const since = this.suspects.get(brokerId)

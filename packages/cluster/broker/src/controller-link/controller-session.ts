@@ -26,8 +26,8 @@ const HELLO_TIMEOUT_US = { first: 1_000_000, max: 8_000_000 }
 const REGISTER_TIMEOUT_US = 5_000_000
 
 /**
- * The broker's session with the active controller: a registration followed by heartbeats. An inactive controller
- * redirects us to the leader that it knows, and we follow unless its term is stale.
+ * The broker's session with the active controller: a registration followed by heartbeats. If we reach a standby
+ * controller, it redirects us to the active one. Redirects with a stale Raft term are ignored.
  *
  * The session reconnects with backoff. Requests sent on a broken stream are lost and must be resent.
  */
@@ -197,7 +197,9 @@ export class ControllerSession {
     }
   }
 
-  /** Called when the stream opens. Registration completes later, once the controller has committed it. */
+  /**
+   * Called when the stream opens. The broker is not registered yet: the controller must first commit the registration.
+   */
   private opened(bytes: Uint8Array): void {
     this.waitFor(REGISTER_TIMEOUT_US)
     try {
@@ -230,7 +232,8 @@ export class ControllerSession {
   }
 
   /**
-   * Extends the registration timeout on a keep-alive, because a retry would go to the back of the controller's queue.
+   * Handles a keep-alive from the controller. If our registration is still in its queue, extends the timeout, because
+   * registering again would put us at the back of the queue.
    */
   private keptAlive(): void {
     if (this.phase === 'registering') this.waitFor(REGISTER_TIMEOUT_US)
@@ -295,7 +298,8 @@ export class ControllerSession {
       )
       return this.restart('heartbeat refused')
     }
-    // Reset the backoff here rather than at registration, because undecodable metadata could still force a reconnect.
+    // Reset the backoff only after a successful heartbeat. If registration reset it, a broker that registers but cannot
+    // decode the metadata would keep reconnecting with the minimum delay.
     this.backoff.reset()
     const sentUs = this.confirmations.responded(frame.committedIndex)
     if (sentUs !== null && frame.clocks?.incomplete !== true)
@@ -316,8 +320,9 @@ export class ControllerSession {
   }
 
   /**
-   * Sends a heartbeat, or gives up on an unresponsive controller in time to avoid being fenced. Silence is measured in
-   * heartbeats and ticks instead of elapsed time, so that a late timer counts only once.
+   * Sends the periodic heartbeat. If the controller has stopped responding, abandons the session early enough to
+   * reconnect before this broker is fenced. We count unanswered heartbeats and timer ticks instead of elapsed time, so
+   * that a late timer on our side is not blamed on the controller.
    */
   private heartbeatDue(): void {
     const heartbeatMs = this.handler.heartbeatMs()

@@ -31,7 +31,8 @@ export class DelayedDeletion {
     }
     const all = [...topics, ...topicNames.map((name) => ({ name, topicId: ZERO_UUID }))]
     const body = encodeToBytes(DeleteTopicsApi.request, VERSION, {
-      // Leave a topic that has both a name and an ID unchanged, so that the controller rejects it.
+      // An entry that specifies both a name and an ID is invalid. Pass it on unchanged, so that the controller rejects
+      // it.
       topics: all.map(
         (topic) => (topic.name === null || topic.topicId !== ZERO_UUID ? null : byId(topic.name)) ?? topic,
       ),

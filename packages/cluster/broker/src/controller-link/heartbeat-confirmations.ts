@@ -5,9 +5,9 @@ interface Heartbeat {
 }
 
 /**
- * Tracks which heartbeats the controller has confirmed. A heartbeat response can overtake queued metadata that revokes
- * this broker's leaderships. A response therefore counts only after the broker has applied all metadata committed
- * before it was sent.
+ * Tracks which heartbeats the controller has confirmed. A heartbeat response alone is not enough, because it can
+ * overtake queued metadata that revokes this broker's leaderships. Each response carries the controller's committed
+ * index, and the heartbeat is confirmed once this broker has applied the metadata up to that index.
  */
 export class HeartbeatConfirmations {
   /** The monotonic send time of this session's last confirmed heartbeat. */
@@ -41,9 +41,13 @@ export class HeartbeatConfirmations {
   }
 
   /**
-   * Called when metadata up to `index` has been applied. Returns `metadata` if this confirms a heartbeat. The first
-   * confirmation of a heartbeat sent after the last pause returns `epoch` instead, because it also confirms the broker
-   * epoch.
+   * Called when metadata up to `index` has been applied. Returns what this confirms:
+   *
+   * - `nothing`: no further heartbeat is confirmed.
+   * - `metadata`: a heartbeat is confirmed, so our metadata is at least as recent as that heartbeat.
+   * - `epoch`: the broker epoch is also confirmed as still valid.
+   *
+   * After a process pause, `epoch` is returned once, for the first confirmed heartbeat that was sent after the pause.
    */
   reached(index: number): 'nothing' | 'metadata' | 'epoch' {
     let last: Heartbeat | undefined

@@ -27,8 +27,8 @@ export interface IsolationDetectorDeps {
 }
 
 /**
- * A node to probe. `purpose` selects the role to contact: `requests` for the node's broker, `broker` for its
- * controller.
+ * A node to probe. `purpose` is the kind of stream to open. A `requests` stream goes to the node's broker. A `broker`
+ * stream is the kind that brokers open to controllers, so it goes to the node's controller.
  */
 interface ProbeTarget {
   readonly purpose: 'requests' | 'broker'
@@ -37,10 +37,11 @@ interface ProbeTarget {
 }
 
 /**
- * Determines whether this broker is isolated or the whole cluster has no controller, by probing the other brokers and
- * the voters. A "no controller" reply or a refused connection counts as evidence, but a timeout does not.
+ * When this broker cannot reach a controller, determines whether the broker is isolated or the cluster has no active
+ * controller at all. It probes the other brokers and the voters. A node counts as having no controller if it says so or
+ * refuses the connection. A probe that times out proves nothing.
  *
- * Time is counted in ticks, so that a pause of this process counts as a single tick.
+ * Time is counted in timer ticks, so that a pause of this process counts as a single tick.
  */
 export class IsolationDetector {
   private readonly deps: IsolationDetectorDeps
@@ -96,8 +97,8 @@ export class IsolationDetector {
   }
 
   /**
-   * Whether the probes show that no other broker has a controller. Fenced brokers need not respond. False until we have
-   * metadata that lists the brokers.
+   * Whether the probes show that no other broker can reach a controller. A broker that has not responded is assumed to
+   * reach one, unless that broker is fenced. False until we have metadata that lists the brokers.
    */
   private get noBrokerHasController(): boolean {
     const { brokers } = this.deps.image

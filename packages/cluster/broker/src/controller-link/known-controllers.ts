@@ -24,17 +24,17 @@ export interface KnownControllersConfig {
 const NAME = 'controllers.json'
 
 /**
- * The addresses at which this broker looks for the active controller. The configured addresses are used for the first
- * contact, after which the controller sends the list from the metadata log. If the two differ, the list is saved in
- * each log directory for the next start.
+ * The addresses at which this broker looks for the active controller. The first contact uses the configured addresses.
+ * The controller then sends the current list of controllers from the metadata log. If that list differs from the
+ * configuration, we save it in each log directory for the next start.
  */
 export class KnownControllers {
   private readonly disk: Disk
   private readonly log: Logger
   private readonly config: KnownControllersConfig
   /**
-   * The configured controller addresses. We keep using them after learning the advertised ones, which may not resolve
-   * here.
+   * The controller addresses from the configuration. We keep trying them even after learning the controllers'
+   * advertised addresses, because those may not resolve on this machine.
    */
   private configured: readonly KnownController[]
   /** The addresses that the active controller sent. */
@@ -111,7 +111,10 @@ export class KnownControllers {
     this.named = controllers.map(toKnownController)
   }
 
-  /** Records the list from the active controller. It is empty if the metadata log has none. */
+  /**
+   * Records the list of controllers that the active controller sent. An empty list means that the metadata log does not
+   * record the controllers, and is ignored.
+   */
   learn(controllers: readonly ControllerAddress[]): void {
     if (controllers.length === 0) return
     this.learned = controllers.map(toKnownController)
@@ -120,8 +123,8 @@ export class KnownControllers {
       ({ id }) => id === -1 || controllers.some((controller) => controller.id === id),
     )
     if (this.writing) return
-    // Save an empty file if the list matches the configuration. Otherwise a disk backup restored elsewhere would
-    // connect to the original cluster.
+    // If the list matches the configuration, save an empty file instead. Saved addresses would make a broker that is
+    // restored elsewhere from a disk backup connect to the original cluster.
     const text = formatList(this.learned) === formatList(this.config.controllers) ? '' : JSON.stringify(controllers)
     const isNew = text !== this.stored
     if (isNew) {

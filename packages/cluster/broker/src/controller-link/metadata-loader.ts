@@ -18,8 +18,9 @@ const SNAPSHOT_CHANGE_BYTES = 128
 /** Receives notifications about changes to the metadata image. */
 export interface MetadataListener {
   /**
-   * Processes a metadata change. `changes` is null if the entries changed nothing. The first step runs immediately, and
-   * the image stays fixed until the last step.
+   * Processes a metadata change in steps, which may be spread over several event loop turns. The first step runs
+   * immediately, and the image does not change again until the last step has run. `changes` is null if the applied
+   * entries changed nothing.
    */
   react(changes: MetadataDelta | null): Steps
   /** Called when `react` has finished and the loader's `index` has caught up with the image. */
@@ -77,8 +78,8 @@ export class MetadataLoader {
   }
 
   /**
-   * The position from which the controller should resume, with the term and checksum that let it verify that our logs
-   * match.
+   * The position in the metadata log from which the controller should resume sending. The term and checksum let the
+   * controller verify that the entries we have applied match its own log.
    */
   get position(): Pick<Register, 'appliedIndex' | 'appliedTerm' | 'appliedChecksum'> {
     if (this.broken || this.image.index === 0) return { appliedIndex: -1, appliedTerm: null, appliedChecksum: null }
@@ -106,8 +107,8 @@ export class MetadataLoader {
     if (this.ended) return
     this.frames.push(frame)
     this.backlogBytes += frameBytes(frame)
-    // The stream cannot be paused. To slow it down when the backlog is large, do one step of work for each frame that
-    // arrives.
+    // We cannot pause the controller's stream. If the backlog is large, we therefore do one step of work per incoming
+    // frame, even though this turn's budget is spent. That slows down the rate at which frames are read.
     if (this.budget.isSpent && this.backlogBytes > LIMITS.metadataBacklogBytes / 2) this.step()
     this.work()
   }

@@ -43,8 +43,8 @@ export class MissingRecords {
   }
 
   /**
-   * Returns the reports whose leader epoch is still current. The list is capped; the remaining reports are sent once
-   * these partitions have new leaders.
+   * Returns the reports for the next heartbeat, and discards those whose partition has a new leader epoch. The number
+   * returned is limited, so further reports wait until earlier ones have been discarded.
    */
   list(): readonly Report[] {
     for (const [key, { topicId, partition, leaderEpoch }] of this.reports)

@@ -11,9 +11,9 @@ export interface CheckedReplica {
 }
 
 /**
- * Chooses the error for a fetch above the log end offset. OFFSET_OUT_OF_RANGE triggers the consumer's
- * `auto.offset.reset`. A stale leader lacks its successor's records, and must not reset consumers that have read them.
- * So, unlike Kafka, we first ask the controller to confirm that this broker still leads.
+ * Chooses the error for a fetch above the log end offset. This broker may have lost its leadership without knowing, and
+ * the consumer may have read further from the new leader. OFFSET_OUT_OF_RANGE would then wrongly trigger the consumer's
+ * `auto.offset.reset`. So, unlike Kafka, we first ask the controller to confirm that this broker still leads.
  */
 export class OutOfRangeCheck {
   private readonly clock: Clock
@@ -26,8 +26,9 @@ export class OutOfRangeCheck {
   }
 
   /**
-   * Returns OFFSET_OUT_OF_RANGE if the controller recently confirmed our leadership, or NOT_LEADER_OR_FOLLOWER if it is
-   * unreachable. Otherwise asks the controller, returns NONE, and wakes the replica's fetches when it responds.
+   * Returns OFFSET_OUT_OF_RANGE if the controller recently confirmed our leadership, or NOT_LEADER_OR_FOLLOWER if the
+   * controller is unreachable. Otherwise requests a confirmation and returns NONE, which means that the fetch must
+   * wait. The replica's fetches are woken when the controller responds.
    */
   errorFor(replica: CheckedReplica): ErrorCode {
     const { active, confirmedUs } = this.session

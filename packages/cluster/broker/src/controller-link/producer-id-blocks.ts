@@ -12,9 +12,9 @@ interface BlockSource {
 }
 
 /**
- * Returns a random producer ID for a cluster that is waiting to be restored. A regular ID might already occur in the
- * restored logs, and the new producer's batches would then look like duplicates. The random IDs come from a range of
- * 2^50 above all regular IDs.
+ * Returns a random producer ID, for use while the cluster is waiting to be restored. A normally allocated ID might also
+ * occur in the restored logs, and the new producer's batches would then look like duplicates. The ID is drawn from 2^50
+ * values that lie above the normal range.
  */
 export function randomProducerId(random: Random): number {
   return MIRRORED_PRODUCER_ID_BASE - 1 - ((random.uint32() >>> 14) * 2 ** 32 + random.uint32())
@@ -39,8 +39,8 @@ export class ProducerIdBlocks {
   }
 
   /**
-   * Handles InitProducerId without a transactional id. Until the first block arrives clients get a retriable error, and
-   * each of their retries requests a block.
+   * Handles InitProducerId without a transactional ID. Until the controller has sent the first block of IDs, clients
+   * get a retriable error. Each client retry also retries the request for that block.
    */
   init(identity: ProducerIdentity): InitProducerIdResult {
     const result = initIdempotentProducer(identity, { take: () => this.overrideId() ?? this.ids.take(this.first()) })

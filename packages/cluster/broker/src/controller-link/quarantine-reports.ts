@@ -37,8 +37,8 @@ export class QuarantineReports {
   }
 
   /**
-   * Waits until this broker has applied the controller's decisions on all reports so far. Then calls `ignored` if
-   * `isWaiting` is still true.
+   * Calls `ignored` if the controller does not act on a report. To find out, waits until this broker has applied the
+   * controller's decisions on all reports sent so far, and then checks whether `isWaiting` still returns true.
    */
   onIgnored(isWaiting: () => boolean, ignored: () => void): void {
     const { timers, metadata } = this.deps

@@ -12,8 +12,9 @@ export function refusedError(error: number, message: string): MillraceError {
 }
 
 /**
- * Stops this broker if the controllers have lost metadata that it has already applied. The broker first looks for
- * another controller for one session timeout, in case it was rejected by a restored node outside the real quorum.
+ * Stops this broker if the controllers have lost metadata that the broker has already applied. A single rejection does
+ * not prove that, because it may come from a restored controller that is not part of the real quorum. The broker
+ * therefore tries other controllers for one session timeout before it stops.
  */
 export class MetadataDivergence {
   private readonly world: Pick<World, 'clock' | 'fatal'>

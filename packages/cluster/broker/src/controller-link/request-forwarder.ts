@@ -21,7 +21,8 @@ interface Pending {
   /** Whether the request was sent on the current session. */
   sent: boolean
   /**
-   * The controller's response and its metadata index. The client receives it once this broker has applied that index.
+   * The controller's response and its index in the metadata log. We hold back the response until this broker has
+   * applied that index.
    */
   decided: { readonly index: number; readonly body: Uint8Array } | null
 }
@@ -114,8 +115,8 @@ export class RequestForwarder {
     const pending = this.pending.get(reply.requestId)
     if (pending === undefined || pending.decided !== null) return
     if (reply.error === ErrorCode.NOT_CONTROLLER) {
-      // Do not resend if the reply has no index. Older controllers return NOT_CONTROLLER even when their successor may
-      // still execute the request.
+      // A reply without an index comes from an older release, where NOT_CONTROLLER does not rule out that the next
+      // controller executes the request. Resending could execute it twice, so report a timeout.
       if (reply.index === -1) return this.finish(pending, ErrorCode.REQUEST_TIMED_OUT, null)
       pending.sent = false
       return

@@ -25,8 +25,8 @@ interface Request {
 interface Batch {
   readonly requestId: number
   /**
-   * The requests, in the same order as the error codes in the reply. Generation proposals come last and have no error
-   * code.
+   * The requests in this batch, in the order of the error codes in the reply. Requests from `proposeGeneration` come
+   * last, because the reply has no error codes for them.
    */
   readonly requests: readonly Request[]
   reply: Reply | null
@@ -53,10 +53,10 @@ export class TierRequests {
   }
 
   /**
-   * Commits a change. NONE means that this broker's image and replicas have applied it.
+   * Asks the controller to commit a change. `done` receives NONE once this broker's image and replicas have applied it.
    *
-   * After an error, check the partition's tier head, because an earlier attempt may have succeeded. After
-   * REQUEST_TIMED_OUT the change may still be committed later.
+   * An error does not prove that the change failed, because an earlier attempt may have succeeded. Check the
+   * partition's tier head in the metadata to find out. After REQUEST_TIMED_OUT, the change may even be committed later.
    */
   commit(commit: TierCommit, done: Done): void {
     this.add(commit, done)
@@ -68,8 +68,8 @@ export class TierRequests {
   }
 
   /**
-   * Proposes a `tierGeneration`. NONE does not mean that it was accepted, only that the image now reflects the
-   * controller's decision.
+   * Proposes a `tierGeneration` to the controller. `done` receives NONE once the controller has decided, even if it
+   * rejected the proposal. Read the metadata image to learn the outcome.
    */
   proposeGeneration(generation: number, done: Done): void {
     this.add(generation, done)

@@ -4,10 +4,12 @@ import type { LogDirectories } from './log-directories.ts'
 const NAME = 'broker-epoch'
 
 /**
- * Saves the broker epoch during a clean shutdown. The next registration reports it as proof that no records were lost.
- * It is written to every log directory, because any of them may be removed.
+ * Saves the broker epoch during a clean shutdown. The next registration reports this epoch as proof that no records
+ * were lost. Every log directory gets a copy of the file, because an operator may remove any directory before the
+ * restart.
  *
- * Call it before closing the directories. The file is valid only together with their clean-shutdown markers.
+ * Call this before closing the directories. The file is trusted only if the directories are then marked as cleanly
+ * closed.
  */
 export function writeBrokerEpoch(
   { disk, log }: Pick<World, 'disk' | 'log'>,

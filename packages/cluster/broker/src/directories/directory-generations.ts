@@ -20,11 +20,11 @@ export interface DirectoryGenerationsDeps {
 /**
  * Lets the controller detect a log directory that was restored from an older copy, such as a disk snapshot.
  *
- * Each directory stores a generation number, which is advanced after it receives new records. The number is written to
- * disk first, then sent in a heartbeat and recorded in the metadata log. A directory whose generation is below the
- * recorded one must be an older copy.
+ * Each directory stores a generation number, which advances periodically while records are being appended. A new
+ * generation is written to disk first, then sent in a heartbeat and recorded in the metadata log. If the generation on
+ * disk is lower than the one in the metadata log, the directory must therefore be an older copy.
  *
- * A generation is the wall-clock time, or the previous generation plus one if the clock was set back.
+ * A new generation is the wall-clock time, or the previous generation plus one if the clock was set back.
  */
 export class DirectoryGenerations {
   private readonly deps: DirectoryGenerationsDeps

@@ -5,7 +5,10 @@
 export class DirectoryQueues {
   private readonly waiting = new Map<string, (() => void)[]>()
 
-  /** Calls `task` once no other task works on the partition directory. The next one starts when `ended` is called. */
+  /**
+   * Runs `task` after all earlier tasks for the same partition directory have finished. The task must call `ended` to
+   * let the next task start.
+   */
   run(name: string, task: (ended: () => void) => void): void {
     const start = (): void => task(() => this.next(name))
     const queue = this.waiting.get(name)

@@ -2,8 +2,8 @@ import type { Disk, Done, File } from '@millrace/base'
 import type { LogDirectory } from './log-directory.ts'
 
 /**
- * Wraps the disk for the broker's small state files. A call that hangs marks its directory as stalled and then fails,
- * so that it cannot block startup, registration or shutdown.
+ * Wraps the disk for access to the broker's small state files. If a call hangs, the wrapper marks the log directory as
+ * stalled and fails the call, so that a hung disk cannot block startup, registration or shutdown.
  */
 export function failFastDisk(disk: Disk, directories: readonly LogDirectory[]): Disk {
   const longestFirst = directories.toSorted((a, b) => b.path.length - a.path.length)
@@ -35,8 +35,8 @@ export function failFastDisk(disk: Disk, directories: readonly LogDirectory[]): 
 }
 
 /**
- * Wraps an open file to fail fast. Calls still reach the disk during a stall, so that the file gets closed when the
- * disk recovers.
+ * Wraps an open file so that its calls fail fast while the disk is stalled. The calls are still passed to the disk, so
+ * that a `close` takes effect when the disk recovers.
  */
 function failFastFile(file: File, directory: LogDirectory | undefined): File {
   if (directory === undefined) return file

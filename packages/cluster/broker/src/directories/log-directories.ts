@@ -122,8 +122,8 @@ export class LogDirectories {
           this.logOpened(directory, opened.logs.length)
         }
         if (--left > 0) return
-        // Do not report a quarantined log as damaged yet if its partition also has an intact log. Only the metadata
-        // says which of the two is current.
+        // Do not report a quarantined log as damaged yet if we also found an intact log for the same partition. We need
+        // the metadata to tell which of the two logs is in use.
         const isDecided = (log: DamagedLog): boolean => !this.unclaimed.isQuarantinedBesideAnother(log)
         this.damaged.push(...damaged.filter(isDecided))
         done(this.usable.length > 0 ? null : (this.list[0]?.failure ?? null))
@@ -189,8 +189,9 @@ export class LogDirectories {
   }
 
   /**
-   * Chooses the directory for a new log: the assigned one, or else the one with the fewest replicas, preferring
-   * writable directories. Returns null if none is usable.
+   * Chooses the directory for a new log. Uses the `assigned` directory if it is online. Otherwise picks the directory
+   * with the fewest replicas, avoiding full and stalled directories if possible. Returns null if all directories are
+   * offline.
    */
   choose(assigned: Uuid | null): LogDirectory | null {
     const { usable } = this
@@ -369,8 +370,8 @@ export class LogDirectories {
       const retries = isResourceShortage(error)
       const fields = { directory: directory.path, folder: name, reason: error.message }
       const event = `cannot create or move directory ${name}${retries ? ': retrying every second' : ''}`
-      // Do not log EBUSY: Windows briefly keeps a deleted log's name reserved. The storage layer reports it if it
-      // persists.
+      // Do not log EBUSY, which is expected on Windows: a deleted log's name stays reserved for a moment. If the error
+      // persists, the storage layer reports it.
       if (!isRetry && error.code !== 'EBUSY') world.log.error(fields, event)
       if (retries) return void world.timers.after(RETRY_US, () => this.attempt({ ...task, isRetry: true }, call, done))
       if (error.code !== 'EEXIST') this.fail(directory, error)

@@ -9,7 +9,7 @@ export interface FoundLog {
   readonly log: PartitionLog
 }
 
-/** Why a disk that has not failed accepts no records: it is full or stalled. */
+/** The reason why an online log directory temporarily rejects records. */
 export type UnwritableReason = 'full' | 'stalled'
 
 /** One of this broker's log directories, and whether it can be used. */
@@ -55,10 +55,11 @@ export class LogDirectory {
   }
 
   /**
-   * Wraps a disk callback so that it fails with EAGAIN if the disk stalls. The late result is dropped.
+   * Wraps the callback of a disk operation, so that it receives EAGAIN if the disk stalls. If the operation completes
+   * later, its result is dropped.
    *
-   * The error is EAGAIN even if the directory has gone offline, because that code warns the caller that the disk may
-   * still write into its buffer.
+   * We use EAGAIN even if the directory has gone offline. This code tells the caller that the operation is still
+   * pending and may yet write into the caller's buffer.
    */
   failOnStall<T>(done: Done<T>): Done<T> {
     const giveUp = (): void => this.refuse(done, this.stallError())

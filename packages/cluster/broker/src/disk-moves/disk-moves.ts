@@ -37,8 +37,9 @@ export class DiskMoves implements LogDirMoves {
   private readonly balancer: DiskBalancer
   private readonly running = new Map<ReplicaSlot, ReplicaMove>()
   /**
-   * The replicas whose log is not in its assigned directory. Either an operator moved the log, or it is left over from
-   * an earlier assignment to this broker.
+   * The replicas whose log is not in the directory that the metadata assigns. We ask the controller to correct their
+   * assignments. This happens if an operator moved the log by hand, or if the log is left over from an earlier time
+   * when this broker had the replica.
    */
   private readonly corrections = new Set<ReplicaSlot>()
   private readonly retryAtUs = new WeakMap<RequestedMove, number>()
@@ -72,8 +73,8 @@ export class DiskMoves implements LogDirMoves {
     const requests = [...this.running.values()].flatMap(({ request }) => request ?? [])
     const { config } = this.env
     const { membership } = this.deps
-    // Send no corrections while a directory is marked as restored from a backup. Reassigning its replicas would hide
-    // that they are stale.
+    // Send no corrections while any directory is marked as restored from a backup. The mark is on the directory, so
+    // assigning a replica to a different directory would hide that the replica is stale.
     if (membership.image.brokers.get(config.nodeId)?.outdated.length !== 0) return requests
     for (const slot of this.corrections) {
       const { topicId, partition, leaderEpoch } = slot.image
@@ -148,8 +149,8 @@ export class DiskMoves implements LogDirMoves {
     if (!membership.serving() || replicaSet.isFollowing) return
     for (const wanted of moveList.all()) this.advance(wanted)
     for (const slot of slots.slots()) if (this.isMisplaced(slot)) this.corrections.add(slot)
-    // Do not balance until the controllers support moves. Otherwise a copy would use space and pause compaction
-    // throughout a rolling upgrade.
+    // Do not balance until the controllers support disk moves. A move could not complete before then, so it would take
+    // up space and pause compaction for the rest of a rolling upgrade.
     if (!membership.assignsDirectories || this.futureReplicas().length > 0) return this.balancer.postpone()
     const planned = this.balancer.plan()
     for (const move of planned) moveList.set(move)

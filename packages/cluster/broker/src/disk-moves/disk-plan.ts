@@ -8,19 +8,20 @@ export interface PlannedDisk<R> {
   readonly movable: readonly R[]
 }
 
-/** Two disks count as balanced if their utilizations differ by no more than this fraction. */
+/** Two disks count as balanced if their utilizations differ by at most this fraction of the higher utilization. */
 const TOLERANCE = 0.2
 /**
- * A move must close at least this fraction of the gap between two disks, because every move costs a leader epoch bump.
+ * A move must close at least this fraction of the utilization gap between two disks. A smaller move is not worth the
+ * leader epoch bump that every move causes.
  */
 const MIN_EFFECT = 0.0001
 
 /**
  * Plans moves that even out the utilization of a broker's disks, starting with the largest replicas.
  *
- * A move never overshoots the gap between two disks. Each move therefore lowers the sum of squared utilizations, so
- * plans cannot cycle. A replica can move back only after sizes change by more than both the tolerance and
- * `minGapBytes`.
+ * A move never leaves the target disk more utilized than the source. Every move therefore reduces the imbalance (the
+ * sum of squared utilizations), so repeated planning cannot move replicas in circles. A replica can move back only if
+ * log sizes change enough to open a new gap that exceeds both `TOLERANCE` and `minGapBytes`.
  */
 export function planDiskMoves<R extends { readonly sizeBytes: number }, D>(
   disks: readonly (D & PlannedDisk<R>)[],

@@ -26,8 +26,9 @@ export function replicaKey({ topicId, partition }: ReplicaId): string {
 }
 
 /**
- * Persists unfinished moves in request order, so that they resume after a restart. Every log directory stores the whole
- * list, because any of them may fill up or fail, and the highest version wins. Losing the list loses no records.
+ * Persists unfinished disk moves in request order, so that they resume after a restart. Every log directory stores the
+ * whole list, because any directory may fill up or fail. At startup, the copy with the highest version is used. If the
+ * list is lost, the moves are forgotten but no records are lost.
  */
 export class MoveList {
   private readonly world: World

@@ -9,8 +9,8 @@ import type { ReplicaSlot, SlotMove } from '../replicas/replica-slots.ts'
 import type { CopyThrottle } from './copy-throttle.ts'
 
 /**
- * The replica is suspended for the final pass once at most this many bytes remain to copy, or once a pass finishes very
- * quickly.
+ * A log is copied in passes, and the replica is suspended during the final pass. That pass starts once at most this
+ * many bytes remain. If the previous pass was quick, the larger limit in `SHORT_PASS` applies instead.
  */
 const LAST_PASS_BYTES = 1 << 20
 const SHORT_PASS = { us: 500_000, missingBytes: 64 << 20 }
@@ -21,8 +21,8 @@ const SHORT_PASS = { us: 500_000, missingBytes: 64 << 20 }
 const LAST_PASS_TIMEOUT_US = 10_000_000
 const RETRY_US = 1_000_000
 /**
- * A move may copy this multiple of the log's size. That is enough to catch up, unless the write rate exceeds 75% of the
- * copy rate.
+ * The transfer budget of a move, as a multiple of the log's size. The log keeps growing during the move, and this
+ * budget lets the copy catch up as long as the write rate is below 75% of the copy rate.
  */
 const TRANSFER_BUDGET_FACTOR = 4
 
@@ -45,19 +45,21 @@ export interface ReplicaMoveDeps {
 }
 
 /**
- * One attempt to move a replica to another log directory. Its commit point is the metadata record that assigns that
- * directory.
+ * One attempt to move a replica to another log directory. The move is committed when the controller assigns the replica
+ * to the target directory in the metadata.
  *
  * | phase      | replica   | what happens                                           | a restart uses   |
  * |------------|-----------|--------------------------------------------------------|------------------|
  * | copying    | serves    | the files are copied in passes                         | the source       |
- * | finishing  | suspended | the last pass; the copy becomes a log of the target    | the source       |
- * | committing | suspended | both logs are equal; the controller is asked to assign | the assigned log |
- * | ended      | serves    | the other log is deleted                               | the assigned log |
+ * | finishing  | suspended | the last pass; the copy is installed in the target     | the source       |
+ * | committing | suspended | both logs are equal; we request the new assignment     | the assigned log |
+ * | ended      | serves    | the log that was not assigned is deleted               | the assigned log |
  *
- * An assignment request is valid for one leader epoch, and the controller answers it by bumping the epoch. In any later
- * epoch, the metadata is therefore authoritative. An aborted attempt requests the source directory, because a suspended
- * leader needs a new epoch to resume.
+ * An assignment request is valid for one leader epoch, and the controller bumps the epoch when it handles the request.
+ * Once we see a later epoch, the request can no longer take effect, so the metadata shows the final outcome.
+ *
+ * A suspended leader needs a new epoch to resume. An attempt that is aborted after the suspension therefore still
+ * requests an assignment, but to the source directory.
  */
 export class ReplicaMove implements SlotMove {
   readonly slot: ReplicaSlot
@@ -136,8 +138,8 @@ export class ReplicaMove implements SlotMove {
     const { brokerId, directories, replicaSet } = this.deps
     if (request === null || slot.image.leaderEpoch <= request.leaderEpoch) return
     const assigned = assignedDirectory(slot.image, brokerId)
-    // Request the assignment again if it is not the one we want: either an election bumped the epoch first, or the move
-    // was aborted after the request.
+    // If the assigned directory is not the one we want, send a new request. Either an election bumped the leader epoch
+    // and invalidated our request, or the move was aborted after the request was sent.
     if (assigned !== this.preferred.directoryId && this.preferred.failure === null && slot.image.leader !== -1)
       return this.commit()
     const isMoved = installed !== null && assigned === this.target.directoryId
@@ -170,8 +172,8 @@ export class ReplicaMove implements SlotMove {
   }
 
   /**
-   * Whether the replica may be suspended to switch directories. We do so only when the controller is likely to respond
-   * immediately.
+   * Whether the replica may be suspended now to switch directories. It stays unavailable until the controller responds,
+   * so we switch only when a prompt response is likely.
    */
   private get maySwitch(): boolean {
     const { slot, source, target } = this
@@ -246,8 +248,8 @@ function isBelow(path: string, directory: LogDirectory): boolean {
 }
 
 /**
- * Whether the copy should be retried after this error. A full disk is not retried, because the replicas already on it
- * need the space.
+ * Whether the copy should be retried after this error. We give up if the target disk is full, because its existing
+ * replicas need any space that becomes free.
  */
 function isTransient(error: IoError): boolean {
   return isResourceShortage(error) && error.code !== 'ENOSPC'

@@ -11,12 +11,15 @@ import {
 /** The maximum number of partitions in one request. */
 const MAX_PARTITIONS = 10_000
 /**
- * The maximum number of committed offsets to query per partition. The highest are preferred, because those groups may
- * be fully caught up.
+ * The maximum number of committed offsets per partition for which we ask the leader to find the next readable record.
+ * If there are more, we send the highest offsets, because their groups may turn out to have no lag at all.
  */
 const MAX_OFFSETS = 100
 
-/** A partition and its groups' committed offsets. The set keeps growing until the leaders are queried. */
+/**
+ * A partition and the offsets that groups have committed for it. More offsets can be added to the set until the leaders
+ * are queried.
+ */
 interface CollectedLog extends PartitionId {
   readonly offsets: ReadonlySet<number>
 }
@@ -26,8 +29,8 @@ export interface BoundsCollectorDeps extends OffsetStreamsDeps {
 }
 
 /**
- * Collects the start and end offsets of logs. It uses the local replica if that is the leader or in the ISR, and
- * otherwise queries the leaders, with one request each.
+ * Collects the start and end offsets of logs. They are read from the local replica if it is the leader or in the ISR.
+ * For the remaining logs, one request is sent to each leader.
  */
 export class BoundsCollector {
   private readonly deps: BoundsCollectorDeps

@@ -37,11 +37,12 @@ interface Search {
 }
 
 /**
- * Finds the first record that a group has not read. The committed offset may instead point at a transaction marker, an
- * aborted record or a compaction gap, because most applications never commit past those.
+ * Finds the first record that a group has not read. That record is not always at the committed offset, which may point
+ * at a transaction marker, an aborted record or a compaction gap. Most applications never commit past those.
  *
- * The tail cache is read synchronously. The disk or bucket is read only if an offset is unchanged for more than one
- * scan. The result stays cached while it is in use, even after retention deletes that part of the log.
+ * A search reads the tail cache synchronously. It reads the disk or bucket only if the committed offset has not moved
+ * since an earlier lag scan. The result stays cached while it is in use, even after retention deletes that part of the
+ * log.
  */
 export class FirstRecords {
   private readonly world: World
@@ -98,7 +99,7 @@ export class FirstRecords {
     if (isOld && isLocal(search)) search.foundUs = null
     this.continueSearch(search)
     // Do not cache the search if the record is right at the committed offset. That is the usual case for an active
-    // group, and is cheap to repeat.
+    // group, and such a search is cheap to repeat.
     const isPlain = !isKnown && search.foundUs !== null && search.next === offset
     if (isKnown || (!isPlain && this.recent.size < LIMITS.lagSearches)) this.recent.set(key, search)
     return search.next
@@ -119,8 +120,8 @@ export class FirstRecords {
     const { replica, next: offset } = search
     const wasLocal = isLocal(search)
     const arrived = (slice: ReplicaSlice): void => {
-      // Discard a stale result. If the offset has left the local log meanwhile, the replica no longer knows its aborted
-      // transactions.
+      // Discard the result if the search changed during the read. Also discard it if the offset has been deleted from
+      // the local log, because the replica can then no longer tell which of these records were aborted.
       if (search.next !== offset || isLocal(search) !== wasLocal || !isOpen(search)) return
       this.advance(search, slice)
       if (search.next > offset) this.read(search, LIMITS.lagSearchBytes)

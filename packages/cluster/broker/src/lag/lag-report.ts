@@ -28,8 +28,9 @@ export function computePosition(
 }
 
 /**
- * Returns how many offsets to exclude from the lag: the gap before the next readable record, or the records that a
- * share group has finished. It takes the maximum, because the two can overlap.
+ * Returns how many offsets to exclude from the lag. Two kinds are excluded: offsets before the next readable record,
+ * and records that a share group has already finished. The two can overlap, so we take the larger count instead of the
+ * sum.
  */
 export function skippedOffsets({ offset, share }: Position, next: number): number {
   return Math.max(next - offset, share?.finished ?? 0)
@@ -104,8 +105,8 @@ function partitionLag({ commit, logInfo, status, member, nowMs }: CommitInfo): P
 }
 
 /**
- * Estimates when retention will delete the first unread record, from its age or from the observed rate of size-based
- * deletion.
+ * Estimates the seconds until retention deletes the first unread record. Time-based retention is estimated from the
+ * record's age, and size-based retention from the observed rate of deletion.
  */
 function secondsUntilDeletion(
   history: LogHistory,

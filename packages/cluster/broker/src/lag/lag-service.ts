@@ -38,9 +38,9 @@ export interface LagServiceDeps extends OffsetStreamsDeps, SharePositionsDeps {
 }
 
 /**
- * Periodically measures the lag of the groups that this broker coordinates. Each scan finds the partitions with
- * committed offsets, looks up their log bounds and compares the two. It yields regularly, so that clients are served in
- * between.
+ * Periodically measures the lag of the groups that this broker coordinates. Each scan collects the committed offsets
+ * and compares them with the start and end offsets of their logs. A scan yields regularly, so that it does not block
+ * clients.
  */
 export class LagService implements GroupLags {
   scannedMs: number | null = null
@@ -170,8 +170,8 @@ export class LagService implements GroupLags {
   }
 
   /**
-   * Discards earlier measurements if the wall clock was changed, because record ages are computed from producer
-   * timestamps.
+   * If the wall clock has jumped, resets our time to match it and discards earlier measurements. We must follow the
+   * wall clock, because record ages are computed from producer timestamps.
    */
   private followClock(): void {
     const { clock } = this.deps.world

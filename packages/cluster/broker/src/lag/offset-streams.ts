@@ -32,7 +32,10 @@ export interface Skip {
   readonly to: number
 }
 
-/** Receives a partition's log bounds. Only remote brokers report `skips`, and older releases omit them. */
+/**
+ * Receives a partition's log bounds. `skips` lists offset ranges without readable records. It is absent if the bounds
+ * come from a local replica or from a broker of an older release.
+ */
 export type BoundsFound = (id: PartitionId, bounds: LogBounds & { readonly skips?: readonly Skip[] }) => void
 
 /**

@@ -18,8 +18,8 @@ export interface SharePositionsDeps {
 type Positions = Map<`${Uuid}:${number}`, Position>
 
 /**
- * The start offsets of this broker's share groups, as of the last scan. Lag is computed from them instead of from
- * committed offsets.
+ * The start offsets of this broker's share groups, as of the last scan. Share groups have no committed offsets, so
+ * their lag is measured from the start offsets.
  */
 export class SharePositions {
   private readonly deps: SharePositionsDeps
@@ -38,8 +38,8 @@ export class SharePositions {
   }
 
   /**
-   * Fetches the start offsets from the share coordinators. Calls `done` immediately if there are no share groups. A
-   * partition that gets no response is unknown until the next refresh.
+   * Fetches the start offsets from the share coordinators. Calls `done` immediately if there are no share groups. If a
+   * coordinator does not respond, the start offsets of its partitions are unknown until the next refresh.
    */
   refresh(nowMs: number, done: () => void): void {
     const keys: NamedKey[] = []
@@ -62,7 +62,10 @@ export class SharePositions {
     this.isEnded = true
   }
 
-  /** Records a share partition's position, using the time at which we first saw it advance as its commit time. */
+  /**
+   * Records a share partition's position. Share groups have no commit time, so we use the time at which we first saw
+   * this position.
+   */
   private add(
     { groupId, topicId, topic, partition }: NamedKey,
     { startOffset: offset, deliveryCompleteCount: finished }: Summary,

@@ -1,7 +1,10 @@
 import { ErrorCode } from '@millrace/base'
 import type { SharePartitionKey, ShareStates } from '../share/types.ts'
 
-/** Limits each caller's in-flight summary reads, because acknowledgements use the same coordinator connections. */
+/**
+ * The maximum number of summary reads that one caller has in flight. More reads could delay acknowledgements, which use
+ * the same connections to the share coordinators.
+ */
 const MAX_IN_FLIGHT = 500
 
 export interface Summary {
@@ -12,8 +15,9 @@ export interface Summary {
 }
 
 /**
- * Reads share partition summaries in the order of `keys`, calling `done` immediately if there are none. If a whole
- * chunk fails because the coordinators are unavailable, the rest fail immediately, so that timeouts do not add up.
+ * Reads the summaries of share partitions in chunks, and passes them to `done` in the order of `keys`. If `keys` is
+ * empty, `done` is called immediately. If a whole chunk fails because the coordinators are unavailable, the remaining
+ * keys fail without a request, so that timeouts do not add up.
  */
 export function summarize(
   states: Pick<ShareStates, 'summary'>,

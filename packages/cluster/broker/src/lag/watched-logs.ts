@@ -26,8 +26,8 @@ export class WatchedLogs {
   }
 
   /**
-   * Records that this scan needs a log at a group's offset. Returns the log the first time it is marked in the scan,
-   * and null afterwards.
+   * Marks a partition's log as needed by this scan, and adds the group's committed offset to it. Returns the log on the
+   * first call for that partition in a scan, and null on later calls.
    */
   mark({ id, name }: TopicImage, { partition, offset }: Position, scan: number): WatchedLog | null {
     let topic = this.topics.get(name)

@@ -156,7 +156,8 @@ export class NodeStream implements ByteStream {
     if (this.arrived.length === 0) return this.end(PEER_CLOSED)
     this.isPeerClosed = true
     this.frames = null
-    // Drop unsent data and signal a drain, because the handler may have paused reading until its writes complete.
+    // The peer has closed, but the handler still has data to read. It may have paused reading until its own writes
+    // complete, so drop the unsent data and signal a drain.
     this.dropUnsent()
     if (!this.isFull) return
     this.isFull = false

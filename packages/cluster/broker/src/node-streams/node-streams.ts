@@ -27,8 +27,8 @@ export type NodeConnector = Pick<ByteStreams, 'connect'>
  */
 export class NodeStreams implements ByteStreams {
   /**
-   * Accepts the connections that nodes open on behalf of users. The certificate of such a connection carries the user's
-   * name.
+   * Accepts the connections that nodes open on behalf of users. Such a connection reports the user's name as its
+   * certificate subject.
    */
   readonly userListener: NodeStreamListener
   /** Connects to the HTTP endpoints of nodes, even if they have no `http.listener`. */

@@ -9,10 +9,11 @@ export interface RelayDeps {
 }
 
 /**
- * Relays a stream to broker `hello.relayTo` for a peer that cannot reach it directly. Each end's hello is passed
- * through as the first frame, so the target sees an ordinary stream and can run any release. Both streams end together.
+ * Relays a stream to broker `hello.relayTo` for a peer that cannot reach that broker directly. The peer and the target
+ * exchange their own hellos through the relay, as the first frame in each direction. The target sees an ordinary
+ * stream, so it needs no support for relaying. When either side closes, the relay closes the other.
  *
- * There is no backpressure here: the relayed protocols have their own flow control, or wait for responses.
+ * The relay applies no backpressure, because the relayed protocols have their own flow control or wait for responses.
  */
 // oxlint-disable-next-line max-params -- the parts, and the parameters of `AcceptPeer`.
 export function acceptRelay(deps: RelayDeps, hello: Hello, lane: Lane, inbound: PeerStream): Accepted | Refusal {

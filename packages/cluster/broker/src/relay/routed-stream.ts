@@ -88,7 +88,8 @@ export class RoutedStream implements PeerStream {
   }
 
   /**
-   * Tries to connect through other brokers. Fenced brokers have no roles, so they are neither relays nor relay targets.
+   * Tries to connect through other brokers. A fenced broker leads and coordinates nothing, so we relay neither to it
+   * nor through it.
    */
   private tryRelays(): void {
     this.stopTimer()

@@ -1,8 +1,8 @@
 import type { PartitionLog } from '@millrace/storage'
 
 /**
- * Returns how many of the leading batches the log can accept now. See `PartitionLog.admit` for what happens if that is
- * 0.
+ * Returns how many batches from the start of `batches` the log can accept now. 0 means that the disk cannot keep up,
+ * and the caller must wait (see `PartitionLog.admit`).
  */
 export function admittedCount(log: PartitionLog, batches: readonly Uint8Array[], totalBytes: number): number {
   let bytes = log.admit(batches[0]?.length ?? 0, totalBytes)

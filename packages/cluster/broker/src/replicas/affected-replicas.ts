@@ -7,15 +7,16 @@ export interface AffectedReplicasDeps {
   readonly image: ClusterImage
   readonly slots: ReplicaSlots
   /**
-   * The brokers that changed in a way that affects replicas. Most broker changes, such as a new directory generation,
-   * do not.
+   * The brokers whose metadata changed in a way that affects replicas. This excludes most broker changes, such as a new
+   * directory generation.
    */
   readonly brokers: ReadonlySet<number>
 }
 
 /**
- * Yields, once each, this broker's current or former partitions that a metadata change affects: directly, or through
- * their settings or brokers.
+ * Yields the partitions that a metadata change affects, among those that this broker has or had a replica of. A
+ * partition is affected by a change to its own state, its settings or one of its brokers. No partition is yielded
+ * twice.
  */
 export function* affectedReplicas(changes: MetadataDelta, deps: AffectedReplicasDeps): Iterable<PartitionImage> {
   const { nodeId, image, slots, brokers } = deps

@@ -26,9 +26,9 @@ export interface CheckedBatches {
 }
 
 /**
- * Checks batches from a leader before they are written: they must be complete, match their CRC, continue the log
- * without a gap, and have leader epochs that neither go down nor exceed that of the session. If one batch fails,
- * nothing of the message is written.
+ * Validates batches from the leader before they are written. They must be complete, match their CRC and continue the
+ * log without a gap. Their leader epochs must not decrease or exceed the epoch of the replication session. If any batch
+ * is invalid, the whole message is rejected.
  */
 export function checkReplicatedBatches(parts: readonly Uint8Array[], expected: ExpectedBatches): CheckedBatches {
   const { maxEpoch, empty } = expected

@@ -77,14 +77,17 @@ export class FollowerAppends {
   }
 
   /**
-   * The number of staged batches that have since been written or dropped. The replica no longer references their
-   * memory.
+   * The total number of batches that were staged and have since been written or dropped. The memory of those batches
+   * can be reused.
    */
   get releasedCount(): number {
     return this.batchCount - (this.staged?.batches.length ?? 0)
   }
 
-  /** Checks and stages the batches of a message. Returns what is wrong with them, or null. */
+  /**
+   * Validates and stages the batches of a message. Returns a description of the problem if they are invalid, or else
+   * null.
+   */
   stage(from: FollowedSession, message: Append): string | null {
     if (this.replica.outOfService !== ErrorCode.NONE) return null
     if (this.staged !== null && (this.staged.from !== from || this.staged.endOffset !== message.baseOffset)) {
@@ -138,8 +141,8 @@ export class FollowerAppends {
   }
 
   /**
-   * Attaches the leader's new high watermark and log start to the staged batches of the same session. Returns false if
-   * there are none.
+   * Attaches the leader's new high watermark and log start to the staged batches, so that both take effect when the
+   * batches are written. Returns false if no batches from this session are staged.
    */
   stageProgress(leader: number, progress: Pick<Append, 'session' | 'highWatermark' | 'logStart'>): boolean {
     const { staged } = this
@@ -150,8 +153,8 @@ export class FollowerAppends {
   }
 
   /**
-   * Writes as many staged batches as the log accepts. The leader's flow control window bounds how many are left
-   * waiting.
+   * Writes as many staged batches as the log accepts now. The rest stay staged. This backlog is bounded, because the
+   * leader limits how much unacknowledged data it sends.
    */
   writeAdmitted(): void {
     for (let hasWritten = false; this.staged !== null && !this.log.appendsBlocked; hasWritten = true) {

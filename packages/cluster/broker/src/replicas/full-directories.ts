@@ -6,13 +6,13 @@ import type { BrokerReplica } from './replica.ts'
 import type { ReplicaSlots } from './replica-slots.ts'
 
 /**
- * The controller considers a directory full until it has accepted records for this long, so that leadership does not
- * flap.
+ * After a directory becomes writable again, we keep reporting it as full for this long. This probation period keeps
+ * leadership from flapping.
  */
 const PROBATION_US = 10_000_000
 /**
- * The maximum probation time. The probation doubles each time a disk stalls again within this time of recovering,
- * because some disks stall only under load.
+ * The longest probation period. If a disk stalls again less than `MAX_PROBATION_US` after recovering, its probation
+ * doubles. Some disks stall only under load, and would otherwise keep gaining and losing leaderships.
  */
 const MAX_PROBATION_US = 600_000_000
 
@@ -35,7 +35,7 @@ export interface FullDirectoriesDeps {
 
 /**
  * Removes replicas from their ISRs while their disk is full or stalled. Both conditions are reported to the controller
- * as "full", and it moves leadership to replicas that can still append.
+ * as "full". The controller then moves leadership to replicas that can still append.
  */
 export class FullDirectories {
   /** The directories that the controller considers full. */
@@ -64,8 +64,8 @@ export class FullDirectories {
   }
 
   /**
-   * Updates which directories are reported as full. Call it about once a second, and whenever a directory's writability
-   * or its reason changes.
+   * Updates which directories are reported as full. Call it about once a second, and whenever a directory becomes full,
+   * stalled or writable again.
    */
   check(): void {
     const { directories, world } = this.deps
@@ -91,8 +91,8 @@ export class FullDirectories {
   }
 
   /**
-   * Shortens a directory's probation to `PROBATION_US` if a partition is rejecting writes because it needs a replica in
-   * this directory.
+   * Cuts an extended probation back to `PROBATION_US` if some partition cannot accept writes until its replica in this
+   * directory is back in service.
    */
   private shortenIfNeeded(directory: LogDirectory, now: number): void {
     const { untilUs = 0, lengthUs = 0 } = this.probations.get(directory) ?? {}

@@ -52,16 +52,16 @@ export class GuardedLog {
   }
 
   /**
-   * Whether a process crash could lose records below `end` even after they are written, because the last truncation is
-   * not yet on disk.
+   * Whether a process crash could lose records below `end` even though they have been written. This is possible while
+   * an earlier truncation has not reached the disk.
    */
   mayLose(end: number): boolean {
     return this.log.truncating && this.log.durableEnd < end
   }
 
   /**
-   * Ensures that records below `end` survive a crash of the process, unless `mayLose` is true. Returns false if that
-   * failed.
+   * Writes out buffered records, so that the records below `end` survive a process crash. Returns false if the write
+   * fails. The guarantee does not hold while `mayLose(end)` is true.
    */
   preserve(end: number): boolean {
     return this.log.durableEnd >= end || this.write(() => this.log.writeBuffered())
@@ -92,12 +92,12 @@ export class GuardedLog {
   }
 
   /**
-   * Checkpoints the high watermark, capped at the durable end offset. An unclean election can lower it, in which case
-   * the checkpoint must reach the disk before the next append. Otherwise:
+   * Checkpoints the high watermark, capped at the durable end offset. An unclean election can lower the high watermark.
+   * The lower checkpoint must then reach the disk before the next append, or this could happen:
    *
    * 1. The checkpoint says 100. The replica truncates to 80, where the new leader's log ends.
    * 2. It appends new, uncommitted records 80 to 99, and crashes.
-   * 3. It restarts with a high watermark of 100, and treats them as committed.
+   * 3. It restarts with a high watermark of 100, and treats those records as committed.
    */
   checkpointWatermark(offset: number): void {
     if (offset === this.checkpointed) return
@@ -120,8 +120,8 @@ export class GuardedLog {
   }
 
   /**
-   * Records that the leader has purged tombstones below `endOffset`. This is persisted before the next append, because
-   * the replica may become leader after a crash.
+   * Records that the leader has purged tombstones below `endOffset`, so this log may lack them too. Appends are blocked
+   * until the offset is on disk, because the replica needs it if it becomes leader after a crash.
    */
   adoptPurge(endOffset: number, epoch: number): void {
     this.holds++
@@ -129,8 +129,9 @@ export class GuardedLog {
   }
 
   /**
-   * Records that batches from the leader of `epoch` may be compacted below `endOffset`, and blocks appends until that
-   * is stored. An emptied log drops its old compaction mark.
+   * Updates the log's compaction mark, to record that the leader of `epoch` may have compacted the batches that it
+   * sends below `endOffset`. Appends are blocked until the mark is on disk. If the log has been emptied, a mark from an
+   * earlier epoch is obsolete, and is replaced even by a lower offset.
    */
   adoptCompaction(endOffset: number, epoch: number): void {
     const { log } = this
@@ -143,8 +144,8 @@ export class GuardedLog {
   }
 
   /**
-   * Stores the leader's producer state. It must be on disk before the first append, because the leader sends it only to
-   * an empty log.
+   * Stores the producer state received from the leader, and blocks appends until it is on disk. The leader sends this
+   * state only to a follower with an empty log, so it would not be resent if we crashed after an append.
    */
   inheritProducers(state: Uint8Array): void {
     const { snapshots = null } = this.log

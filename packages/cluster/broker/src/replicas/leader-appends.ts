@@ -25,8 +25,9 @@ export interface LeaderAppendsDeps {
 }
 
 /**
- * Wraps the callback of an acks=1 batch that waits for the high watermark, to replace NOT_LEADER_OR_FOLLOWER. Clients
- * take that error to mean "not written", but the batch may be in the log.
+ * Wraps an append callback to report NOT_LEADER_OR_FOLLOWER as REQUEST_TIMED_OUT. It is used for acks=1 batches that
+ * wait for the high watermark. Such a batch may already be in the log, but clients take NOT_LEADER_OR_FOLLOWER to mean
+ * that it was not written.
  */
 function withUnknownOutcome(callback: AppendCallback): AppendCallback {
   const wrapped: AppendCallback = (error, ...result) =>
@@ -97,12 +98,12 @@ export class LeaderAppends implements ProducedBatches {
   }
 
   /**
-   * Treats acks=1 as acks=all if the leader is the only in-sync replica. In Kafka, such a record is below the high
-   * watermark once acknowledged, and applications rely on that. Our high watermark waits for the disk, so the
-   * acknowledgement must too.
+   * Treats acks=1 as acks=all if the leader is the only in-sync replica. In that situation, Kafka makes a record
+   * readable as soon as it is acknowledged, and applications rely on this. Our high watermark advances only when the
+   * record is on disk, so the acknowledgement must wait for the high watermark.
    *
-   * The exception is a pending ISR expansion, which can hold back the high watermark for as long as there is no
-   * controller.
+   * We keep acks=1 while an ISR expansion is pending, because the high watermark could then be stuck until a controller
+   * is available.
    */
   private effectiveAcks(acks: 0 | 1 | -1): 0 | 1 | -1 {
     const { machine } = this.replica
@@ -130,7 +131,8 @@ export class LeaderAppends implements ProducedBatches {
     const { baseOffset, lastOffset } = verdict
     const { highWatermark, enoughReplicas } = this.replica.machine
     const { logStart } = this.replica
-    // Acknowledge an acks=1 duplicate now if it is safe from a crash. Otherwise it waits as with acks=all.
+    // With acks=1, acknowledge the duplicate now, unless a process crash could still lose the original batch. In that
+    // case, wait for the high watermark as with acks=all.
     if (acks === 1 && !this.log.mayLose(lastOffset + 1)) {
       // Write out the original batch first. If it was sent with acks=all, it may still be only in memory.
       if (!this.log.preserve(lastOffset + 1)) return responses.fail(callback, ErrorCode.KAFKA_STORAGE_ERROR)
@@ -205,11 +207,12 @@ export class LeaderAppends implements ProducedBatches {
   }
 
   /**
-   * Writes or fails what is staged before this leader begins a new epoch. Otherwise:
+   * Writes the staged batches now, or fails them if the log cannot accept them. Call it before this leader begins a new
+   * epoch. If batches stayed staged across epochs, this could happen:
    *
-   * 1. A coordinator stages an offset commit in epoch 4, which waits for a slow disk.
-   * 2. Epoch 5 begins, and a new shard loads the log up to its current end.
-   * 3. The commit is written after that end. The log has it, and the shard's state does not.
+   * 1. A coordinator stages an offset commit in epoch 4, and the write waits for a slow disk.
+   * 2. Epoch 5 begins, and the coordinator reloads its state from the log.
+   * 3. The commit is written. It is now in the log, but missing from the coordinator's state.
    */
   writeOrFailStaged(): void {
     const { directory, log } = this.replica

@@ -41,8 +41,8 @@ export class LogStartCommits {
 
   raise(offset: number): void {
     const { deletedEnd, machine, settings } = this.replica
-    // Commit nothing for a mirror topic, whose leader takes the log start from the source cluster. Besides, that offset
-    // can fall inside a batch, and mirroring could not resume there.
+    // Do not commit the log start of a mirror topic, because every leader gets it from the source cluster. A committed
+    // start could even do harm: it can fall inside a batch, where mirroring cannot resume.
     if (offset <= deletedEnd || settings.mirror !== null) return
     this.unsupportedEnd = 0
     const { leaderEpoch } = machine

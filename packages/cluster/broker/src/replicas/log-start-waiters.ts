@@ -17,8 +17,8 @@ export class LogStartWaiters {
   }
 
   /**
-   * Adds a waiter. The caller must cancel the returned timer when its request times out, or a retrying client would
-   * exhaust memory.
+   * Adds a waiter. If the request times out, the caller must remove the waiter by cancelling the returned handle.
+   * Otherwise the waiters of a retrying client would pile up and exhaust memory.
    */
   add(offset: number, done: (error: ErrorCode, lowWatermark: number) => void): Timer {
     const waiter = { offset, done }

@@ -139,8 +139,9 @@ export class MirrorAppends implements CopiedLog, LoadedLog {
 }
 
 /**
- * Clears the delete horizon, which restarts the tombstones' retention. A restore point can contain old values that
- * these tombstones must remove again.
+ * Returns the batch without its delete horizon, so that the retention of its tombstones starts over. A restore point
+ * can contain values that compaction had already removed, and the tombstones must survive until compaction has removed
+ * those values again.
  */
 function withoutDeleteHorizon(batch: Uint8Array): Uint8Array {
   if (!hasDeleteHorizon(batch, 0)) return batch

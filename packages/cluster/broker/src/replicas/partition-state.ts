@@ -27,7 +27,8 @@ export function partitionState(
     staleLeaderEpoch,
   } = image
   const uncleanlyElected = image.leaderRecovery === 'recovering'
-  // Older metadata does not say which epochs an unclean election lost, so assume that it may be all of them.
+  // Metadata from older releases does not say which epochs lost records in an unclean election. Assume that any earlier
+  // epoch may be affected.
   const isUnknown = uncleanlyElected && image.lostToEpoch === 0
   const lostEpochs = isUnknown ? { from: 0, to: leaderEpoch } : { from: image.lostFromEpoch, to: image.lostToEpoch }
   return {
@@ -48,8 +49,9 @@ export function partitionState(
 }
 
 /**
- * The broker states that partition leaders need. The map is copied on write, so that a replica whose update is still
- * pending never sees new broker states with its old partition state.
+ * The broker states that partition leaders need. The map is copied on write, because a metadata change reaches the
+ * replicas one at a time. A replica that has not been updated yet keeps the old map, which matches its old partition
+ * state.
  */
 export class BrokerStates {
   map: ReadonlyMap<number, BrokerState> = new Map()

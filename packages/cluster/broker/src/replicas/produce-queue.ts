@@ -53,8 +53,8 @@ export interface OffsetAssignment {
 
 /**
  * The produce requests of one partition. They are staged until the end of the event loop turn, then wait in offset
- * order for the high watermark. A leadership change empties the queue, unless the same leader continues in the very
- * next epoch.
+ * order for the high watermark. When the leader epoch changes, the queue is emptied, unless this broker is still the
+ * leader and no epoch was skipped.
  */
 export class ProduceQueue {
   /** The follower whose acknowledgment the replica is handling, or -1. */
@@ -98,7 +98,10 @@ export class ProduceQueue {
     if (callback.progress !== undefined) callback.progress.unstored++
   }
 
-  /** Attaches a retry to its staged original, so that both receive the same response. */
+  /**
+   * Handles a producer's retry of a batch that is still staged. The retry is attached to the original batch, and
+   * receives the same response.
+   */
   addRetry(batch: Uint8Array, acks: 0 | 1 | -1, callback: AppendCallback): void {
     const first = this.staged.findLast((staged) => isSame(staged.batch, batch))
     assert(first !== undefined, `producer ${producerId(batch, 0)} retries a batch that is not staged`)

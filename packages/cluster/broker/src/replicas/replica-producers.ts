@@ -42,7 +42,10 @@ export class ReplicaProducers implements BatchObserver, LargeState {
   private states = new ProducerStates()
   private first = new UnknownProducers()
   private readonly unreplicated = new UnreplicatedTransactions()
-  /** The offset of the loaded snapshot. A snapshot does not record which transactions ended shortly before it. */
+  /**
+   * The offset of the producer snapshot that was loaded, or -1. A snapshot does not list recently ended transactions,
+   * so until the high watermark reaches this offset, we cannot tell whether their markers are committed.
+   */
   private loadedAt = -1
   private expiry: Steps<number> | null = null
   /** A scratch header that is reused for every batch, to avoid allocations. */
@@ -98,8 +101,8 @@ export class ReplicaProducers implements BatchObserver, LargeState {
   }
 
   /**
-   * Resets the staged batches to those given, after a partial write. A retry of an already written batch then receives
-   * its offset.
+   * Called after a partial write with the batches that are still staged. The written batches stop counting as staged,
+   * so a retry of such a batch is answered with its offset in the log.
    */
   keepStaged(batches: readonly Uint8Array[]): void {
     this.states.dropStaged()
@@ -122,10 +125,12 @@ export class ReplicaProducers implements BatchObserver, LargeState {
   }
 
   /**
-   * Returns the first offset of the oldest transaction without a committed marker, or Infinity if there is none.
+   * Returns the first offset of the oldest transaction that is still open or whose marker is above the high watermark.
+   * Returns Infinity if there is none.
    *
-   * As in Kafka, transactions that ended just before a restart are ignored, because their first offset is unknown.
-   * Otherwise consumers would be blocked until the other replicas return.
+   * After a restart, we no longer know the first offsets of transactions that had just ended. Like Kafka, we ignore
+   * those transactions. Waiting for their markers to be replicated would block consumers until the other replicas
+   * return.
    */
   firstUnstableOffset(highWatermark: number): number {
     this.unreplicated.committedUpTo(highWatermark)

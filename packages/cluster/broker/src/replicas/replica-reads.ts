@@ -88,8 +88,8 @@ export class ReplicaReads {
   }
 
   /**
-   * Handles a fetch above the log end offset. It sees no data and no error until the controller confirms that this
-   * broker still leads.
+   * Handles a fetch above the log end offset. The fetch returns neither records nor OFFSET_OUT_OF_RANGE until the
+   * controller has confirmed that this broker is still the leader.
    */
   private aboveLogEnd(replica: ReplicaState & CheckedReplica): FetchState {
     const error = this.outOfRangeCheck.errorFor(replica)
@@ -103,8 +103,8 @@ export class ReplicaReads {
     if (isRemote(replica, offset)) return this.readRemote(replica, offset, limits, done)
     const { maxBytes, memory, isolation } = limits
     const callback: Done<LogSlice> = (error, late) => {
-      // Local retention deleted this offset during the read, so retry from the remote tier. Even if we got the records,
-      // their aborted transactions are no longer known locally.
+      // Local retention deleted this offset during the read, so retry from the remote tier. Do so even if the read
+      // succeeded, because the replica can no longer tell which of these records were aborted.
       if (this.remote !== null && offset < replica.machine.logStart && error?.code !== 'EAGAIN') {
         replica.touch()
         return done(null, pendingSlice(offset))
@@ -134,8 +134,8 @@ export class ReplicaReads {
     done: Done<ReplicaSlice>,
   ): ReplicaSlice | null {
     const { remote } = this
-    // Only the leader reads the remote tier. A follower's tier head may lag behind its local log start, which would
-    // look like a gap.
+    // Only the leader serves remote reads. A follower may delete local records before its metadata shows that they were
+    // uploaded, so they would seem to be missing from both tiers.
     if (remote === null || replica.leaderError() !== ErrorCode.NONE) {
       const reason = remote === null ? 'remote.log.storage.url is not set' : 'this broker does not lead the partition'
       const error = new IoError(
@@ -202,8 +202,9 @@ export class ReplicaReads {
   }
 
   /**
-   * Finds a record by timestamp, ignoring records that the client may not read yet. It searches the local log before
-   * the remote tier, so that a record that moves between them is not missed.
+   * Finds a record by timestamp, ignoring records that the client may not read yet. The local log is searched before
+   * the remote tier. In the opposite order, we could miss a record that moves to the remote tier between the two
+   * searches.
    */
   find(
     replica: ReadReplica,
@@ -220,8 +221,8 @@ export class ReplicaReads {
       if (now !== ErrorCode.NONE) return done(now, null)
       if (hit !== null && hit.offset < replica.logStart) return done(ErrorCode.OFFSET_NOT_AVAILABLE, null)
       if (hit !== null && hit.offset < readableEnd(replica, isolation)) return done(now, hit)
-      // No readable record matches. A new leader returns an error instead, because it does not know yet whether the
-      // records above its high watermark are committed.
+      // No readable record matches, so report that nothing was found. A newly elected leader returns
+      // OFFSET_NOT_AVAILABLE instead, because records above its high watermark may already be committed.
       done(replica.machine.canServeLatest ? now : ErrorCode.OFFSET_NOT_AVAILABLE, null)
     }
     const found: Done<TimestampHit | null> = (failure, hit) => {
@@ -262,8 +263,8 @@ export class ReplicaReads {
     const newest = machine.role === 'leader' ? machine.leaderEpoch : log.lastEpoch
     if (epoch < 0 || epoch > newest) return { error, epoch: -1, endOffset: -1 }
     if (epoch === newest) return { error, epoch, endOffset: log.endOffset }
-    // If all records of the epoch are deleted or remote, report the local log start as its end, so that a consumer at
-    // or below that offset does not truncate.
+    // If all records of the epoch have left the local log, we do not know where the epoch ended. Report the local log
+    // start, so that a consumer at or below that offset does not conclude that the log was truncated.
     return { error, ...(log.epochEnd(epoch) ?? { epoch, endOffset: log.logStart }) }
   }
 
@@ -322,16 +323,17 @@ function isInSyncFollower({ image, machine, unwritable }: ReplicaState): boolean
 }
 
 /**
- * Returns the log start offset to report. A tiered follower uses its tier head, because its local log start can advance
- * before it learns that those records were uploaded.
+ * Returns the log start offset to report to clients. A follower of a tiered topic always reports the start of the
+ * remote tier. Its `logStart` could be too high, because the follower may delete local records before its metadata
+ * shows that they were uploaded.
  */
 function reportedStart({ machine, settings, tierHead, logStart }: ReplicaState): number {
   return machine.role !== 'leader' && settings.config.remoteStorageEnable ? (tierHead?.startOffset ?? 0) : logStart
 }
 
 /**
- * Handles a fetch below the log start. A follower sends the consumer to the leader: replicas apply retention
- * independently, and only the leader reads the remote tier.
+ * Handles a fetch below the log start. A follower sends the consumer to the leader, which may still have the records:
+ * replicas apply retention independently, and only the leader reads the remote tier.
  */
 function belowLogStart({ machine }: ReplicaState): FetchState {
   return errorState(machine.role === 'leader' ? ErrorCode.OFFSET_OUT_OF_RANGE : ErrorCode.NOT_LEADER_OR_FOLLOWER)
@@ -340,8 +342,9 @@ function belowLogStart({ machine }: ReplicaState): FetchState {
 /**
  * Returns the end of the readable log: the high watermark, or the last stable offset for `read_committed` (1).
  *
- * The result is never below the local log start, even if an open transaction's first records were deleted. Otherwise a
- * consumer that starts at the end would get OFFSET_OUT_OF_RANGE. The remote tier holds only decided transactions.
+ * If an open transaction's first records have been deleted, we return the local log start. A lower result would give
+ * OFFSET_OUT_OF_RANGE to a consumer that starts at the end. This exposes no undecided records in the remote tier,
+ * because only decided transactions are uploaded.
  */
 function readableEnd(replica: ReplicaState, isolation: 0 | 1): number {
   const { machine, producers } = replica

@@ -35,11 +35,11 @@ export class ReplicaReports {
   }
 
   /**
-   * Reports an empty replica of a leaderless partition if it is outside the ISR and ELR. If all replicas turn out to be
-   * empty, the controller can elect any of them.
+   * If a partition has no leader and our replica is outside the ISR and ELR, tells the controller when our log is
+   * empty. If all replicas turn out to be empty, the controller can safely elect any of them.
    *
-   * A log counts as empty only if it definitely never had records: recovery did not truncate it, and it is in the
-   * assigned directory rather than on a replacement disk.
+   * We report a log only if it definitely never had records: recovery did not truncate it, and it is in the assigned
+   * directory rather than on a replacement disk.
    */
   reportIfEmpty({ image, found }: ReplicaSlot): void {
     const { topicId, partition, leader, replicas } = image

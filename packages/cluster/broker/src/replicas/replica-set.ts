@@ -136,8 +136,8 @@ export class ReplicaSet implements ReplicaOwner {
     // If the controller has replaced an offline directory with another one, start the replica there with an empty log.
     const isMoved = assignedDirectory(slot.image, this.nodeId) !== assignedDirectory(image, this.nodeId)
     if (slot.phase === 'offline' && isMoved && slot.move === null) return this.add(image)
-    // Advance the directory generations when the ISR shrinks. Fewer replicas now hold new records, so a restored copy
-    // of this disk must be detectable.
+    // Advance the directory generations when the ISR shrinks. New records now depend on fewer replicas, so the
+    // controller must be able to detect it if this disk is rolled back to a backup from before the shrink.
     const isrShrank = slot.image.isr.some((id) => !image.isr.includes(id))
     if (isrShrank && image.isr.includes(this.nodeId)) this.generations.advance()
     slot.image = image
@@ -223,8 +223,8 @@ export class ReplicaSet implements ReplicaOwner {
       this.enterQuarantine(slot, { reason: NOT_IN_BACKUP, blank: false })
     else if (this.isLogMissing(image) && image.replicas.length > 1)
       this.enterQuarantine(slot, { reason: LOG_MISSING, blank: this.directories.areAllOnline && hiddenIn === null })
-    // Create a log only if no unreadable partition directory exists. Otherwise wait for a leader to copy from, because
-    // an empty log would hide that the replica once had records.
+    // If the partition's directory exists but is unreadable, do not create a log until there is a leader to copy from.
+    // An empty log would hide that this replica once had records.
     else if (!isUnassigned && hiddenIn === null) this.create(slot)
     else {
       slot.phase = 'quarantined'
@@ -233,8 +233,8 @@ export class ReplicaSet implements ReplicaOwner {
   }
 
   /**
-   * Keeps a replica offline because its unreadable directory may hold the partition's only log, which an empty log must
-   * not replace.
+   * Keeps a replica offline because its partition directory is unreadable. That directory may hold the only copy of the
+   * records, so we must not start with an empty log instead.
    */
   private leaveOffline(slot: ReplicaSlot, directory: string): void {
     const { topic, partition } = slot.image
@@ -244,15 +244,16 @@ export class ReplicaSet implements ReplicaOwner {
   }
 
   /**
-   * Whether a replica without a log should have had one: the broker is starting, and the replica is in the ISR or ELR.
+   * For a replica without a log, returns whether the log may have been lost. That is the case if the broker is starting
+   * and the replica is in the ISR or ELR.
    *
-   * We cannot tell whether the log was never created or was deleted. The replica must not lead with an empty log while
-   * others may have records, so the controller decides. On a disk restored from a backup, even a sole replica waits for
-   * an unclean election. Without this rule:
+   * We cannot tell whether the log was deleted or never created, so the controller decides whether the replica may
+   * lead. If the disk was restored from a backup, even a partition's only replica must wait for an unclean election.
+   * Simply creating an empty log could lose data:
    *
    * 1. All brokers stop, and an in-sync replica's partition directory is deleted.
-   * 2. Its broker starts first, creates an empty log, and is elected.
-   * 3. The other replicas return, and truncate acknowledged records to match it.
+   * 2. That replica's broker starts first, creates an empty log, and is elected.
+   * 3. The other replicas return, and truncate acknowledged records to match the empty log.
    */
   private isLogMissing(image: PartitionImage): boolean {
     return !this.started && isReliedOn(image, this.nodeId)
@@ -313,7 +314,8 @@ export class ReplicaSet implements ReplicaOwner {
     const { image } = slot
     slot.phase = 'serving'
     slot.quarantine = null
-    // A state machine needs a valid broker epoch. Without one, `imageChanged` creates it after the next registration.
+    // A replica's state machine needs a valid broker epoch. If we have none, `imageChanged` starts the replica after
+    // the next registration.
     if (!this.replicaDeps.membership.applied) return
     if (!this.alignment.align(slot, found.log)) return this.replace(slot)
     const replica = this.factory.create(image, found, this)
@@ -403,7 +405,8 @@ export class ReplicaSet implements ReplicaOwner {
 
   /**
    * Replaces a quarantined log with an empty one, once the replica has left the ISR and ELR and the partition has a
-   * leader to copy from. If the replica never had a log, it may be the leader itself.
+   * leader. That leader is normally another broker, from which the records are copied. It may be this broker if the
+   * replica never had a log.
    */
   private tryReplace(slot: ReplicaSlot): void {
     const { leader } = slot.image
@@ -429,8 +432,9 @@ export class ReplicaSet implements ReplicaOwner {
   }
 
   /**
-   * Waits for a new leader epoch, because until then a pending proposal could still add the replica to the ISR. Older
-   * controllers do not bump the epoch, so we proceed if the report is ignored.
+   * Delays replacing a quarantined log until the next leader epoch. In the current epoch, the leader could still add
+   * the replica to the ISR on the basis of earlier acknowledgements. We report the quarantine, which makes the
+   * controller bump the epoch. Older controllers ignore the report, and then we proceed without a new epoch.
    */
   private awaitLeaderEpoch(slot: ReplicaSlot, quarantine: Quarantine): void {
     const { image } = slot

@@ -50,8 +50,8 @@ export interface ReplicaSlot {
   found: FoundLog | null
   replica: BrokerReplica | null
   /**
-   * Why the replica is quarantined. It stays null for a quarantined replica that has no log and was in neither the ISR
-   * nor the ELR.
+   * Why the replica was quarantined, or null. This can be null even in the `quarantined` phase: a replica that has no
+   * log and was in neither the ISR nor the ELR just waits in that phase for its log to be created.
    */
   quarantine: Quarantine | null
   move: SlotMove | null

@@ -6,7 +6,10 @@ import type { LogDirectory } from '../directories/log-directory.ts'
 import type { ReplicaProducers } from './replica-producers.ts'
 import type { TopicSettings } from './topic-settings.ts'
 
-/** The view of a replica that the read and append paths use. It deliberately hides each path from the other. */
+/**
+ * The part of a replica that is visible to the code for reads and appends. It deliberately omits those components
+ * themselves, so that they cannot depend on each other.
+ */
 export interface ReplicaState {
   readonly topic: string
   readonly partition: number
@@ -23,7 +26,10 @@ export interface ReplicaState {
   readonly logStart: number
   readonly directory: LogDirectory
   readonly log: PartitionLog
-  /** The state machine without `step`. Only the replica may step it, because every output must be applied. */
+  /**
+   * A read-only view of the state machine. Only `BrokerReplica` may call `step`, because it must act on the output of
+   * every step.
+   */
   readonly machine: Omit<PartitionMachine, 'step'>
   readonly producers: ReplicaProducers
   /** Whether the state machine has been told that the disk is full or stalled. */

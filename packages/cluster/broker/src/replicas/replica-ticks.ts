@@ -5,8 +5,8 @@ const MIN_INTERVAL_MS = 5
 /** An idle replica gets a tick at this interval, or more often if `replica.lag.time.max.ms` is short. */
 const IDLE_INTERVAL_MS = 5_000
 /**
- * How often an idle leader ticks per `replica.lag.time.max.ms`. A follower can appear to lag by up to one such
- * interval.
+ * The minimum number of ticks that an idle leader receives within `replica.lag.time.max.ms`. Several are needed,
+ * because the leader can overestimate a follower's lag by the time between two ticks.
  */
 const IDLE_TICKS_PER_LAG_TIME = 6
 const MIN_BUCKETS = 10
@@ -18,10 +18,12 @@ export interface Tickable {
 }
 
 /**
- * Ticks the replicas: busy replicas on every tick, and idle replicas once per interval.
+ * Delivers timer ticks to the replicas. Busy replicas receive every tick, and idle replicas receive one per idle
+ * interval.
  *
- * The interval is measured in time rather than ticks, because ticks are late on an overloaded host. A leader would
- * mistake widely spaced ticks for pauses, and never remove a follower from the ISR.
+ * The idle interval is measured in elapsed time. If it were a number of ticks, late timers on an overloaded host would
+ * stretch it. An idle leader would then mistake each long gap for a process pause, and never remove a follower from the
+ * ISR.
  */
 export class ReplicaTicks {
   /** The time between two ticks. */

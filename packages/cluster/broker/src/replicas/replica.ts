@@ -73,13 +73,13 @@ export interface ReplicaOwner {
   restartLater(replica: BrokerReplica): void
 }
 
-/** Preserves a log as of a restore point's cut (its snapshot instant), until the upload finishes or is abandoned. */
+/** Protects the records that a log had when a restore point was taken, until their upload finishes or is abandoned. */
 export interface CutPin {
   /** While the hold is active, the high watermark does not advance. */
   readonly hold: { readonly isActive: boolean }
   /**
-   * The last stable offset when the restore point was taken. Compaction must not let later records replace earlier
-   * values, because a restore may abort their transactions.
+   * The last stable offset when the restore point was taken. Compaction must not remove a value in favor of a record at
+   * or above this offset, because a restore may lack that record or abort its transaction.
    */
   readonly stableEnd: number
   /** The start of the offset range that may need to be uploaded. */
@@ -90,8 +90,8 @@ export interface CutPin {
   /** Until this time, deleted segments that contain pinned records are kept on disk. */
   readonly retainsUntilUs: number
   /**
-   * The offset that the upload has reached, or Infinity before it starts. Purging tombstones above it would invalidate
-   * the data already read.
+   * The offset that the upload has reached, or Infinity before it starts. Tombstones above this offset must not be
+   * purged, or the restore point could contain a value without the tombstone that deletes it.
    */
   readOffset: number
   /** Below this offset, tombstones or markers were purged after the cut. */
@@ -140,8 +140,8 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
   /** The ID of the leader whose stream this replica uses, or -1. Set by `ReplicationStreams`. */
   followedLeader = -1
   /**
-   * The broker's `replicaSteps` counter at this replica's last state machine input. If it is unchanged, so is the
-   * replica.
+   * The value of the broker's `replicaSteps` counter when this replica's state machine last processed an input. If this
+   * value has not changed, the replica has not changed either.
    */
   steps: number
   private readonly deps: ReplicaDeps
@@ -296,7 +296,10 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
     this.applyOutput(this.machine.step(input))
   }
 
-  /** Applies a repeated input. It changes nothing, so the replica is not marked as busy. */
+  /**
+   * Like `step`, but for an input that repeats an earlier one, such as an unchanged acknowledgement. It does not mark
+   * the replica as busy.
+   */
   repeat(input: PartitionInput): void {
     if (this.endError === ErrorCode.NONE) this.applyOutput(this.machine.step(input))
   }
@@ -316,8 +319,8 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
     this.step({ kind: 'metadata', state, brokers })
     if (this.machine.role === 'leader' && this.log.lastEpoch < this.machine.leaderEpoch)
       this.beginEpoch(this.machine.leaderEpoch)
-    // Only the leader applies the committed log start. Followers adopt it from the leader after their logs have been
-    // compared.
+    // Only the leader applies the log start offset from the metadata. A follower gets the offset from the leader, after
+    // the two have checked their logs for divergence.
     const deletedEnd = this.machine.role === 'leader' ? this.deletedEnd : 0
     if (deletedEnd > this.log.logStart && this.endError === ErrorCode.NONE) this.moveLogStart(deletedEnd)
     this.deps.roleChanged(this)
@@ -396,7 +399,8 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
   }
 
   handleLeaderMessage(from: number, message: FromLeader): void {
-    // Preserve the message order: attach a progress message to the staged batches, or else write those batches first.
+    // Staged batches arrived before this message, so they must take effect first. A progress message can be attached to
+    // them. For other messages, write the batches now.
     if (message.kind === 'progress' && this.replicated.stageProgress(from, message)) return
     this.replicated.write()
     this.step({ kind: 'fromLeader', from, message })
@@ -487,7 +491,7 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
 
   // Decisions of the state machine.
 
-  /** `output` is valid only until the state machine's next step, which overwrites it. */
+  /** Carries out the state machine's decisions. `output` is valid only until the next step, which overwrites it. */
   private applyOutput(output: PartitionOutput): void {
     const { deps, machine, log, guardedLog } = this
     this.steps = ++deps.counters.replicaSteps
@@ -510,8 +514,8 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
   }
 
   /**
-   * Truncates the log. A restore point's pin stays valid if only later records are removed, so a former leader can
-   * finish its upload.
+   * Truncates the log. If the truncation removes none of the records that are pinned for a restore point, the pin stays
+   * valid, so that a former leader can finish its upload.
    */
   private truncate(truncateTo: number | null, restartAt: number | null): boolean {
     const { pin, log } = this

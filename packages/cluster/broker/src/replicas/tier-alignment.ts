@@ -30,8 +30,8 @@ function computeAlignment(log: Pick<PartitionLog, 'logStart' | 'endOffset' | 'ep
 }
 
 /**
- * Prevents a new leader from reusing offsets that were already uploaded or deleted. The check runs before every leader
- * epoch, so it is simply repeated after a crash.
+ * Prevents a new leader from reusing offsets that were already uploaded or deleted. The check runs at the start of
+ * every leader epoch, so an alignment that a crash interrupted needs no special recovery.
  */
 export class TierAlignment {
   private readonly deps: ReplicaDeps
@@ -52,8 +52,8 @@ export class TierAlignment {
   }
 
   /**
-   * Restarts a log that is behind the remote tier. Its replica must not be running. Returns false if the log must be
-   * replaced instead.
+   * If the log is behind the remote tier, empties it and restarts it at the first unused offset. The replica must not
+   * be running. Returns false if the log has diverged or cannot be restarted, and the caller must then replace it.
    */
   align(slot: ReplicaSlot, log: PartitionLog): boolean {
     const alignment = this.check(slot)
@@ -72,8 +72,9 @@ export class TierAlignment {
   }
 
   /**
-   * Returns the tier head to align with, or null for a follower, which aligns with its leader. For an untiered topic,
-   * only the start offset is set.
+   * Returns the remote tier state (tier head) that a leader's log must be consistent with. Returns null for a follower,
+   * which only has to match its leader. For an untiered topic, the result holds just the start offset set by
+   * DeleteRecords.
    */
   private findHead({ image: { topicId, partition, leader } }: ReplicaSlot): TierHead | null {
     const { brokerId, membership } = this.deps

@@ -85,8 +85,9 @@ export function topicSettings(image: ClusterImage, topic: string, properties: Pr
       minCompactionLagMs,
       maxCompactionLagMs,
       minCleanableDirtyRatio,
-      // Do not count uncompacted segments towards `retention.bytes`. Until it is compacted, a mirrored or restored log
-      // can be far larger than its source.
+      // For a mirrored or restored topic, do not count uncompacted segments towards `retention.bytes`. Until it is
+      // compacted, such a log can be far larger than the original, so retention would delete records that the original
+      // kept.
       compactsFirst: mirrorOrigin(configs) !== null || wasRestored(image, topic),
       ...(mirror === null && !loading ? {} : NO_CLEANUP),
       ...(config.remoteStorageEnable ? tieredLog(config, properties) : {}),
@@ -132,7 +133,7 @@ function stricterLimit(limit: number, other: number): number {
 }
 
 /**
- * Disables local cleanup for a mirror topic. To keep the same records as its source, the topic only follows the
- * source's log start.
+ * Settings that disable retention and compaction. A mirror topic must keep the same records as its source, so it
+ * deletes records only when the source's log start advances.
  */
 export const NO_CLEANUP = { retentionMs: -1, retentionBytes: -1, cleanupPolicy: ['delete'] } as const

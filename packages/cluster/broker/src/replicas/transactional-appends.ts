@@ -98,8 +98,8 @@ export class TransactionalAppends implements ReplicaTransactions, CoordinatedTra
 
   end(marker: TransactionMarker, done: (error: ErrorCode) => void): void {
     const { deps, replica } = this
-    // Write no marker to a topic that is being mirrored or restored. The transaction must have written to an earlier,
-    // deleted topic of the same name.
+    // Skip the marker if the topic is being mirrored or restored. Such a topic accepts no writes from producers, so the
+    // marker must be meant for an earlier, deleted topic of the same name.
     const isCopy = replica.settings.writeRefusal !== null && replica.settings.closure === null
     if (isCopy && !replica.producers.hasOpenTransaction(marker.producerId)) return done(replica.leaderError())
     const error = this.markerError(marker)

@@ -52,14 +52,15 @@ interface FrameHolder {
 }
 
 /**
- * Batches that wait for the disk are copied if they fill less than this fraction of their frame. Otherwise they would
- * keep the whole frame in memory, which the leader's flow control does not account for.
+ * A batch that waits for the disk keeps its whole frame in memory, but the leader's flow control counts only the batch.
+ * Waiting batches are therefore copied out if they make up less than this fraction of their frame.
  */
 const MIN_HELD_SHARE = 1 / 16
 
 /**
- * The follower's side of the stream to one leader, for all partitions that it leads. Reconnects with backoff. The state
- * machines of the partitions learn when the stream opens or breaks, and start new sessions.
+ * The follower's side of the stream to one leader broker, shared by all partitions that we follow from that broker. It
+ * reconnects with backoff. The partitions' state machines are notified when the stream opens or breaks, so that they
+ * can start new sessions.
  */
 export class FollowerStream {
   readonly leaderId: number
@@ -118,8 +119,8 @@ export class FollowerStream {
   }
 
   /**
-   * Sends a message of a replica's state machine. Dropped if the stream is not open: the state machine starts a new
-   * session when it opens.
+   * Sends a message from a replica's state machine to the leader. If the stream is not open, the message is dropped.
+   * That is safe, because the state machine starts a new session once the stream opens.
    */
   message(replica: BrokerReplica, message: ToLeader): void {
     if (!this.isOpen) return

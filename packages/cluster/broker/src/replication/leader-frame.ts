@@ -17,7 +17,10 @@ export class OutgoingFrame {
   private refused: LeaderFrame['refused'][number][] = []
   private diverging: LeaderFrame['diverging'][number][] = []
   private accepted: LeaderFrame['accepted'][number][] = []
-  /** The accepted sessions that carry producer state. That state can be megabytes, so each is sent in its own frame. */
+  /**
+   * The `accepted` messages that carry producer state. That state can be megabytes, so each of these messages is sent
+   * in its own frame.
+   */
   private readonly inheriting: LeaderFrame['accepted'][number][] = []
   private append: Append[] = []
   private readonly progress = new Map<number, MessageOf<'progress'>>()

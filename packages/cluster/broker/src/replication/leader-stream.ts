@@ -169,8 +169,8 @@ export class LeaderStream implements PeerHandler, SessionStream {
   }
 
   /**
-   * Sends everything that can be sent now. The rest waits for an acknowledgement, a log read or a writable stream, each
-   * of which calls `wake`.
+   * Sends as much as possible now. Sending resumes through `wake` when an acknowledgement arrives, a log read completes
+   * or the stream becomes writable.
    */
   flush(): void {
     while (!this.blocked && !this.isClosed) {
@@ -263,8 +263,9 @@ export class LeaderStream implements PeerHandler, SessionStream {
 }
 
 /**
- * Returns the producer state for a follower that starts with an empty log while earlier records are in remote storage.
- * Without it, the follower could write a retried batch twice after becoming leader.
+ * Returns the producer state to send to a follower that starts with an empty log, if earlier records are in remote
+ * storage. The follower does not copy those records, so it cannot rebuild the state. If it became leader without that
+ * state, it could write a retried batch twice.
  */
 function earlierProducers(replica: BrokerReplica, session: number): Uint8Array | null {
   const follower = replica.machine.followers.find((each) => each.session === session)

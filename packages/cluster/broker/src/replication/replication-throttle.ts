@@ -52,8 +52,9 @@ export class ReplicationThrottle {
   /** Counts bytes that were sent. Returns whether the session is throttled. */
   sent(session: SendSession, bytes: number): boolean {
     const buckets = this.bucketsFor(session)
-    // Share the follower's rate by multiplying the bytes by the number of senders. Dividing the rate instead would
-    // reset the token bucket whenever a move starts or ends.
+    // All leaders that send to this follower share its rate, so charge the bytes multiplied by the number of those
+    // leaders. Dividing the rate would have the same effect, but would reset the token bucket whenever a move starts or
+    // ends.
     const shared = buckets.length === 0 ? undefined : this.balancerFollowers.get(session.brokerId)
     for (const bucket of buckets)
       bucket.take(bucket === shared ? bytes * this.balancerSenders(session.brokerId) : bytes)
@@ -149,8 +150,8 @@ const NONE: readonly TokenBucket[] = []
 const MAX_WAIT_US = 1_000_000
 
 /**
- * A token bucket that holds one second's worth of bytes. A batch of any size may be sent while tokens remain, and the
- * next batch waits until the debt is repaid.
+ * A token bucket that holds one second's worth of bytes. While any tokens remain, a batch of any size may be sent. This
+ * can make the balance negative, and the next batch then waits until the bucket has refilled past zero.
  */
 export class TokenBucket {
   private readonly clock: Clock

@@ -8,8 +8,8 @@ import type { SendSession } from './send-session.ts'
 /** Catch-up traffic may use at most half of the flow control window, so that in-sync replicas do not fall behind. */
 const catchUpWindowBytes = (): number => LIMITS.replicationWindowBytes / 2
 /**
- * How many bytes one partition may send before the next partition's turn. After a frame larger than this, new batches
- * are sent without lingering.
+ * How many bytes one partition may send before the next partition gets its turn. This is also the size up to which a
+ * frame counts as small for `LINGER_US`.
  */
 const partitionShareBytes = (): number => Math.floor(LIMITS.replicationFrameBytes / 4)
 /**
@@ -21,16 +21,17 @@ const maxReads = (): number => catchUpWindowBytes() / partitionShareBytes()
 export const WINDOW_BYTES: number = LIMITS.replicationWindowBytes
 export const CATCH_UP_WINDOW_BYTES: number = catchUpWindowBytes()
 /**
- * A session with nothing in flight may exceed the flow control window by up to this factor. This keeps partitions on a
- * follower's hung disk from blocking the whole stream.
+ * A partition with nothing in flight may still send when the flow control window is full, up to this multiple of the
+ * window. Without this reserve, partitions on a hung disk of the follower could fill the window and block all others.
  */
 const RESERVE_FACTOR = 1.5
 /** Catch-up batches get priority after being left out of this many frames, so that a busy link cannot starve them. */
 const MAX_SKIPPED_FRAMES = 3
 const READ_RETRY_US = 1_000_000
 /**
- * After a small frame, new batches wait up to this long for its acknowledgement, and then share one frame. This saves
- * CPU time and adds no latency, because they would otherwise wait for the follower's previous write.
+ * After sending a small frame, we hold back new batches until that frame is acknowledged, but at most this long. The
+ * batches then share one frame, which saves CPU time. Sending them sooner would not help, because the follower must
+ * finish its previous write first.
  */
 const LINGER_US = 1_000
 /** A throttled session is rechecked at least this often, because its rate may change. */
@@ -57,8 +58,9 @@ export interface SendQueueDeps {
 }
 
 /**
- * Decides which batches one follower gets next. Uncommitted batches in the tail cache come first, because they need no
- * read and keep replicas in sync. Then come the batches for replicas that catch up. Partitions take turns.
+ * Decides which batches to send to one follower next. Uncommitted batches in the tail cache have priority, because they
+ * need no disk read and keep replicas in sync. Batches for replicas that are catching up come second. Partitions are
+ * served round-robin.
  */
 export class SendQueue {
   private readonly deps: SendQueueDeps
@@ -71,15 +73,16 @@ export class SendQueue {
   private catchUpInFlight = 0
   /** The number of consecutive frames that had no room for catch-up batches. */
   private skippedFrames = 0
-  /** The send time of the last frame with newly appended batches, and the size of those batches. */
+  /** When we last sent a frame with newly appended batches. `sentBytes` is the size of those batches. */
   private sentUs = -LINGER_US
   private sentBytes = 0
   private lingerTimer: Timer | null = null
 
   constructor(deps: SendQueueDeps) {
     this.deps = deps
-    // Allow for two sets of read buffers. Reads may be in flight when the flow control window fills, and again when its
-    // reserve (`RESERVE_FACTOR`) fills.
+    // Allow for twice as many buffers as concurrent reads. A completed read keeps its buffer while the flow control
+    // window is full. One set of reads can be stranded when the window fills, and another when its reserve
+    // (`RESERVE_FACTOR`) fills.
     trackRetained('the send queue', () => {
       const views = this.catchUps.flatMap(({ slice }) => slice?.parts ?? [])
       return { views, limitBytes: catchUpWindowBytes(), spareBuffers: 2 * this.reads.size * Math.ceil(maxReads()) }
@@ -166,7 +169,8 @@ export class SendQueue {
     const { log, machine } = session.replica
     const { remainingBytes } = frame
     const maxBytes = Math.min(remainingBytes, partitionShareBytes())
-    // No producer waits for committed records, so they have no priority even if they are cached.
+    // Treat records below the high watermark as catch-up traffic, even if they are cached, because no producer is
+    // waiting for them.
     const slice = session.next < machine.highWatermark ? null : log.peek(session.next, maxBytes, log.endOffset)
     if (slice === null) {
       this.catchUps.push(session)
@@ -244,8 +248,8 @@ export class SendQueue {
       this.reads.set(directory, this.countReads(session) - 1)
       this.wakeIfWaiting()
       if (session.ended) return
-      // If the follower has fallen below the log start, which is routine for a tiered log, notify it at once. During a
-      // backoff, the log start would move further ahead.
+      // If the follower has fallen below the log start, which is routine for a tiered log, notify it at once. If we
+      // backed off as after other failed reads, the log start would move even further ahead.
       if (session.next < log.logStart) this.deps.belowLogStart(session)
       else if (error !== null || late.bytes === 0) this.pause(session, error)
       else this.readCompleted(session, late)

@@ -8,8 +8,9 @@ const FAILED =
   'dead letters of a share group could not be written: retrying; their records count toward share.partition.max.record.locks until then'
 
 /**
- * Writes dead letters in three steps (KIP-1191): commit the "archiving" state, write the dead letters, then archive the
- * records. A dead-lettered record is therefore never redelivered, and a new leader can finish the work.
+ * Moves undeliverable records to the dead letter topic in three steps (KIP-1191): persist their state as "archiving",
+ * write the dead letters, then mark the records as archived. Because of the first step, a new leader finishes the job
+ * instead of redelivering the records.
  */
 export class Archiver {
   private readonly leadership: Leadership

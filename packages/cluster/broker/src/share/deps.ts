@@ -38,11 +38,11 @@ export interface Leadership {
 }
 
 /**
- * Carries a leadership and its locks over to a leader epoch that began without an election, as when a follower is
- * removed.
+ * Advances `leadership` to the partition's new leader epoch if this broker has been the leader throughout, so that
+ * record locks stay valid. The epoch can change without an election, for example when a follower is removed.
  *
- * Only the very next epoch qualifies, because after a gap another broker may have led and changed the state. An unclean
- * election does not qualify, because it may have truncated the log.
+ * Does nothing if an epoch was skipped, because another broker may have led and changed the state meanwhile. Also does
+ * nothing after an unclean election, which may have truncated the log.
  */
 export function followEpoch(leadership: Leadership): void {
   const { deps, key, replica, leaderEpoch } = leadership

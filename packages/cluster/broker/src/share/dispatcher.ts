@@ -10,9 +10,9 @@ import { StateWriter, type WriterOwner } from './state-writer.ts'
 import type { Acknowledgement, Acquired, AcquiredRange, AcquireLimits } from './types.ts'
 
 /**
- * The lease during which a leader may deliver records, measured from the start of its last successful state write. A
- * new leader waits this long after reading the state, so a stale leader never redelivers records that were finished
- * under its successor.
+ * A leader may deliver records for `LEASE_US` after the start of its last successful state write. A new leader reads
+ * the state, which fences the old leader's writes, and then waits `HANDOVER_US` for the old lease to expire. The old
+ * leader therefore cannot redeliver records that were finished under the new leader.
  */
 const LEASE_US = 250_000
 const HANDOVER_US = 300_000
@@ -212,8 +212,8 @@ export class Dispatcher implements WriterOwner {
     const from = this.machine.nextOffset
     this.isReading = true
     this.slices.read(this.machine, this.settings.isolation, (error) => {
-      // Refresh before reporting an error. The read may have failed only because retention deleted the records or the
-      // replica went out of service.
+      // Check the replica's current state before reporting a read error. We do not report the error if retention has
+      // just deleted the records or the replica has gone out of service.
       const isValid = !this.isEnded && this.refresh() === ErrorCode.NONE
       if (isValid && error !== ErrorCode.NONE && this.machine.nextOffset === from)
         for (const { done } of this.fetches.splice(0)) done({ ...NOTHING, error })
@@ -225,8 +225,9 @@ export class Dispatcher implements WriterOwner {
   }
 
   /**
-   * Responds to the oldest fetch. After a log read, delivery starts at the offset that was read, even if an earlier
-   * record was released meanwhile.
+   * Responds to the oldest fetch with records from offset `from` on. After a log read, the caller passes the offset
+   * that it read. A member may have released an earlier record during the read, but that record is left for a later
+   * fetch.
    */
   private deliver(from = this.machine.nextOffset): void {
     const { machine, slices } = this

@@ -11,8 +11,9 @@ export class Reader implements ShareReader, WaitingReader {
   isClosed = false
   private readonly partition: SharePartition
   /**
-   * The dispatcher that was already loaded when this reader opened. The reader may not use it until a write confirms
-   * that its state has not been reset or deleted.
+   * The dispatcher that was already running when this reader opened, or null once it has been verified. Its stored
+   * state may have been reset or deleted since it was loaded. A successful state write rules that out, so the reader
+   * waits for such a write before using the dispatcher.
    */
   private unchecked: Dispatcher | null
   /** Acknowledgements that were applied, but not committed in time. */
@@ -54,8 +55,8 @@ export class Reader implements ShareReader, WaitingReader {
     }
     const error = dispatcher.acknowledge(this.memberId, acknowledgements, committed)
     if (error === ErrorCode.NONE) return
-    // A client's retry after a timeout waits for the original commit. Reporting a failure would be wrong, because the
-    // acknowledgement may be about to commit.
+    // If the client is retrying acknowledgements that timed out, they were rejected only because we have already
+    // applied them. They may still commit, so wait for that outcome instead of reporting a failure.
     const isRetry =
       this.timedOutAck?.dispatcher === dispatcher && this.timedOutAck.text === JSON.stringify(acknowledgements)
     if (isRetry) dispatcher.awaitCommit(done)
@@ -86,8 +87,8 @@ export class Reader implements ShareReader, WaitingReader {
 
   private check(): void {
     this.unchecked?.writer.commit(0, (error) => {
-      // Treat a timeout as success. That is safe, because no records are acquired while writes fail, and the next
-      // successful write verifies the state.
+      // Let the reader use the dispatcher even if the write timed out. That is safe: no records are acquired while
+      // writes are failing, and the next write can succeed only if the state is still valid.
       if (error === ErrorCode.NONE || error === ErrorCode.REQUEST_TIMED_OUT) this.unchecked = null
     })
   }

@@ -8,8 +8,8 @@ import type { SharePartitionKey } from './types.ts'
 const NOT_LOADED = 'the state of a share partition could not be read: retrying, and delivering no records until then'
 
 /**
- * The load errors that are returned to clients, because refreshing their metadata may help. After any other error,
- * clients just wait.
+ * Maps errors from loading the state to errors for clients. Only errors that a client may resolve by refreshing its
+ * metadata are reported. After any other error, clients keep waiting.
  */
 const REPORTED_ERRORS: ReadonlyMap<ErrorCode, ErrorCode> = new Map([
   [ErrorCode.FENCED_LEADER_EPOCH, ErrorCode.NOT_LEADER_OR_FOLLOWER],

@@ -21,8 +21,8 @@ type Summary = Omit<ShareState, 'batches'> & { readonly leaderEpoch: number }
 export class StateLoader {
   private readonly leadership: Leadership
   /**
-   * The summary that shows which leader epoch wrote the state. It is kept across attempts, because a full read
-   * overwrites that epoch even if it appears to fail.
+   * A summary of the stored state, which tells us the leader epoch that wrote the state. We fetch it only once, before
+   * the first full read. A full read replaces the stored epoch with ours, and may do so even if it reports a failure.
    */
   private summary: Summary | null = null
 
@@ -54,8 +54,9 @@ export class StateLoader {
 }
 
 /**
- * Truncates the share state to the end offset of the leader epoch that wrote it. After an unclean election, the state
- * may describe lost records whose offsets a later epoch has reused.
+ * Drops any share state for records that the log has lost in an unclean election, because new records may reuse their
+ * offsets. To do so, it finds where the leader epoch that wrote the state ends in the log, and truncates the state at
+ * that offset.
  */
 function fitToLog(leadership: Leadership, stored: { state: ShareState; writerEpoch: number }, done: Loaded): void {
   const { deps, replica, leaderEpoch } = leadership
@@ -74,7 +75,8 @@ function resolveStart({ deps, key, replica, leaderEpoch }: Leadership, state: Sh
   const { autoOffsetReset, isolation } = deps.settingsFor(key.groupId)
   const startAt = ({ error, offset }: { error: ErrorCode; offset: number }): void =>
     done(error, error === ErrorCode.NONE ? { ...state, startOffset: offset, hasPredecessor: false } : null)
-  // Always read a retry topic from the start, because a retry can arrive before any worker has fetched from it.
+  // Always read a retry topic from the start. A retry can be written before any worker has fetched from the topic, and
+  // starting at the latest offset would skip that retry.
   if (autoOffsetReset === 'earliest' || isRetryTopic(replica.topic)) return startAt(replica.earliestOffset(leaderEpoch))
   // Read the latest offset before the search, so that a record that arrives during the search is not skipped.
   const latest = replica.latestOffset(leaderEpoch, isolation)

@@ -60,11 +60,14 @@ export interface ShareStates {
 
 /** Writes the dead letters of share groups (KIP-1191). */
 export interface ShareDeadLetters {
-  /** Whether the group has a dead letter topic. Its records then pass through the state "archiving". */
+  /**
+   * Whether the group has a dead letter topic. If so, an undeliverable record stays in the "archiving" state until its
+   * dead letter is written.
+   */
   isEnabled(groupId: string): boolean
   /**
-   * Writes dead letters. Calls `done` once, asynchronously, with the number of leading records whose dead letters were
-   * committed. After an error, the caller retries the rest.
+   * Writes the dead letters for `records`, in order. Calls `done` once, asynchronously, with the number of dead letters
+   * that were committed. After an error, the caller must retry the remaining records.
    */
   write(key: SharePartitionKey, records: UndeliverableRecords, done: (error: ErrorCode, written: number) => void): void
 }
@@ -93,8 +96,8 @@ export interface ShareReader {
    */
   acknowledge(acknowledgements: readonly Acknowledgement[], done: (error: ErrorCode) => void): void
   /**
-   * Takes back records that `acquire` returned but that were never sent. This does not count as a delivery, unless the
-   * reader was closed before.
+   * Releases records that `acquire` returned but that were never sent to the client, and undoes the increase of their
+   * delivery count. Has no effect once the reader is closed.
    */
   giveBack(ranges: readonly AcquiredRange[]): void
   /** Releases the records that this member holds. */

@@ -26,8 +26,8 @@ export class BrokerTiering {
   /** The object store, with timeouts and request metrics but without the bucket ownership check. */
   readonly unguardedStore: ObjectStore
   /**
-   * The object store, refusing writes unless this cluster owns the bucket. Only a restore uses `unguardedStore`
-   * instead.
+   * The object store, wrapped to refuse writes unless this cluster owns the bucket. Only a restore bypasses this check,
+   * through `unguardedStore`.
    */
   readonly store: ObjectStore
   readonly ownership: BucketOwnership

@@ -8,8 +8,8 @@ const UNKNOWN =
 const MAX_LOGGED_PREFIXES = 10
 
 /**
- * Removes the objects of deleted topics from the bucket, and reports unknown topic prefixes. It runs on the unfenced
- * broker with the lowest ID, but is safe if two brokers overlap.
+ * Removes the objects of deleted topics from the bucket, and reports topic folders that the metadata does not know.
+ * Only the unfenced broker with the lowest ID does this work, but no harm results if two brokers briefly do it at once.
  */
 export class DeletedTopics {
   private readonly deps: TierTaskDeps
@@ -58,8 +58,9 @@ export class DeletedTopics {
   }
 
   /**
-   * Adds a job that purges a deleted topic, and sweeps again once any in-flight writes have timed out. That delay is
-   * capped, because a restart could interrupt a day-long sweep interval.
+   * Adds a job that removes a deleted topic's objects from the bucket. Uploads may still be in flight, so the job
+   * checks again after at least one request timeout. The delay is at most 20 timeouts, because with a day-long sweep
+   * interval the broker might restart before the second check.
    */
   private addPurge(topic: string, topicId: Uuid): RunningJob {
     const { world, io, counters, protection } = this.deps

@@ -99,8 +99,8 @@ export class LeaderTier {
   }
 
   /**
-   * Returns the upload backlog. A segment's wait starts when it is sealed, or when this broker took over the uploads if
-   * that is later.
+   * Returns the upload backlog. The waiting time is measured from when the oldest pending segment was sealed or when
+   * this broker took over the uploads, whichever is later.
    */
   backlog(): UploadBacklog {
     const { segments } = this.replica.log.inspection
@@ -159,8 +159,8 @@ function leaderPartition(replica: BrokerReplica, mode: LeaderPartition['mode'], 
         machine.highWatermark,
         clock.earliestMs(),
       ),
-    // Only ever correct the timestamp forwards. If a segment's largest timestamp came from a fast clock, the segment
-    // may also hold records that are newer than the corrected value.
+    // Never correct a segment's timestamp to an earlier time. If its largest timestamp came from a clock that was
+    // ahead, other records in the segment may be newer than the corrected time, and would expire too early.
     ageMs: (timestamp) => clock.earliestMs() - Math.max(timestamp, clock.timestampCorrection()(timestamp)),
     isClockNew: () => clock.isNew,
     nowUs: () => world.clock.monotonicUs(),

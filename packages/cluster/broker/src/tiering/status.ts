@@ -33,7 +33,7 @@ export interface RemoteSizes {
 /** The upload status of one topic, for the partitions that this broker leads. */
 export interface TopicUploadStatus extends UploadBacklog {
   readonly topic: string
-  /** Why the uploads of one of the partitions are stuck, or null if none is. */
+  /** If the uploads of any partition are stuck, the reason for one such partition. Otherwise null. */
   readonly blocked: string | null
 }
 

@@ -4,8 +4,8 @@ import type { KeptHeads } from '@millrace/tiering'
 import { outdatedBrokers } from '../backup/coverage.ts'
 
 /**
- * Tracks the tiered data that restore points still need, as reported by the broker that takes them. Until the first
- * report, everything is protected.
+ * Tracks the tiered data that must not be deleted because restore points still need it. The broker that takes restore
+ * points reports this information. Until its first report arrives, all data is protected.
  */
 export class TierProtection {
   private readonly image: ClusterImage
@@ -42,8 +42,8 @@ export class TierProtection {
   }
 
   /**
-   * Whether protection applies. It is off while any broker runs an older release, because such a cluster takes no
-   * restore points and those brokers would not honour it.
+   * Whether tiered data is being kept for restore points. This is off while any broker runs a release without restore
+   * points, because none can be taken then, and that broker would delete the data anyway.
    */
   private get isActive(): boolean {
     return this.isEnabled && outdatedBrokers(this.image).length === 0

@@ -20,8 +20,8 @@ export interface UploadsDeps extends TierIoDeps {
 }
 
 /**
- * Keeps a state machine for each tiered partition that this broker leads, and checks all tiered replicas after changes
- * and at intervals.
+ * Drives tiered storage on this broker. It keeps a state machine for each tiered partition that the broker leads. Every
+ * tiered replica is checked for due work periodically and whenever it changes.
  */
 export class Uploads {
   private readonly deps: UploadsDeps

@@ -21,8 +21,8 @@ interface PendingMarkers {
   /** The number of unanswered requests in the current round. */
   open: number
   /**
-   * Whether to send this transaction's markers in separate requests. It is set after a batched request gets no
-   * response, because any marker in it could be the cause.
+   * Whether to stop batching this transaction's markers with those of other transactions. It is set when a batched
+   * request gets no response, because a single stuck marker can hold up the whole request.
    */
   sendsSeparately: boolean
 }
@@ -125,8 +125,9 @@ export class MarkerWriter {
   }
 
   /**
-   * Checks with the controller whether unknown partitions were deleted or just created. Deleted partitions need no
-   * marker, but skipping one by mistake would block `read_committed` consumers forever.
+   * Handles partitions that are missing from our metadata. They were either deleted or only just created, so we refresh
+   * the metadata to find out. A deleted partition needs no marker, but skipping a live partition would block its
+   * `read_committed` consumers forever.
    */
   private checkUnknown({ missing }: PendingMarkers, done: () => void): void {
     const unknown = Array.from(missing).flatMap(([topic, partitions]) =>

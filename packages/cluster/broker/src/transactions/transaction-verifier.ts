@@ -61,8 +61,8 @@ export class TransactionVerifier {
   }
 
   /**
-   * Sends one transaction per request, because its response may have to wait for the producer's previous transaction to
-   * end.
+   * Sends the verification request for one transaction. Transactions do not share a request, because one of them may
+   * have to wait for its producer's previous transaction to end, which would delay the others.
    */
   private sendTo(coordinator: number, transaction: Transaction, complete: (results: TopicResults) => void): void {
     const request = { ...NO_SINGLE_TRANSACTION, transactions: [transaction] }
@@ -102,7 +102,10 @@ function groupByTransaction(verifications: readonly Verification[]): readonly Gr
   return [...groups.values()]
 }
 
-/** Finds a partition's error in the response. If it is missing, the outcome is unknown and the producer must retry. */
+/**
+ * Returns a partition's error code from the response. If the response lacks the partition, the outcome is unknown, so
+ * this returns a retriable error.
+ */
 function findError(results: TopicResults, { topic, partition }: Verification): ErrorCode {
   const found = results
     .find(({ name }) => name === topic)
@@ -111,8 +114,8 @@ function findError(results: TopicResults, { topic, partition }: Verification): E
 }
 
 /**
- * Translates a coordinator error for the producer, as Kafka does. Untranslated, it would make the producer look for
- * another partition leader.
+ * Translates a transaction coordinator's error into an error for the Produce response, as Kafka does. The original
+ * error would wrongly make the producer look for another partition leader.
  */
 function errorForProducer(error: ErrorCode, { raisesEpoch }: Verification): ErrorCode {
   switch (error) {

@@ -31,7 +31,7 @@ export interface Transactions {
   isStarting(transactionalId: string | null): boolean
   /** The transactions of this broker; COORDINATOR_LOAD_IN_PROGRESS while any partition is being loaded. */
   list(): readonly TransactionView[] | ErrorCode
-  /** The state of a transactional id, or why this broker doesn't know it. */
+  /** Returns the state of a transactional ID, or an error code if this broker cannot provide it. */
   view(transactionalId: string): TransactionView | ErrorCode
   /** Ends transactions in partitions that this broker leads. */
   writeMarkers(request: WriteTxnMarkersRequest, respond: (response: WriteTxnMarkersResponse) => void): void
@@ -72,8 +72,9 @@ export interface CoordinatedTransactions {
 /** The transactions of clients in one partition. */
 export interface ReplicaTransactions {
   /**
-   * Appends a batch of a transaction. The first one of a transaction waits until the coordinator has confirmed that the
-   * partition belongs to it; without this a late batch could open a hanging transaction (KIP-890).
+   * Appends a transactional batch. The transaction's first batch waits until the coordinator confirms that this
+   * partition is part of the transaction. Without this check, a delayed batch could open a hanging transaction
+   * (KIP-890).
    */
   append(batch: Uint8Array, acks: 0 | 1 | -1, callback: AppendCallback, transaction: ProducedTransaction): void
   /** Writes the marker that ends the transaction of a producer. `done` is called when it is committed. */

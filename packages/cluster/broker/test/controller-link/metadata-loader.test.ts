@@ -50,7 +50,10 @@ class Follower implements MetadataListener {
     assert(this.known.size === this.feed.index, 'a change was not passed on')
   }
 
-  /** Instead of broker IDs, the test passes the index of the preceding entry, so that the order can be checked. */
+  /**
+   * Checks that a lost-brokers notice does not overtake a metadata entry. In place of a broker ID, the test's notices
+   * carry the index of the entry that was sent before them.
+   */
   lostBrokers([index = 0]: readonly number[]): void {
     assert(this.feed.index >= index, 'a notice overtook an entry')
   }

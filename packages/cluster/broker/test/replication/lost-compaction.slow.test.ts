@@ -6,8 +6,8 @@ const CONFIGS = { 'cleanup.policy': 'compact', 'max.compaction.lag.ms': '1000' }
 const FILLERS = ['a', 'b', 'c', 'd', 'e', 'f']
 
 /**
- * Sets up key `user`: broker 1 has compacted its first value away, broker 3 has only that first value, and broker 2 has
- * nothing.
+ * Writes two values for the key `user`, and leaves the replicas in different states. Broker 1 has only the second
+ * value, because compaction removed the first. Broker 3 has only the first value. Broker 2 has neither.
  */
 async function compacted(): Promise<VirtualPartition> {
   const partition = await VirtualPartition.created('lost compaction', CONFIGS)

@@ -12,7 +12,8 @@ beforeEach(() => {
 afterEach(() => vi.restoreAllMocks())
 
 /**
- * Starts a cluster whose follower takes a second to sync partition 0. The simulated network overwrites recycled frames.
+ * Starts a cluster whose follower takes a second to sync partition 0. The simulated network overwrites each recycled
+ * frame, so recycling a frame too early corrupts the batches that are waiting for the disk.
  */
 async function started() {
   const cluster = new VirtualCluster('frames', 2, new Map(), { ...SETTINGS, replicaLagTimeMaxMs: 30_000 })

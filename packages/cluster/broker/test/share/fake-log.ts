@@ -68,7 +68,7 @@ export class FakeLog {
   }
 }
 
-/** A fake of the replica methods that share partitions use. The test sets its view of the leadership. */
+/** A fake replica with the methods that share partitions use. Tests set its leadership state directly. */
 export class FakeReplica {
   readonly topic = 'jobs'
   revision = 0

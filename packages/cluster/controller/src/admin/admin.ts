@@ -93,8 +93,8 @@ export class Admin {
     const request = tryDecode(api, apiVersion, body)
     if (request === null) return refuse(ErrorCode.INVALID_REQUEST)
     const reply: Reply<unknown> = (response, index) => {
-      // Use index 0 to signal that a retry is safe. Older releases always send -1, even if the request may still be
-      // applied.
+      // Index 0 tells the broker that the request was not applied, so it is safe to retry. We cannot use -1, because
+      // older controllers send that even if the request may still be applied.
       if (response === null && index === NOT_APPLIED)
         return respond({ error: ErrorCode.NOT_CONTROLLER, index: 0, body: NO_BODY })
       if (response === null) return refuse(ErrorCode.REQUEST_TIMED_OUT)
@@ -102,8 +102,8 @@ export class Admin {
       if (encoded === null || encoded.length > MAX_BODY_BYTES) refuse(ErrorCode.UNKNOWN_SERVER_ERROR)
       else respond({ error: ErrorCode.NONE, index, body: encoded })
     }
-    // Nothing has changed, so fail only the request. If we crashed instead, the client's retry would crash the next
-    // controller too.
+    // If the handler throws, no metadata has changed, so fail only this request. If we crashed instead, the client's
+    // retry would crash the next controller too.
     const failed = (error: unknown): void => {
       if (error instanceof BrokenInvariant) throw error
       this.deps.log.error({ api: api.name, error }, 'the controller failed to handle a request')

@@ -21,8 +21,8 @@ export interface RequestContext extends AdminDeps {
 }
 
 /**
- * Receives a handler's response once it is committed, or null if another controller takes over. For `index`, see
- * `ResponseCallback`.
+ * Receives a handler's response once its metadata changes are committed, or null if another controller takes over. For
+ * `index`, see `ResponseCallback`.
  */
 export type Reply<R> = (response: R | null, index: number) => void
 export type AdminHandler<Q, R> = (deps: RequestContext, request: Q, reply: Reply<R>, version: number) => void

@@ -62,7 +62,10 @@ export class MutationQuotas {
 /** How a request type is charged against the mutation quota. */
 export interface MutationCost<Topic> {
   countPartitions(topic: Topic): number
-  /** Whether the client understands per-topic quota errors. Older clients are only throttled after the response. */
+  /**
+   * Whether to refuse the topics that exceed the quota. False for older clients, which do not understand that error:
+   * their requests succeed, and they are throttled afterwards.
+   */
   readonly isStrict: boolean
 }
 

@@ -19,8 +19,8 @@ export function upgradeProblem(deps: AdminDeps, feature: LevelFeature): (Outcome
 }
 
 /**
- * Refuses to enable delete protection while any node runs an older release that would ignore it as controller or
- * partition leader.
+ * Returns an error if these settings enable delete protection while any node runs a release without that feature. Such
+ * a node would ignore the protection when acting as controller or partition leader.
  */
 export function settingsUpgradeProblem(
   deps: AdminDeps,

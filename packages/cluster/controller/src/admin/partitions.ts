@@ -57,8 +57,8 @@ export const alterPartitionReassignments: AdminHandler<
 }
 
 /**
- * Lists the ongoing reassignments of the given topics, or of all topics if the list is null. It responds only once that
- * state is committed.
+ * Lists the ongoing reassignments of the given topics, or of all topics if the topic list is null. The response waits
+ * until the metadata that it describes is committed.
  */
 export const listPartitionReassignments: AdminHandler<
   ListPartitionReassignmentsRequest,

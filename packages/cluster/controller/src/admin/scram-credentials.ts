@@ -49,8 +49,8 @@ function mechanismName(mechanism: number): ScramMechanism | null {
 /**
  * Derives the stored key and server key from the salted password that the client sent.
  *
- * Credentials imported from another cluster have no known password. They carry the two keys in that field instead, and
- * are recognised by being twice the hash length.
+ * For credentials imported from another cluster, only the two keys are known, so the client sends them concatenated in
+ * `saltedPassword`. We recognize this case because the field is then twice as long as a hash.
  */
 function deriveCredential({ mechanism, iterations, salt, saltedPassword }: Upsertion): ScramCredential {
   // The fallback hash does not matter, because an unknown mechanism is rejected later.

@@ -21,8 +21,8 @@ interface Problem {
 const REMOVAL_TIMEOUT_MS = 10_000
 
 /**
- * Promotes a running controller to voter once it has the whole metadata log. It records the address that the controller
- * advertises, not the request's listeners, so that the two cannot disagree.
+ * Promotes a running controller to voter once it has the whole metadata log. We record the address that the controller
+ * itself advertises, and ignore the listeners in the request, which could be different.
  */
 export const addRaftVoter: AdminHandler<AddRaftVoterRequest, AddRaftVoterResponse> = (deps, request, reply) => {
   const problem = requestProblem(deps, request) ?? listenersProblem(request) ?? directoryProblem(deps, request)
@@ -78,8 +78,8 @@ function listenersProblem({ listeners }: AddRaftVoterRequest): Problem | null {
 }
 
 /**
- * Detects a wrong directory ID in the request. A controller that lost its log runs with a different ID than its
- * meta.properties has.
+ * Returns an error if the request's directory ID is not the one that the controller is running with. A controller that
+ * lost its log takes a new ID, so the ID in its meta.properties can be outdated.
  */
 function directoryProblem({ quorum }: AdminDeps, { voterId, voterDirectoryId }: Request): Problem | null {
   const running = quorum.status.learners.find(({ id }) => id === voterId)

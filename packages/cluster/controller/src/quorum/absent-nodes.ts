@@ -3,7 +3,10 @@ import type { Hello } from '@millrace/rpc'
 import { probeNode } from './probe.ts'
 
 const INTERVAL_US = 100_000
-/** The number of intervals to wait before redialing a node, unless it is just starting. */
+/**
+ * How long to wait before dialing a node again, in multiples of `INTERVAL_US`. A node that may be starting is retried
+ * without this pause.
+ */
 const PAUSE = 10
 
 export interface AbsentNodesHooks {
@@ -14,8 +17,8 @@ export interface AbsentNodesHooks {
 
 /**
  * Dials disconnected controllers as soon as they are listening again. A controller that restarts with an empty disk may
- * know no peers, and must hear of this cluster before it creates a new one. The regular reconnect can take seconds,
- * which is too slow.
+ * know no peers, and would create a new cluster unless we contact it first. The regular reconnect can take seconds,
+ * which is too slow to prevent that.
  */
 export class AbsentNodes {
   readonly #world: World

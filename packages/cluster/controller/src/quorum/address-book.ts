@@ -39,8 +39,8 @@ export class AddressBook {
    */
   bootstrap(): void {
     const { nodeId, voters, known = [] } = this.#config
-    // Skip initial voters that have since been removed, since the settings often still list them. An observer keeps
-    // them, because it may need them to find the current voters.
+    // Skip initial voters that have since been removed from the quorum, because the settings often still list them. If
+    // this node is an observer, skip none: it may need the former voters to find the current ones.
     const isRemoved = (id: number): boolean =>
       this.#isListed(nodeId) && !this.#isListed(id) && this.#log.initialVoters().includes(id)
     for (const voter of voters) if (!isRemoved(voter.id)) this.addConfigured(voter)
@@ -91,10 +91,11 @@ export class AddressBook {
   }
 
   /**
-   * Drops the contacts that the up-to-date log supersedes. Only alternative addresses of listed controllers are kept:
+   * Drops the contacts (addresses from the settings or from peers) that are no longer needed now that the log is up to
+   * date. A contact is kept only if it is an alternative address for a controller that the log lists:
    *
-   * - a reported address until the controller connects, because it may have moved
-   * - a configured address, because the advertised name may not resolve here
+   * - An address from a peer is kept until that controller connects, because the controller may have moved.
+   * - An address from the settings is always kept, because the advertised name may not resolve on this machine.
    */
   discardSuperseded(isConnected: (id: number) => boolean): void {
     const logged = this.#log.controllers()
@@ -109,8 +110,8 @@ export class AddressBook {
   }
 
   /**
-   * Whether this node's configured address differs from its advertised one. If so, the same is probably true of the
-   * other nodes.
+   * Whether `controller.quorum.voters` lists this node under an alias instead of its advertised address. If so, the
+   * entries for the other nodes are probably aliases too.
    */
   get #usesAliases(): boolean {
     const { nodeId, address, voters } = this.#config
@@ -118,8 +119,9 @@ export class AddressBook {
   }
 
   /**
-   * Whether the settings give every controller, including this one, a new address. The old addresses must not be
-   * dialed: if this is a restored backup, the original cluster may still be running there with the same IDs.
+   * Whether the whole quorum has moved: every controller, including this one, has a different address in the settings
+   * than in the log. We must then not dial the addresses in the log. This node may have been restored from a backup,
+   * and the original cluster may still be running there with the same IDs.
    */
   #isRelocated(logged: readonly VoterAddress[]): boolean {
     const { nodeId, voters } = this.#config

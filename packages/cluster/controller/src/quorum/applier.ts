@@ -46,8 +46,8 @@ export class Applier {
   /** The voter set at `index`. */
   voterSet: VoterSet = snapshotVoterSet(null)
   /**
-   * The payload bytes since the last snapshot. A small entry that changes many partitions is weighted by their number,
-   * because a restart must redo that work.
+   * The payload bytes applied since the last snapshot. An entry that changes many partitions counts as if it listed
+   * each of them, even if it is small, because replaying it after a restart takes that much work.
    */
   bytesSinceSnapshot = 0
   /** The size of the last snapshot. */

@@ -18,8 +18,9 @@ import type { PeerLink } from './peer-link.ts'
 import type { QuorumConfig } from './types.ts'
 
 /**
- * How many timer steps a new node waits for an existing cluster to contact it. That covers several dial attempts. We
- * use short steps because after a process pause, one long timer would fire before pending input is read.
+ * A new node waits this many timer steps for an existing cluster to contact it, which leaves time for several dial
+ * attempts. A single long timer would not work: after a process pause, it would fire before we have read the pending
+ * connections.
  */
 export const LISTENING_STEPS = 10
 export const LISTENING_STEP_US = 50_000
@@ -43,13 +44,16 @@ export interface BootstrapDeps {
 }
 
 /**
- * Runs a node that has no cluster yet. It joins an existing cluster if one contacts it, or else creates one. A second
- * cluster would hide the real one from this node's clients, so creation requires all of the following:
+ * Runs a node that has no cluster yet. The node joins an existing cluster if one contacts it, or else creates a new
+ * cluster. Creating a second cluster by mistake would hide the real one from this node's clients, so creation requires
+ * all of the following:
  *
  * - All nodes in `controller.quorum.voters` are connected, and none belongs to a cluster.
- * - No cluster has contacted this node. (Its disk may be new, and its settings may lack controllers added later.)
- * - No other node with our ID responds at our configured address. (Silence is fine: some nodes cannot reach
- *   themselves.)
+ * - No existing cluster has contacted this node.
+ * - No other node with our ID responds at our configured address.
+ *
+ * The second condition protects a node that has a new disk and whose settings lack controllers that were added later.
+ * The third is met even if nothing responds, because some nodes cannot reach their own address.
  */
 export class Bootstrap {
   readonly #deps: BootstrapDeps
@@ -84,7 +88,8 @@ export class Bootstrap {
   }
 
   /**
-   * Creates the cluster if this node is responsible and all conditions hold. Call it whenever another node connects.
+   * Creates the cluster if this node is the voter with the lowest ID and the conditions listed on `Bootstrap` hold.
+   * Call it whenever another node connects.
    */
   createIfAllWait(): void {
     const { world, config } = this.#deps

@@ -99,8 +99,9 @@ export class Connections {
   }
 
   /**
-   * Takes controller addresses from a peer, which may be newer than those in our log. If the list omits this node, we
-   * dial everyone on it, because we may have been removed while offline.
+   * Learns controller addresses from a peer, whose list may be newer than our log. Normally we take only the addresses
+   * of controllers that we already know. If the list omits this node, we may have been removed from the quorum while
+   * offline, so we dial every controller on it.
    */
   learn(controllers: readonly ControllerAddress[]): void {
     const { peers } = this.#book
@@ -109,8 +110,9 @@ export class Connections {
   }
 
   /**
-   * If a peer's voter set is newer than ours, dials every controller that it lists. We may not know the current leader,
-   * and the leader cannot dial us if our address has changed.
+   * Learns controller addresses from a peer's hello. If the peer's voter set is newer than ours, we dial every
+   * controller that it lists. The current leader may be a node that we do not know yet, and it cannot dial us if our
+   * address has changed.
    */
   #learnFrom({ controllers, voters, votersAt }: Hello): void {
     const own = this.#hooks.hello()
@@ -120,8 +122,8 @@ export class Connections {
   }
 
   /**
-   * Records the address of a disconnected controller that probes us, because it may have moved. Its directory ID must
-   * match the voter's, since another node could be using its node ID.
+   * Called when a controller probes us. If we have no connection to it, records its address, because it may have moved.
+   * We first check its directory ID against the voter set, because a different node could be using that node ID.
    */
   missedBy({ nodeId: id, incarnationId, address }: Hello): void {
     if (address === null || this.of(id) !== null || this.#hooks.voterDirectory(id) !== incarnationId) return

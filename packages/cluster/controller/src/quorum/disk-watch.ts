@@ -2,7 +2,8 @@ import type { Done, Timer, World } from '@millrace/base'
 
 const TICK_US = 250_000
 /**
- * An operation that takes this many ticks marks the disk as stalled. Brokers do not wait much longer for a controller.
+ * The disk is considered stalled if an operation takes this many ticks. The limit must be short, because brokers give
+ * up on an unresponsive controller soon after.
  */
 const STALL_TICKS = 8
 /** A write that completes in fewer ticks than this shows that the disk has recovered. */

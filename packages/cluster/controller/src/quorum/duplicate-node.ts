@@ -12,8 +12,9 @@ export interface DuplicateNodeHooks {
 }
 
 /**
- * Probes this node's own configured and logged addresses for another cluster member with the same node ID. They
- * normally lead to this process. If the configuration or disk was copied, they lead to the original node.
+ * Looks for another running node with our node ID, by probing the addresses that the settings and the metadata log have
+ * for that ID. These addresses normally reach this process. If our configuration or disk was copied from another node,
+ * they reach that node instead.
  */
 export function findDuplicateNode(world: World, addresses: readonly Address[], hooks: DuplicateNodeHooks): void {
   const { nodeId, processId } = hooks.hello

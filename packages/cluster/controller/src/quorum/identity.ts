@@ -60,7 +60,8 @@ export function readIdentity(disk: Disk, directory: string, done: Done<IdentityR
 export function writeIdentity(disk: Disk, directory: string, identity: Identity, done: Done<void>): void {
   const { directoryId, clusterId, formation, store, former = [] } = identity
   const fields = { version: VERSION, directoryId, clusterId, formation, store, checksum: computeChecksum(identity) }
-  // `former` has its own checksum, because older releases verify `checksum` without knowing that field.
+  // `former` has a separate checksum. Older releases do not know this field, so including it in `checksum` would make
+  // their verification fail.
   const more = former.length > 0 && { former, formerChecksum: crc32(JSON.stringify(former)) }
   const text = `${JSON.stringify({ ...fields, ...more }, null, 2)}\n`
   replaceSmallFile(disk, directory, NAME, new TextEncoder().encode(text))(done)
@@ -84,8 +85,8 @@ function parse(content: Uint8Array): IdentityResult {
 }
 
 /**
- * Computes the identity file's checksum. With an undetected corrupt directory ID, the node would be rejected or could
- * vote as another voter.
+ * Computes the identity file's checksum. If a corrupt directory ID went undetected, the node would be rejected by its
+ * peers, or could vote under another voter's identity.
  */
 function computeChecksum({ directoryId, clusterId, formation, store }: Identity): number {
   return crc32(JSON.stringify([directoryId, clusterId, formation, store]))
@@ -101,7 +102,10 @@ function parseFormation(value: unknown): Formation | undefined {
   return { clusterId: value['clusterId'], voters }
 }
 
-/** Parses the former identities. A damaged list is treated as empty, which only leaves their directories on disk. */
+/**
+ * Parses the list of former identities. A damaged list is treated as empty. The only consequence is that the old logs
+ * of those identities are never deleted.
+ */
 function parseFormer({ former, formerChecksum }: Readonly<Record<string, unknown>>): Pick<Identity, 'former'> {
   if (!Array.isArray(former) || formerChecksum !== crc32(JSON.stringify(former))) return {}
   const isFormer = (value: unknown): value is FormerIdentity =>

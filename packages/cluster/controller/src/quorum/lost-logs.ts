@@ -1,8 +1,8 @@
 import { ACCEPT_DAMAGED_LOG, type Disk, MillraceError, replaceSmallFile } from '@millrace/base'
 
 /**
- * The marker file of a node that acted as sole leader while the real quorum was also running. Its log must never be
- * used again.
+ * The name of a marker file that means that this node's log must never be used again. It is written when a node finds
+ * that it has been leading as the sole voter while the real quorum was also running.
  */
 export const DIVERGED = 'diverged'
 

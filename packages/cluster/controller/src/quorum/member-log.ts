@@ -66,7 +66,7 @@ export class MemberLog {
     return this.#tail.slice(from, to, maxBytes)
   }
 
-  /** Entries from disk; an empty list if they were removed from the log. */
+  /** Reads entries from disk. The result is empty if they have been removed from the log. */
   read(from: number, to: number, maxBytes: number, done: Done<readonly Entry[]>): void {
     this.#store.read(from, to, maxBytes, (error, entries) => {
       if (error?.code === 'ENOENT') return done(null, [])

@@ -32,8 +32,8 @@ import { planStart, type StartPlan } from './start-plan.ts'
 import type { QuorumConfig } from './types.ts'
 
 /**
- * How many timer steps a node waits to be contacted before it gives up. Peers dial a machine that was down only once a
- * second.
+ * How many timer steps a node that has lost its log waits for another controller to contact it, before refusing to
+ * start. Peers dial an unreachable machine only once per second, so the wait must be longer than that.
  */
 const CONTACT_STEPS = 40
 
@@ -113,7 +113,10 @@ export class MemberStore {
     )
   }
 
-  /** The directory of a former log that lost data, or null if none is being kept. */
+  /**
+   * The directory of this node's earlier, damaged log, which is kept until the node has caught up. Null if there is
+   * none.
+   */
   get keptLog(): string | null {
     const store = this.#identity?.former?.[0]?.store
     return store === undefined ? null : this.#storePath(store)
@@ -174,8 +177,8 @@ export class MemberStore {
   }
 
   /**
-   * Decides how to start. If this node lost its log and seems to be the sole voter, it first waits for incoming
-   * connections, because the lost log may have listed other voters.
+   * Decides how to start. A node that has lost its log and knows no other voter must refuse to start. Before refusing,
+   * it waits for incoming connections, because the cluster may have other voters that only the lost log listed.
    */
   #decide(identity: IdentityResult, done: Outcome<Identity | null>, stepsLeft = CONTACT_STEPS): void {
     if (this.#closed) return
@@ -191,8 +194,9 @@ export class MemberStore {
   }
 
   /**
-   * Reverts to the former identity if the operator has accepted its damaged log and no leader has contacted the new
-   * identity.
+   * A node with a damaged log takes a new identity, but the operator can later choose to accept the damage. This method
+   * then switches back to the former identity and its log, unless a leader has already contacted the new identity. If
+   * it does not switch, it calls `otherwise`.
    */
   #returnIfAccepted(stored: IdentityResult, otherwise: () => void, done: Outcome<Identity | null>): void {
     const steps = chain(done)
@@ -244,8 +248,9 @@ export class MemberStore {
   }
 
   /**
-   * Starts a new identity from the newest snapshot, which holds only committed state. The old log is kept, because it
-   * may be the last copy.
+   * Gives this node a new identity after its log lost data. The new log starts from the newest snapshot, which is safe
+   * because a snapshot holds only committed state. The old log stays on disk, because it may be the last copy of some
+   * entries.
    */
   #rejoin(
     { clusterId, formation, reason }: { clusterId: Uuid; formation: Formation | null; reason: string },

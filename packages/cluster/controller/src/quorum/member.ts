@@ -127,7 +127,7 @@ export class Member {
     return this.#soleVoter.isAlone
   }
 
-  /** Transfers leadership to another node, and waits up to one election timeout for it to take over. */
+  /** Transfers leadership to another node, and waits up to one election timeout for that node to take over. */
   handOver(done: () => void): void {
     const { world, config } = this.#deps
     this.#isEnding = true
@@ -191,7 +191,10 @@ export class Member {
     return members.map((link) => link.peer as VoterId)
   }
 
-  /** Marks a peer as joined once it sends Raft messages, even if its hello said otherwise. */
+  /**
+   * Called when a peer sends a Raft message. That proves that the peer has joined the cluster, even if it had not yet
+   * joined when it sent its hello.
+   */
   #peerHasJoined(from: VoterId): void {
     const link = this.#deps.connections.of(from.id)
     if (link?.hello?.blank !== true) return
@@ -215,7 +218,8 @@ export class Member {
   }
 
   /**
-   * Periodically logs the missing controllers while there is no leader, because the metadata cannot change until then.
+   * While there is no leader, periodically logs which voters are missing. Operators need to know, because the metadata
+   * cannot change without a leader.
    */
   #logLeaderless(): void {
     const { world, store } = this.#deps
@@ -229,8 +233,8 @@ export class Member {
   }
 
   /**
-   * Warns if the settings list this node as a voter but the metadata log does not. Editing the files alone does not
-   * give it a vote.
+   * Warns if the settings list this node as a voter but the metadata log does not. The operator may wrongly expect that
+   * editing `controller.quorum.voters` is enough to add a voter.
    */
   #warnIfUnlisted(): void {
     const { world, config } = this.#deps
@@ -246,8 +250,8 @@ export class Member {
   }
 
   /**
-   * Stops a node whose log has diverged from the real quorum. Raft cannot repair it, because different entries may have
-   * the same index and term.
+   * Stops this node because its log has diverged from that of the real quorum. Raft cannot repair the log, because the
+   * two logs may have different entries with the same index and term.
    */
   #stopDiverged(peer: number): void {
     const { world, config } = this.#deps
@@ -257,8 +261,8 @@ export class Member {
   }
 
   /**
-   * Stops this node if another is already running with a copy of its disk, because the same voter could otherwise vote
-   * twice.
+   * Stops this node if its disk is a copy of a running node's disk. The two would have the same voter identity, which
+   * could then vote twice.
    */
   #stopIfCopied(): void {
     const { world, config, connections } = this.#deps

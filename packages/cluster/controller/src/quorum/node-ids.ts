@@ -30,19 +30,19 @@ interface ProbeRecord {
 /** How long a probe result is valid. */
 const VALID_US = 3_000_000
 /**
- * How long a probe result is valid if the ID's owner is gone. It is longer because the new node may try several dead
- * addresses before it reconnects.
+ * How long a probe result is valid if it showed that the node ID's owner is gone. This is longer than `VALID_US`,
+ * because the node that wants the ID may try several dead addresses before it connects to us again.
  */
 const GONE_US = 30_000_000
 /** How long an unresponsive node keeps its ID, in case it is only paused. */
 const SILENCE_US = 120_000_000
 
 /**
- * Prevents two running nodes from sharing a node ID, as after copying a configuration file or a disk. They would keep
- * stealing each other's connections and vote.
+ * Prevents two running nodes from sharing a node ID, which can happen when a configuration file or a disk is copied.
+ * Two such nodes would keep replacing each other, both in connections and in the voter set.
  *
- * The current owner keeps the ID as long as it responds at its address. After that, another process may take over, such
- * as the same node with a new disk or address.
+ * The current owner keeps the ID as long as it responds at its address. Once it stops responding, another process may
+ * take the ID, such as the same node with a new disk or address.
  */
 export class NodeIds {
   readonly #world: World
@@ -94,8 +94,8 @@ export class NodeIds {
   }
 
   /**
-   * Probes all addresses of the ID's owner, and calls `done` as soon as it is found. Otherwise reports the result from
-   * its main address, because an alias may now belong to another node.
+   * Probes all addresses of the node ID's owner, and calls `done` as soon as the owner responds. If it responds
+   * nowhere, `done` receives the probe result for its main address, because its aliases may now belong to other nodes.
    */
   #probeAllAddresses(hello: Hello, holder: Holder, done: (responder: ProbeResult) => void): void {
     const addresses = [holder.address as Address, ...(holder.aliases ?? [])]
@@ -132,8 +132,8 @@ export function describeConflict(id: number, holder: Address, other: Address | n
 function isSameNode({ incarnationId, processId, address }: Hello, holder: Holder): boolean {
   if (incarnationId !== holder.directoryId) return false
   if (processId === null || processId === holder.processId) return true
-  // A new process counts as a restart only if the old connection is closed and the address is unchanged. At another
-  // address, it could be a copy of the disk.
+  // Treat a new process as a restart of the same node only if the old connection is closed and the address is
+  // unchanged. A process at another address could be running on a copy of the disk.
   return !holder.isConnected && sameAddress(address, holder.address)
 }
 

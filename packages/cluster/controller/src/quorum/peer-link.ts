@@ -33,17 +33,18 @@ export const STOPPING = 'the controller is stopping'
 
 const FIRST_DELAY_US = 50_000
 const MAX_DELAY_US = 1_000_000
-/** How long the passive side of a link waits for its peer before dialing itself. */
+/** How long a node that expects to be dialed waits before it dials the peer instead. */
 const FALLBACK_DELAY_US = 4_000_000
 const MAX_WARNINGS = 10
 
 /**
- * The connection to one other controller. Both its logged and its configured address are tried, because either may be
- * stale.
+ * The connection to one other controller. We try its addresses from both the metadata log and the settings, because
+ * either may be stale.
  *
- * The node with the lower ID normally dials, so that each pair has one connection, retrying with a backoff from 50 ms
- * to 1 s. The other node dials only after 2 to 4 s without a connection, in case its peer does not know it or its
- * address. A new connection from the same node replaces the old one, which is assumed to be broken.
+ * Normally only the node with the lower ID dials, so that each pair has one connection. It retries with a backoff from
+ * 50 ms to 1 s. That node may not know the other node or its current address, so after 2 to 4 s without a connection,
+ * the node with the higher ID dials too. A new connection from the same node replaces the old one, which is assumed to
+ * be broken.
  */
 export class PeerLink {
   readonly id: number

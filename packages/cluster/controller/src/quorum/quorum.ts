@@ -51,12 +51,12 @@ export function createQuorum(world: World, config: QuorumConfig, listener: Quoru
  * - with a stored identity: loading → running
  * - without one: loading → waiting → beginning (creates or joins a cluster) → running
  *
- * A waiting member (`Bootstrap`) has no Raft state machine, while a running one (`Member`) does.
+ * `Bootstrap` implements the waiting phase. `Member` implements the running phase, and has the Raft state machine.
  *
  * A cluster is created once all configured voters are connected and waiting, with no sign of an existing cluster. The
- * voter with the lowest ID writes the first entry, which holds the cluster ID and each voter's node and directory IDs,
- * and sends it to the others. They write the same entry before sending anything else, so the cluster then survives the
- * loss of any minority. See `planStart` for who may vote afterwards.
+ * voter with the lowest ID writes the first log entry and sends it to the other voters. The entry holds the cluster ID
+ * and each voter's node and directory IDs. Each voter writes this entry before sending any other message, so from then
+ * on the cluster survives the loss of any minority. `planStart` decides whether a node may still vote after a restart.
  *
  * A node that is not a configured voter joins as an observer until an operator promotes it.
  */
@@ -264,8 +264,8 @@ class QuorumNode implements Quorum {
     if (this.#phase === 'waiting') this.#bootstrap?.recordContact(hello)
     else this.#connections.missedBy(hello)
     this.#member?.contactedBy(hello)
-    // Accept the stream even before this node has a cluster. It has no snapshots then, but peers also use this stream
-    // to probe its identity.
+    // Accept a snapshot stream even before this node has joined a cluster. We have no snapshots to send then, but peers
+    // also open this kind of stream to find out which node is at this address.
     const other = clusterMismatch(this.#host, hello)
     if (other !== null) return { refused: other }
     const handler = new SnapshotSender(this.#world, this.#files, stream, (point, reason) =>

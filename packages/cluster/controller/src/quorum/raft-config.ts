@@ -6,7 +6,10 @@ import type { QuorumConfig } from './types.ts'
 const MAX_UNCOMMITTED_BYTES = 64 * 1024 * 1024
 /** After the connection to the leader broke, a voter starts a pre-vote within this time. */
 const BROKEN_MS = 50
-/** An election timeout lasts at least this many heartbeats. Otherwise a leader would step down between two of them. */
+/**
+ * The election timeout is at least this many heartbeat intervals. With a shorter timeout, a healthy leader could step
+ * down between two heartbeats.
+ */
 const MIN_HEARTBEATS = 3
 
 export function raftConfig(

@@ -206,7 +206,8 @@ export class RaftDriver {
   /** Called when members connect or disconnect. Members outside the voter set replicate the log as learners. */
   membersChanged(): void {
     const { voters, peers } = this.#machine.status()
-    // Removed voters stay learners while they are connected, so that they receive the entry of their removal.
+    // Keep replicating to removed voters as learners while they are connected, so that they receive the log entry that
+    // removes them.
     for (const { peer, voter } of peers) if (!voter) this.#learners.set(voterKey(peer), peer)
     const others = this.#deps.connected().filter((peer) => !voters.some((voter) => sameVoter(voter, peer)))
     const wanted = new Map(others.map((peer) => [voterKey(peer), peer]))
@@ -222,7 +223,10 @@ export class RaftDriver {
       }
   }
 
-  /** Restarts the state and the log from a fetched snapshot, unless they have moved past it in the meantime. */
+  /**
+   * Replaces the state and the log with a fetched snapshot. Does nothing if this node has meanwhile become the leader
+   * or applied everything that the snapshot covers.
+   */
   install(snapshot: Snapshot): void {
     this.#snapshots.whenIdle(() => {
       if (this.#stopped || this.#machine.status().role === 'leader' || snapshot.index <= this.#applier.index) return
@@ -284,7 +288,8 @@ export class RaftDriver {
   }
 
   /**
-   * Writes to the log, then sends the messages that were waiting for the write. The Raft machine never uses token 0.
+   * Writes to the log, then sends the messages that were waiting for this write. Each write is identified by a token.
+   * Disk probes use token 0, which the Raft machine never assigns.
    */
   #write(write: RaftWrite): void {
     const { token, ...change } = write
@@ -319,8 +324,8 @@ export class RaftDriver {
   }
 
   /**
-   * Tells the listener that this node is the leader. It waits until an entry of the new term is applied, so that all
-   * earlier entries have been applied too.
+   * Tells the listener that this node is the leader, but only once an entry of the new term has been applied. The
+   * listener has then seen all entries from earlier terms.
    */
   #reportLeadership(): void {
     const output = this.#output
@@ -348,8 +353,8 @@ export class RaftDriver {
   }
 
   /**
-   * Checks whether this node has caught up. A new leader knows the commit index only after committing an entry of its
-   * own term.
+   * Checks whether this node has caught up with the leader. We wait for an entry of the current term to be applied,
+   * because a new leader's commit index is not reliable until it has committed such an entry.
    */
   #checkCaughtUp(): void {
     const { index, term, isLoading } = this.#applier
@@ -368,7 +373,10 @@ export class RaftDriver {
     world.log.info({ directoryId: self.directoryId }, event)
   }
 
-  /** Schedules the next Raft tick. A sole voter has no peers to time out, so it needs none. */
+  /**
+   * Schedules the next Raft tick. A leader with no other voters or learners has no timeouts to track, so it needs no
+   * ticks.
+   */
   #keepTicking(): void {
     const { role, voters } = this.#output as RaftOutput
     const lone = role === 'leader' && voters.length === 1 && this.#learners.size === 0 && !this.#changes.isPending

@@ -35,8 +35,9 @@ const STALL_US = 5_000_000
 const MAX_BYTES = 2 ** 30
 
 /**
- * Fetches one snapshot at a time over the bulk lane into a `.part` file. After a broken connection or a restart it
- * continues where the file ends. The checksum at the end detects wrong or mixed chunks.
+ * Downloads one snapshot at a time into a `.part` file, over the connection for bulk transfers. After a broken
+ * connection or a restart, the download resumes at the end of that file. The snapshot's trailing checksum detects
+ * corrupt or mismatched chunks.
  */
 export class SnapshotFetcher {
   readonly #world: World

@@ -69,8 +69,8 @@ export class SnapshotFiles {
   }
 
   /**
-   * Returns the newest intact snapshot, or null. Damaged ones are renamed. Fails with a `MillraceError` if a snapshot
-   * was written by a newer release, because this one cannot read all of it.
+   * Loads the newest intact snapshot, or null if there is none. Damaged snapshot files are renamed and skipped. Fails
+   * with a `MillraceError` if a snapshot was written by a newer release, whose format we cannot fully read.
    */
   load(done: (error: IoError | MillraceError | null, snapshot: Snapshot | null) => void): void {
     this.#disk.list(this.#directory, (error, entries) => {
@@ -84,13 +84,13 @@ export class SnapshotFiles {
     })
   }
 
-  /** Writes a snapshot. When `done` is called it is on disk, and only one older snapshot is left. */
+  /** Writes a snapshot, and calls `done` once it is on disk. Of the older snapshots, only the most recent is kept. */
   save(header: SnapshotHeader, content: readonly Uint8Array[], done: Done<void>): void {
     const path = this.pathOf(header)
     const ended = (error: IoError | null): void => {
       if (error === null) this.#hold(header, 2)
-      // Remove the temporary file now. The next snapshot has a different name, so it would otherwise remain until a
-      // restart.
+      // Remove the temporary file after a failure. The next snapshot has a different name and will not overwrite it, so
+      // the file would otherwise remain until a restart.
       else removeQuietly(this.#disk, `${path}.tmp`)
       done(error)
     }

@@ -5,14 +5,16 @@ import { RaftSnapshotHeader, RpcDecodeError } from '@millrace/rpc'
 import { flatAddresses, nestedAddresses } from './voters-codec.ts'
 
 /**
- * A snapshot file:
+ * A metadata snapshot. Its file has these parts, with big-endian numbers:
  *
- *   "mrsnap"  version u16  CRC-32 of these, u32
- *   header length u32  header (RaftSnapshotHeader)  content  CRC-32 of all before, u32
+ * 1. "mrsnap", the format version (u16), and a CRC-32 of both (u32)
+ * 2. the header's length (u32), and the header (`RaftSnapshotHeader`)
+ * 3. the content
+ * 4. a CRC-32 of everything before it (u32)
  *
- * Numbers are big-endian. The file is sent to other nodes unchanged, so the receiver also detects errors of the
- * sender's disk. The version has its own checksum, because the rest may be different in later versions: this
- * distinguishes a later version from a damaged file.
+ * The file is sent to other nodes unchanged, so the receiver also detects corruption on the sender's disk. The version
+ * has its own checksum because later versions may change the rest of the layout. That checksum lets us tell a newer
+ * format from a damaged file.
  */
 export interface Snapshot extends VoterSet {
   readonly index: number

@@ -25,8 +25,8 @@ export class SnapshotSender implements PeerHandler {
   readonly #damaged: SnapshotDamaged
   #sending: { readonly point: SnapshotId; readonly file: File; position: number } | null = null
   /**
-   * Verifies the file as it is sent. Null for a resumed fetch; if that turns out damaged, the receiver fetches again
-   * from the beginning.
+   * Verifies the file's checksum while it is sent. Null for a resumed download, where we do not read the whole file. If
+   * the receiver then finds damage, it downloads the file again from the beginning.
    */
   #check: SnapshotVerifier | null = null
   #waitsForDrain = false

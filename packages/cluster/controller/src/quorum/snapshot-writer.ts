@@ -31,8 +31,9 @@ export class SnapshotWriter {
   }
 
   /**
-   * Takes a snapshot if enough has been logged. The log must have outgrown the last snapshot, so that the amortized
-   * cost of a change does not grow with the cluster.
+   * Takes a snapshot if `snapshotMaxBytes` of entries have been applied since the last one. After a large snapshot, the
+   * new entries must also add up to that snapshot's size, so that the snapshot cost per entry does not grow with the
+   * cluster.
    */
   takeIfDue(): void {
     const { applier, config } = this.#deps
@@ -41,8 +42,8 @@ export class SnapshotWriter {
   }
 
   /**
-   * Writes a new snapshot to replace a damaged one. Raft offers only the newest snapshot, and a quiet cluster may not
-   * take another for months.
+   * Writes a new snapshot now if the newest one is damaged. Lagging controllers are offered only the newest snapshot,
+   * so on a quiet cluster they could otherwise be stuck for months.
    */
   replace(point: SnapshotId, reason: string): void {
     const { files, world } = this.#deps
@@ -109,7 +110,8 @@ export class SnapshotWriter {
     const next = this.#next
     this.#next = null
     next?.()
-    // Check again now if entries were applied during the write, because the next entry may be a long time away.
+    // If entries were applied during the write, another snapshot may already be due. Check now, because the next entry
+    // that would trigger a check may be a long time away.
     if (error === null && this.#deps.applier.index > point.index) this.takeIfDue()
   }
 }

@@ -22,11 +22,11 @@ export interface SoleVoterDeps {
 }
 
 /**
- * Guards a node whose log says that it is the only voter. The log may be a backup from before the cluster grew, in
- * which case the node would lead alongside the real leader.
+ * Delays the election of a node whose log says that it is the only voter. That log may be a backup from before more
+ * voters were added, and the node would then become a second leader next to the real one.
  *
- * It therefore first waits for connections, as in `Bootstrap`. Any controller that connects and considers itself a
- * voter is asked for a pre-vote, which it grants only if its log is behind ours.
+ * The node first waits for incoming connections, as in `Bootstrap`. If a controller connects and considers itself a
+ * voter, we ask it for a pre-vote. A granted pre-vote shows that its log is not ahead of ours, so it is safe to lead.
  */
 export class SoleVoter {
   /** Whether this node must not start an election yet. */
@@ -82,12 +82,13 @@ export class SoleVoter {
   }
 
   /**
-   * Whether a peer proves that the cluster has grown: its voter set is later than ours and has other voters. We cannot
-   * have lost that set in a crash, because a sole voter persists it before sending it.
+   * Whether a peer's hello proves that voters were added after our log ends, so that our log must be an old backup. The
+   * proof is a voter set that includes other nodes and has a later log position than ours. A crash cannot explain such
+   * a set, because a sole voter persists a new set before sending it.
    *
-   * If the peer reports no later position (older releases report none), its set counts as later only if our log never
-   * had another voter. In that case, we accept a set of two only from the second voter itself, because a node with a
-   * new identity may still list its old one.
+   * The peer may not report a later position, and older releases report none at all. Its set is then proof only if our
+   * log has never had another voter. Even so, a set of this node and one other voter counts only if the peer is that
+   * voter. Otherwise the peer may just have a new identity and still be listing its old one.
    */
   #provesGrowth(hello: Hello): boolean {
     const { voters, votersAt } = hello

@@ -30,8 +30,8 @@ export type StartPlan =
   | { readonly kind: 'wait' }
   | { readonly kind: 'run'; readonly identity: Identity; readonly write: boolean }
   /**
-   * The log lost data, so this identity must not vote any more. The node rejoins as a new voter, with the data that is
-   * left.
+   * The log has lost data, so the node must never vote under its current identity again. It rejoins with a new
+   * directory ID, starting from its newest readable snapshot.
    */
   | {
       readonly kind: 'rejoin'
@@ -44,19 +44,23 @@ export type StartPlan =
 /**
  * Decides which identity a node starts with.
  *
- * An identity (node ID and directory ID) must never forget its terms, votes or acknowledged entries. A node first
- * writes to the Raft log, then writes the identity file, and only then sends messages. There are three cases.
+ * An identity (node ID and directory ID) must never forget its terms, votes or acknowledged entries. A new node first
+ * writes to the Raft log, then writes the identity file, and only then sends messages. This order lets us tell three
+ * cases apart when there is no usable log.
  *
- * An empty log without an identity file has acknowledged nothing. The node may create a cluster. It may also act as an
- * initial voter of an existing cluster at any later time, because the first entry lists voters before they have written
- * anything. After a crash during creation, the cluster may depend on it.
+ * If the log is empty and there is no identity file, the node has acknowledged nothing. It may create a cluster. It may
+ * also vote in an existing cluster whose first entry lists it as an initial voter, however late it joins. That entry is
+ * written before the other voters have stored anything, so after a crash during creation the cluster may need this
+ * node's vote.
  *
- * An empty log with an identity file, or with a cluster ID in `meta.properties`, has lost data. That identity must
- * never vote again, so the node joins as a learner with a new directory ID. The leader then swaps the identities in two
- * voter changes. The majority that commits the removal excludes the old identity, so it has every committed entry.
+ * If the log is empty but there is an identity file, or a cluster ID in `meta.properties`, the node has lost data. Its
+ * identity must never vote again, so the node joins as a learner with a new directory ID. The leader then removes the
+ * old identity from the voters and adds the new one. No committed entry is lost, because the removal needs a majority
+ * that does not include the old identity.
  *
- * A damaged log or unreadable snapshot is treated the same way. Voting only in later terms would not be safe: the lost
- * entries may have been committed with this node's acknowledgement, and its vote could elect a leader that lacks them.
+ * A damaged log or an unreadable snapshot also counts as lost data. The old identity cannot safely vote even in later
+ * terms: the lost entries may have been committed with its acknowledgement, and its vote could elect a leader that
+ * lacks them.
  */
 export function planStart(facts: StartFacts): StartPlan {
   const { identity, store } = facts

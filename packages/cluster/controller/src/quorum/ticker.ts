@@ -1,8 +1,9 @@
 import type { Timer, World } from '@millrace/base'
 
 /**
- * Generates Raft ticks. A late timer means that this node was paused, not that its peers were silent. It therefore
- * counts as a single tick, delivered after the messages that arrived meanwhile.
+ * Generates Raft ticks. If the timer fires late, this node was paused, which must not be mistaken for silence from its
+ * peers. The whole delay therefore counts as a single tick, and messages that arrived meanwhile are processed before
+ * that tick.
  */
 export class Ticker {
   readonly #world: World

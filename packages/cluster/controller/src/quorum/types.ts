@@ -23,7 +23,8 @@ export interface QuorumConfig {
   /** The controller list saved in this node's log directories, which is used if the metadata log was lost. */
   readonly known?: readonly VoterAddress[]
   /**
-   * Set if no other node can know this one yet. It then creates a cluster immediately, without waiting to be contacted.
+   * Set if this node is known to be brand new, so that it cannot be part of an existing cluster. It then creates a
+   * cluster immediately, without waiting to be contacted.
    */
   readonly isNew?: boolean
   /**
@@ -43,13 +44,15 @@ export interface QuorumListener {
   /** Called when this node creates or joins a cluster. The listener must write the ID to `meta.properties`. */
   clusterId(id: Uuid): void
   /**
-   * Applies a committed data entry. Entries arrive in order, once per process. Returns the cost as a number of changed
-   * partitions, because a small entry can change thousands.
+   * Applies a committed data entry. Entries arrive in order, once per process. Returns the number of partitions that
+   * changed. This measures the work better than the entry's size, because a small entry can change thousands of
+   * partitions.
    */
   committed(index: number, term: number, payload: Uint8Array): number
   /**
-   * Replaces the whole state with a snapshot up to and including `index`. No entries are delivered until the steps
-   * finish. Only the last step may change the state, because a newer snapshot can abort them.
+   * Replaces the whole state with a snapshot that covers the log up to and including `index`. The work is returned as
+   * steps, and no entries are delivered until they finish. Only the last step may change the state, because the restore
+   * is abandoned if a newer snapshot arrives.
    */
   restore(snapshot: Uint8Array, index: number, term: number): Steps
   /**
@@ -118,19 +121,22 @@ export type ChangeOutcome = 'done' | 'unknown' | 'duplicate-voter' | 'voter-not-
 export interface Quorum {
   start(): void
   /**
-   * Proposes an entry. Returns null if this node is not the leader (see `leadership`), is transferring its leadership,
-   * or has too many bytes that are not committed. The payload must not be modified afterwards. The proposal is
-   * committed when `committed` is called with the returned index and term.
+   * Proposes an entry and returns its log position. The payload must not be modified afterwards. Returns null if this
+   * node is not the leader (see `leadership`), is transferring its leadership, or has too many uncommitted bytes.
+   *
+   * A leader change can still discard the entry. The proposal has succeeded only when the listener's `committed` is
+   * called with the same index and term.
    */
   propose(payload: Uint8Array): { readonly index: number; readonly term: number } | null
   /**
-   * Calls `done` when a majority has confirmed that this node was still the leader at the time of this call. If the
-   * leadership ends first, `done` is never called. A leader that was paused or partitioned does not know by itself that
-   * it was replaced.
+   * Checks that this node is still the leader, since a paused or partitioned leader can be replaced without noticing.
+   * Calls `done` once a majority has confirmed the leadership as of this call. If the leadership ends first, `done` is
+   * never called.
    */
   confirm(done: () => void): void
   /**
-   * Changes the voters. If this node leads, `done` is called before it loses the leadership, even if it removes itself.
+   * Adds or removes a voter. On the leader, `done` is always called before a loss of leadership is reported, so a
+   * leader that removes itself can still respond to the request.
    */
   changeVoters(request: VoterRequest, done: (outcome: ChangeOutcome) => void): void
   /**
@@ -138,14 +144,20 @@ export interface Quorum {
    * ever had one voter.
    */
   readonly controllers: readonly VoterAddress[]
-  /** Whether an operator has added or removed voters with a command. The oldest release cannot follow such a change. */
+  /**
+   * Whether an operator has added or removed voters with a command. If so, controllers of the oldest release can no
+   * longer join, because they do not support such changes.
+   */
   readonly hasChangedVoters: boolean
   /**
    * The controllers with their latest known addresses. If the log lists none, these are the controllers that this node
    * has heard of.
    */
   readonly currentControllers: readonly VoterAddress[]
-  /** The address that a controller advertises. While it is not connected, the last known one, which may be stale. */
+  /**
+   * Returns the address that a controller advertises. For a disconnected controller, returns its last known address,
+   * which may be stale.
+   */
   addressOf(id: number): Address | null
   /**
    * The metadata level that each other controller supports, by node ID. It is null for a voter that is not connected.
@@ -155,7 +167,10 @@ export interface Quorum {
   /** The state of this member's Raft machine, for checks; null before the member belongs to a cluster. */
   readonly raft: RaftView | null
   readonly clusterId: Uuid | null
-  /** Called when a broker of an existing cluster contacts this node as a controller before the node has joined one. */
+  /**
+   * Called when a broker of an existing cluster contacts this node as a controller, although this node has no cluster
+   * yet. The contact shows that this node must not create a new cluster.
+   */
   contactedByBroker?(hello: Hello): void
   /** Accepts a connection of another member (`hello.purpose` is `raft` or `snapshot`). */
   accept(hello: Hello, lane: Lane, stream: PeerStream): Accepted | Refusal

@@ -88,8 +88,8 @@ export class VoterChanges {
   }
 
   /**
-   * Call this after every Raft output. It must run before a lost leadership is reported, because a leader may have just
-   * removed itself.
+   * Completes the pending voter change if its outcome is now known. Call it after every Raft output, before reporting a
+   * loss of leadership, so that a leader that has removed itself can still respond to the request.
    */
   progressed({ commitIndex, role }: RaftOutput): void {
     const pending = this.#pending
@@ -132,8 +132,9 @@ export class VoterChanges {
   }
 
   /**
-   * Returns the nodes that are voters or should regain their vote after a disk replacement. If the log has no such
-   * list, the initial voters still apply.
+   * Returns the IDs of the nodes that should be voters. These are the current voters, plus any node that is waiting to
+   * regain its vote after a disk replacement. They are taken from the log's controller list, or from the initial voters
+   * if the log has no list yet.
    */
   #intendedVoters({ voters, addresses }: RaftStatus): readonly number[] {
     const listed = addresses.length > 0 ? addresses.map(({ id }) => id) : this.#deps.initialVoters
@@ -149,9 +150,9 @@ export class VoterChanges {
   }
 
   /**
-   * Plans the next change that gives an intended voter its vote. For a member that lost its disk, the old identity is
-   * removed first and the new one is then added. That costs no availability, because the old identity cannot vote
-   * anyway. Nothing changes until the new identity has caught up.
+   * Plans the next change for a node that should be a voter but is not. Nothing changes until that node has caught up.
+   * If it lost its disk, two changes are needed: the first removes its old identity, and the second adds the new one.
+   * Removing first costs no availability, because the old identity cannot vote anyway.
    */
   #replacement(status: RaftStatus): PlannedChange | null {
     const { voters, peers } = status
@@ -170,11 +171,11 @@ export class VoterChanges {
   }
 
   /**
-   * Plans an update of the log's controller address list if an address is missing or stale. The first list must be
-   * complete, or an omitted node could not regain its vote.
+   * Plans an update of the controller list in the log if an address is missing or stale. The list is first written only
+   * when all addresses are known, because an omitted node could not regain its vote after a disk replacement.
    *
-   * A node that has always been the sole voter writes no list. It has nobody to dial, and `SoleVoter` uses the absence
-   * of a list to recognize a backup from that time.
+   * A node that has always been the sole voter writes no list. It has nobody to dial, and the missing list tells
+   * `SoleVoter` that a log dates from before any other voter was added.
    */
   #move(status: RaftStatus): PlannedChange | null {
     const intendedVoters = this.#intendedVoters(status)

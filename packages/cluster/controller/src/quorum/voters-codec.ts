@@ -37,8 +37,8 @@ export function formationEntry({ clusterId, voters }: Formation): Entry {
 }
 
 /**
- * Whether the first voter set is newer. Terms are compared before indexes, because a former leader may have an
- * uncommitted set at a high index.
+ * Whether the voter set at log position `one` is newer than the set at `other`. Terms are compared before indexes,
+ * because a former leader may have an uncommitted set at a high index.
  */
 export function isLater(one: LogPosition, other: LogPosition): boolean {
   return one.term === other.term ? one.index > other.index : one.term > other.term

@@ -85,7 +85,8 @@ describe('a group of three', () => {
     group.start(3, 4, 5)
     await group.commit('after')
     expect(voterIds(await group.leads())).toEqual([3, 4, 5])
-    // A removed voter must find the current voters, which its settings do not list, and learn that it was removed.
+    // The removed voter restarts with settings that do not list the current voters. It must still find them and learn
+    // that it was removed.
     group.start(1)
     await group.until(() => group.member(1).applied.includes('after'), 'the former voter')
     expect(group.member(1).quorum.raft?.role).toBe('learner')

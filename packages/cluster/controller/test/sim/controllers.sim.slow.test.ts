@@ -27,8 +27,8 @@ class Simulation {
   private readonly epochs = new Map<number, { incarnation: string; epoch: number }>()
   private topics = 0
   /**
-   * The topics whose creation the controller reported as not applied. A broker would retry those with the next
-   * controller.
+   * The topics whose creation failed with NOT_CONTROLLER. This error promises that nothing was applied, so a broker
+   * would retry the request with the next controller.
    */
   private readonly returned = new Set<string>()
 
@@ -157,7 +157,8 @@ class Simulation {
   }
 
   /**
-   * Checks that the metadata of every node was committed, and that every response is in the log at the returned index.
+   * Checks that every node holds only committed metadata, and that each change reported in a response is in the log at
+   * the index that the response names.
    */
   check(): void {
     for (const node of this.nodes.values()) {

@@ -9,8 +9,8 @@ export const NO_PARTITIONS: Assignment = new Map()
 export interface AssignorMember {
   readonly memberId: string
   /**
-   * The static member's instance ID. Members are sorted by it, so a restart with a new member ID does not change their
-   * order.
+   * The instance ID of a static member. Assignors sort members by instance ID, so that a member keeps its position when
+   * it restarts with a new member ID.
    */
   readonly instanceId: string | null
   /** The existing topics that the member subscribes to. */
@@ -26,8 +26,8 @@ export interface AssignorMember {
 export type PartitionCounts = ReadonlyMap<Uuid, number>
 
 /**
- * Assigns each partition of the subscribed topics to exactly one subscriber. The result contains every member and does
- * not depend on the order of the arguments.
+ * Assigns each partition of the subscribed topics to exactly one subscriber. The result contains every member, and does
+ * not depend on the order in which members and topics are listed.
  */
 export type Assignor = (members: readonly AssignorMember[], counts: PartitionCounts) => Map<string, Assignment>
 

@@ -8,8 +8,9 @@ export interface TopicPartition {
 }
 
 /**
- * Returns the previous partitions that each member can keep, sorted by topic and partition. A partition qualifies if it
- * still exists and the member still subscribes to it. If several members had it, the first keeps it.
+ * Returns, for each member, the partitions of its previous assignment that it can keep, sorted by topic and partition.
+ * The partition must still exist, and the member must still subscribe to the topic. A partition that several members
+ * had goes to the first of those members.
  */
 export function retainedPartitions(members: readonly AssignorMember[], counts: PartitionCounts): TopicPartition[][] {
   const claimed = new Map<Uuid, Uint8Array>()

@@ -56,7 +56,8 @@ function dividePartitions(topic: Uuid, count: number, subscribers: readonly Assi
 
 /**
  * Distributes items evenly over bins, and returns each item's bin. An item stays in one of its `previous` bins if
- * possible. The remainder goes to the bins with the lowest `loads` from other topics.
+ * possible. If the items do not divide evenly, the least loaded bins take one extra item each. `loads` is each bin's
+ * load from other topics.
  */
 function spread(previous: readonly (readonly number[])[], loads: readonly number[]): number[] {
   const bins = loads.map((load, index) => ({ index, load, held: 0, room: Math.floor(previous.length / loads.length) }))

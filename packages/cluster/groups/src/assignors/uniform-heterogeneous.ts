@@ -6,12 +6,12 @@ import { retainedPartitions } from './retained.ts'
 /**
  * The uniform assignor for members with different subscriptions.
  *
- * Unassigned partitions first go to the subscriber with the fewest partitions. The most loaded members then shed
- * partitions along the shortest chains of moves, so that few partitions move. In a chain, A gives a partition of one
- * topic to B, and B gives one of another topic to C.
+ * First, each unassigned partition goes to the subscriber with the fewest partitions. Then the most loaded members shed
+ * partitions through chains of moves: A gives a partition of one topic to B, and B gives a partition of another topic
+ * to C. The shortest chain is used, so that few partitions move.
  *
- * The result is optimal once no chain leads to a member with at least two fewer partitions (Harvey, Ladner, Lovász,
- * Tamir: "Semi-matchings for bipartite graphs and load balancing").
+ * The result is optimal once there is no chain whose last member has at least two partitions fewer than its first
+ * member (Harvey, Ladner, Lovász, Tamir: "Semi-matchings for bipartite graphs and load balancing").
  */
 export function assignHeterogeneous(
   members: readonly AssignorMember[],
@@ -29,7 +29,10 @@ const BALANCE_STEPS = 20_000_000
 interface TopicRow {
   readonly id: Uuid
   readonly subscribers: readonly number[]
-  /** Each member's partitions of this topic. They are given away from the end of the list. */
+  /**
+   * The partitions of this topic that each member owns. A member that must give up a partition gives up the last in its
+   * list.
+   */
   readonly owned: Map<number, number[]>
   readonly free: number[]
 }
@@ -122,8 +125,8 @@ class LoadTable {
   }
 
   /**
-   * Moves partitions until no member can give one away. A member that cannot is not tried again, because later moves
-   * only raise the other members' load.
+   * Moves partitions away from the most loaded members until no move improves the balance. Once a member finds no
+   * recipient, it is not tried again, because later moves only add to the load of its possible recipients.
    */
   balance(): void {
     const balanced = new Uint8Array(this.members.length)
@@ -141,8 +144,8 @@ class LoadTable {
   }
 
   /**
-   * Moves one partition along the shortest chain to a member with at least two fewer partitions. Ties go to the least
-   * loaded member.
+   * Reduces the load of `from` by one partition. Uses the shortest chain of moves that ends at a member with at least
+   * two partitions fewer than `from`. Among equally short chains, picks the one that ends at the least loaded member.
    */
   private shedPartition(from: number): boolean {
     const reached = new Map<number, Step>([[from, { from: -1, topic: -1 }]])

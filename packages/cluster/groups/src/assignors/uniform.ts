@@ -7,8 +7,8 @@ import { assignHeterogeneous } from './uniform-heterogeneous.ts'
 
 /**
  * Balances the number of partitions per member and moves as few partitions as possible. If all members subscribe to the
- * same topics, their numbers differ by at most one. Otherwise no chain of moves can improve the balance. Racks are
- * ignored.
+ * same topics, their partition counts differ by at most one. If the subscriptions differ, the counts are as even as the
+ * subscriptions allow. Racks are ignored.
  */
 export function uniform(members: readonly AssignorMember[], counts: PartitionCounts): Map<string, Assignment> {
   const ordered = sortMembers(members)
@@ -57,7 +57,8 @@ function totalPartitions(topics: readonly Uuid[], counts: PartitionCounts): numb
 }
 
 /**
- * Returns each member's partition quota. Any remainder goes to the members that already have more than the even share.
+ * Returns how many partitions each member should own. If the partitions do not divide evenly, the extra ones go first
+ * to members that already own more than an equal share.
  */
 function computeQuotas(have: readonly number[], total: number): number[] {
   const share = Math.floor(total / have.length)

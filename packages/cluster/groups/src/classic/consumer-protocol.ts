@@ -83,8 +83,8 @@ export function hasUserData(assignment: Uint8Array): boolean {
 }
 
 /**
- * Encodes an assignment in the version that the member used for its subscription, or in version 0 if that cannot be
- * decoded.
+ * Encodes an assignment in the same format version as the member's subscription. Uses version 0 if the subscription
+ * cannot be decoded.
  */
 export function encodeAssignment(topics: PartitionsByName, subscription: Uint8Array): Uint8Array {
   const version = subscribedTopics(subscription) === null ? 0 : new Reader(subscription).int16()
@@ -100,7 +100,10 @@ interface MemberBytes {
   readonly assignment: Uint8Array
 }
 
-/** Whether the consumer must revoke partitions, because its new assignment lacks one that it owned when it joined. */
+/**
+ * Whether the consumer must revoke partitions. That is the case if a partition that it owned when it joined is missing
+ * from its new assignment.
+ */
 export function mustRevoke({ metadata, assignment }: MemberBytes): boolean {
   const names = (topics: PartitionsByName): string[] =>
     topics.flatMap(({ topic, partitions }) => partitions.map((partition) => `${topic}-${partition}`))
@@ -108,7 +111,10 @@ export function mustRevoke({ metadata, assignment }: MemberBytes): boolean {
   return names(readSubscription(metadata)?.owned ?? []).some((name) => !kept.has(name))
 }
 
-/** The topics that a consumer subscribes to, owns or is assigned, as far as its bytes can be decoded. */
+/**
+ * Returns the topics that appear in a consumer's subscription, owned partitions or assignment. Parts that cannot be
+ * decoded are skipped.
+ */
 export function topicsOfMember({ metadata, assignment }: MemberBytes): readonly string[] {
   const { topics, owned } = lenientSubscription(metadata) ?? { topics: [], owned: [] }
   return [...topics, ...[...owned, ...(assignedPartitions(assignment) ?? [])].map(({ topic }) => topic)]

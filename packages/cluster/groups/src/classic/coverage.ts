@@ -7,7 +7,8 @@ import type { ClassicMembers } from './members.ts'
 /** The time allowed for a topic change to reach the broker from which the group leader fetches metadata. */
 const METADATA_DELAY_MS = 2000
 /**
- * How long to wait for a follow-up rebalance, in which cooperative assignors assign the partitions that they left out.
+ * How long to wait for a follow-up rebalance. Cooperative assignors leave some partitions unassigned in one rebalance
+ * and assign them in the next.
  */
 const FOLLOW_UP_MS = 30_000
 
@@ -26,15 +27,16 @@ interface Comparison {
   readonly gaps: readonly Gap[]
   /** The latest version of the topic metadata for which this result is known to be valid. */
   version: number
-  /** When the unassigned partitions will trigger a rebalance, or null if they have not been noticed yet. */
+  /** The time at which to start a rebalance for the unassigned partitions, or null if none is scheduled yet. */
   dueMs: number | null
 }
 
 /**
- * Finds subscribed partitions that no member of a stable classic group is assigned.
+ * Finds partitions that a stable classic group subscribes to but has not assigned to any member.
  *
- * Normally the group leader notices topic changes since its last assignment. But a leader that restarted as a static
- * member, or was appointed during a protocol conversion, never made an assignment and misses them.
+ * Normally the group leader notices that the topics have changed since it computed the assignment. But a leader that
+ * restarted as a static member, or was appointed during a protocol conversion, never computed an assignment, so it
+ * misses such changes.
  *
  * An assignor may omit partitions deliberately, so the coordinator requests only one rebalance per topic change and
  * then accepts the result.
@@ -51,8 +53,8 @@ export class AssignmentCoverage {
   }
 
   /**
-   * The hash of the topic metadata for which a rebalance was already requested. It is stored in the group's record, and
-   * cleared once all partitions are assigned.
+   * The hash of the topic metadata at the time of the last rebalance request. It prevents a second request for the same
+   * topic change. The hash is stored in the group's record, and cleared once all partitions are assigned.
    */
   get requestedHash(): number | undefined {
     return this.requested
@@ -62,7 +64,10 @@ export class AssignmentCoverage {
     this.requested = requestedHash
   }
 
-  /** Records that the members have new assignments. Call it before writing them. */
+  /**
+   * Checks the members' new assignments for unassigned partitions. Call this before writing the group's record, because
+   * it may clear `requestedHash`.
+   */
   assigned(subscribed: Subscribed, nowMs: number): void {
     this.last = null
     const comparison = this.compare(subscribed)
@@ -117,8 +122,8 @@ export class AssignmentCoverage {
   }
 
   /**
-   * Finds topics with unassigned partitions. Reports none if an assignment cannot be decoded, because it might contain
-   * them.
+   * Finds topics with unassigned partitions. Returns an empty list if any member's assignment cannot be decoded,
+   * because that member might own the missing partitions.
    */
   private findGaps(subscribed: ReadonlySet<string>): readonly Gap[] {
     const owned = new Map(Array.from(subscribed, (topic) => [topic, new Set<number>()]))
@@ -136,8 +141,8 @@ export class AssignmentCoverage {
 }
 
 /**
- * Returns the first unassigned partition in a topic that the member may describe. A group leader cannot assign topics
- * that it cannot see.
+ * Returns the first unassigned partition of a topic that the member is authorized to describe. Other topics are
+ * ignored, because a group leader cannot assign a topic that it cannot see.
  */
 function firstVisible(gaps: readonly Gap[], { mayDescribe }: TopicAccess): Gap | null {
   return gaps.find(({ topic }) => mayDescribe?.(topic) ?? true) ?? null

@@ -7,8 +7,8 @@ import type { ClassicGroup } from './group.ts'
 const NOTHING = new Uint8Array(0)
 
 /**
- * The response of DescribeGroups for a classic group. During a rebalance the members keep their assignments, but no
- * protocol is chosen.
+ * Builds the DescribeGroups response for a classic group. During a rebalance, the members still have their assignments,
+ * but the protocol name is reported as empty.
  */
 export function describeClassic(group: ClassicGroup): DescribeGroupResponse {
   const { state, protocolType, protocol } = group

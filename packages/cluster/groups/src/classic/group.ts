@@ -97,7 +97,10 @@ export class ClassicGroup {
     return bytes
   }
 
-  /** Whether the group can be removed: only its committed offsets are left, if any. */
+  /**
+   * Whether the group can be removed from memory, because it has no metadata record, members or pending members. It may
+   * still have committed offsets.
+   */
   get isRemovable(): boolean {
     return !this.isWritten && this.members.size === 0 && this.pending.size === 0
   }
@@ -204,8 +207,8 @@ export class ClassicGroup {
   }
 
   /**
-   * Completes the rebalance if all members have joined. The first rebalance of a group keeps waiting, because more
-   * members may be starting: only its deadline or `membersLost` completes it.
+   * Completes the join phase if all members have joined. A group's first join phase is an exception, because more
+   * members may still be starting. That phase ends only at its deadline or in `membersLost`.
    */
   maybeCompleteJoin(call: CallContext): void {
     if (this.joinPhase !== null && !this.joinPhase.isInitial && this.allJoined) this.completeJoin(call)
@@ -222,8 +225,8 @@ export class ClassicGroup {
   }
 
   /**
-   * Like `checkCoverage`, but without a delay. Called when a member restarts, because its old process may have been
-   * about to rejoin to get an unowned partition assigned.
+   * Like `checkCoverage`, but rebalances without a delay. Called when a member restarts. The member's old process may
+   * have noticed an unassigned partition, but stopped before it could rejoin to trigger a rebalance.
    */
   checkCoverageAfterRestart(member: TopicAccess, call: CallContext): void {
     if (this.state === 'Stable') this.closeGap(this.coverage.requestNow(this.topics, member), call)
@@ -397,7 +400,8 @@ export class ClassicGroup {
     if (value === null) return
     this.isWritten = true
     const isUnfinished = value.leader === null && value.members.length > 0
-    // The rebalance in progress wrote this record itself, so leave its state untouched.
+    // This record was just written by `writeUnfinished`. Applying it would overwrite the state of the rebalance in
+    // progress.
     if (isUnfinished && this.isRebalancing) return
     this.protocolType = value.protocolType
     this.generation = value.generation

@@ -8,7 +8,8 @@ import { ClassicMember, copyJoinParams } from './member.ts'
 import { joinSucceeded, joinFailed } from './responses.ts'
 
 /**
- * A new member is removed after waiting this long for a rebalance: its client has timed out by then and rejoined.
+ * How long a new member may wait for its JoinGroup response before it is removed. By then the client has timed out and
+ * joined again.
  */
 const NEW_MEMBER_TIMEOUT_MS = 5 * 60 * 1000
 
@@ -119,8 +120,8 @@ function rejoin(group: ClassicGroup, request: JoinGroup, member: ClassicMember, 
       return
     case 'CompletingRebalance':
     case 'Stable':
-      // The member may have missed this generation's response, so send it again. The exception is the leader of a
-      // stable group, which rejoins to request a new assignment.
+      // A member that rejoins with unchanged metadata may have missed the JoinGroup response, so send the response
+      // again. The exception is the leader of a stable group, which rejoins to request a new assignment.
       if (same && !(isLeader && group.state === 'Stable')) {
         group.restartSession(member, nowMs)
         out.respond(group.groupId, request.reply, joinSucceeded(group, member))
@@ -145,9 +146,9 @@ function awaitJoin(group: ClassicGroup, request: JoinGroup, member: ClassicMembe
 /**
  * Replaces a static member that has restarted and joins without a member id. The old process is fenced.
  *
- * A stable group normally needs no rebalance if its protocol and the member's topics are unchanged. However, the old
- * process may have been about to rejoin, to assign new partitions as the leader or to hand over revoked partitions, and
- * the new process does not know this.
+ * A stable group normally needs no rebalance if its protocol and the member's topics are unchanged. The exception is
+ * when the old process was about to trigger a rebalance, either to assign new partitions as the leader or to hand over
+ * revoked partitions. The new process knows nothing of this, so the coordinator must start that rebalance.
  */
 function replaceStatic(
   group: ClassicGroup,
@@ -185,9 +186,9 @@ function replaceStatic(
 }
 
 /**
- * Returns a key for comparing a member's subscribed topics across a restart. It omits owned partitions and assignor
- * data, which change on every restart. The topics of non-consumer members are unknown, so those members always keep
- * their assignment.
+ * Returns a key for comparing a member's subscribed topics across a restart. The key omits owned partitions and
+ * assignor data, which change on every restart. For a member that is not a consumer, the topics are unknown and the key
+ * is constant, so the member always keeps its assignment.
  */
 function subscriptionKey({ isConsumerProtocol, protocol }: ClassicGroup, member: ClassicMember): string {
   const topics = isConsumerProtocol ? subscribedTopics(member.metadata(protocol)) : null

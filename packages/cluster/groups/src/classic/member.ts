@@ -21,8 +21,8 @@ export class ClassicMember {
   /** When the session expires without another request. A member that waits for a response cannot time out. */
   sessionDueMs = Number.POSITIVE_INFINITY
   /**
-   * True for a member that does not know its id yet. It cannot send heartbeats, so unlike other members it can time out
-   * while it waits for a response.
+   * True until the member has been sent its member id. Such a member cannot send heartbeats. Unlike other members, it
+   * can time out while its JoinGroup is waiting.
    */
   isNew = false
   /** Set while a JoinGroup of the member waits for its response. */
@@ -72,8 +72,8 @@ export class ClassicMember {
 }
 
 /**
- * Copies the parameters of a JoinGroup. The byte fields of a request point into a larger receive buffer, which must not
- * be kept.
+ * Copies the parameters of a JoinGroup. The request's byte fields are views into a larger receive buffer, so storing
+ * them without a copy would keep that whole buffer in memory.
  */
 export function copyJoinParams(request: JoinGroup): JoinParams {
   const { clientId, clientHost, sessionTimeoutMs, rebalanceTimeoutMs, protocols } = request

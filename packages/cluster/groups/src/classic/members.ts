@@ -32,7 +32,10 @@ export class ClassicMembers {
     return this.staticMembers.get(groupInstanceId) ?? null
   }
 
-  /** Checks that the member is in the group and that its instance id belongs to it. */
+  /**
+   * Checks that the member is in the group and, for a static member, that the instance id is registered to this member
+   * id.
+   */
   check(memberId: string, groupInstanceId: string | null): ErrorCode {
     if (groupInstanceId !== null) {
       const known = this.staticMemberId(groupInstanceId)
@@ -113,7 +116,10 @@ export class ClassicMembers {
     return elected
   }
 
-  /** Keeps the leader if it has joined, else elects a member that has. Returns false when no member has joined. */
+  /**
+   * Makes sure that the leader is a member that has joined the current rebalance, electing a new leader if necessary.
+   * Returns false if no member has joined.
+   */
   electJoinedLeader(): boolean {
     if (this.leader === null) return false
     if (this.get(this.leader)?.join !== null) return true

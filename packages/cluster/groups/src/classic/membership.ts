@@ -62,8 +62,9 @@ export function leaveGroup(group: ClassicGroup, request: LeaveGroup, call: CallC
   if (!members.some(({ error }) => error === ErrorCode.NONE)) return
   // A pending member id has no partitions, so only the departure of a full member requires a rebalance.
   const hasLeft = group.members.size < size
-  // Each record lists all members, so writing one per departure would be costly when a group shuts down. Write only for
-  // the first departure, and for static members, whose sessions can be very long.
+  // A group record lists all members, so writing it for every member that leaves would be costly when a whole group
+  // shuts down. Write it only when the first member leaves, or when a static member leaves, because a static member's
+  // session can take very long to expire.
   const mustWrite = hasLeft && (group.state === 'Stable' || members.some((member) => member.groupInstanceId !== null))
   if (group.state === 'PreparingRebalance') group.maybeCompleteJoin(call)
   else if (hasLeft) group.prepareRebalance(call)

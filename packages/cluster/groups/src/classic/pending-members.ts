@@ -1,7 +1,7 @@
 /** The limit on pending member ids, far above the number of members that normally start at once. */
 const MAX_PENDING = 10_000
 
-/** Member ids that were sent to clients which have not joined with them yet. */
+/** Member ids that the coordinator has handed out, but that the clients have not yet used in a JoinGroup. */
 export class PendingMembers {
   private readonly dueMs = new Map<string, number>()
 
@@ -13,7 +13,10 @@ export class PendingMembers {
     return this.dueMs.has(memberId)
   }
 
-  /** Keeps an id until its client joins with it. Above the limit the oldest ids are dropped. */
+  /**
+   * Remembers a member id until the client joins or `untilMs` passes. Drops the oldest ids to stay within
+   * `MAX_PENDING`.
+   */
   add(memberId: string, untilMs: number): void {
     for (const oldest of this.dueMs.keys()) {
       if (this.dueMs.size < MAX_PENDING) break

@@ -93,8 +93,8 @@ function storedJoinParams(stored: StoredMember, protocol: string): JoinParams {
 }
 
 /**
- * Whether the record was just built from this member, in which case they share a metadata buffer. The in-memory member
- * is then more complete than the record, and must not be overwritten.
+ * Whether the stored member was just built from this in-memory member, which is detected by their sharing one metadata
+ * buffer. If so, the in-memory member holds more information than the record and must not be overwritten.
  */
 function isJustWritten(member: ClassicMember, stored: StoredMember, protocol: string): boolean {
   return member.supports(protocol) && member.metadata(protocol) === stored.subscription

@@ -37,7 +37,8 @@ export function expireMembers(group: TimedGroup, call: CallContext): void {
     group.remove(member, call.out)
     lost = true
   }
-  // Expired pending IDs count too, because a rebalance may have been waiting only for them.
+  // Treat an expired pending member ID like a lost member, because the rebalance may have been waiting only for that
+  // client to join.
   if (lost || (forgotten && group.joinPhase !== null)) group.membersLost(call)
 }
 

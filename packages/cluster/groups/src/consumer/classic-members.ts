@@ -108,9 +108,7 @@ function ownedBy({ owned }: Subscription, topics: TopicsView): TopicPartitions[]
   })
 }
 
-/**
- * SyncGroup, all versions: returns the member's partitions in its generation. Assignments in the request are ignored.
- */
+/** SyncGroup, all versions: returns the partitions assigned to the member. Assignments in the request are ignored. */
 export function syncClassic(reconciler: GroupReconciler, request: SyncGroup, call: CallContext): void {
   call.out.respond(reconciler.groupId, request.reply, syncOutcome(reconciler, request, call))
 }
@@ -185,7 +183,7 @@ function findMember(
   return member.current.memberEpoch === generation ? member : ErrorCode.ILLEGAL_GENERATION
 }
 
-/** LeaveGroup, all versions. Operators can also remove members of the consumer protocol with it. */
+/** LeaveGroup, all versions. Operators can also use this API to remove members that use the consumer protocol. */
 export function leaveClassic(reconciler: GroupReconciler, request: LeaveGroup, call: CallContext): void {
   const leaving = new Set<Member>()
   const members = request.members.map(({ memberId, groupInstanceId }) => {

@@ -29,7 +29,10 @@ type AssignorName = 'uniform' | 'range'
 
 const ASSIGNORS: Readonly<Record<AssignorName, Assignor>> = { uniform, range }
 
-/** The initial group epoch. The first join raises it to 2, as in Kafka, because tools compare this number. */
+/**
+ * The initial group epoch. The first join raises it to 2. This numbering matches Kafka's, because tools compare group
+ * epochs.
+ */
 const FIRST_EPOCH = 1
 /**
  * The size limit for downgrading to a classic group, which stores all members in one record. A larger group stays a
@@ -53,8 +56,8 @@ export interface MemberUpdate {
 
 /**
  * Moves a consumer group from one assignment to the next. A change of members, subscriptions or topics bumps the group
- * epoch. The assignor then computes a target assignment for that epoch, and each member reaches its target step by step
- * with its own requests. This class does not depend on the protocol that a member uses.
+ * epoch. The assignor then computes a target assignment for that epoch, and each request from a member moves that
+ * member one step towards its target. This class does not depend on the protocol that a member uses.
  */
 export class GroupReconciler {
   readonly groupId: string
@@ -119,7 +122,8 @@ export class GroupReconciler {
   }
 
   /**
-   * Stores what a member sent. Starts a new assignment if its subscription, the assignor or the topics have changed.
+   * Stores the metadata that a member sent. Triggers a new target assignment if the member's subscription, the assignor
+   * or the topics have changed.
    */
   update({ memberId, metadata, isNew }: MemberUpdate, call: CallContext): void {
     const { nowMs, out } = call
@@ -221,8 +225,8 @@ export class GroupReconciler {
   }
 
   /**
-   * Takes the member one step towards its target. `owned` is what the member reports as owned; null when it has not
-   * changed.
+   * Moves the member one step towards its target assignment. `owned` lists the partitions that the member reports
+   * owning, or is null if they have not changed since its last report.
    */
   reconcileMember(member: Member, owned: readonly TopicPartitions[] | null, { nowMs, out }: CallContext): Reconciled {
     const { replayed } = this

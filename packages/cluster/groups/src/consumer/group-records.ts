@@ -19,7 +19,10 @@ export function currentRecord(key: MemberKey, current: CurrentAssignment): Consu
   return { name: 'currentAssignment', key, value: { memberEpoch, previousEpoch, state, assigned, revoking } }
 }
 
-/** Removes a member. The order matters: a reader of the log must never see an assignment without its member. */
+/**
+ * Returns the tombstones that remove a member. The member's own record is deleted last, because a reader of the log
+ * must never see an assignment without its member.
+ */
 export function memberTombstones(key: MemberKey): ConsumerRecord[] {
   return [
     { name: 'currentAssignment', key, value: null },

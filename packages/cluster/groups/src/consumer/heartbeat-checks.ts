@@ -18,8 +18,9 @@ export function rejection(error: ErrorCode, message: string): Rejection {
 }
 
 /**
- * Rejects a member whose group was deleted or downgraded while the member was paused. UNKNOWN_MEMBER_ID makes it
- * rejoin. Kafka returns GROUP_ID_NOT_FOUND here, which is fatal to the Java consumer.
+ * Rejects the heartbeat of a member whose group was deleted or downgraded while the member was paused. The error is
+ * UNKNOWN_MEMBER_ID, which makes the client rejoin. Kafka returns GROUP_ID_NOT_FOUND here, which is fatal to the Java
+ * consumer.
  */
 export function notMember({ memberId }: Pick<ConsumerHeartbeat, 'memberId'>, reason: string): Rejection {
   return rejection(ErrorCode.UNKNOWN_MEMBER_ID, `member ${memberId} is not in the group: ${reason}`)

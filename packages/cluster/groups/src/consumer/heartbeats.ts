@@ -12,8 +12,8 @@ import { mergeMetadata } from './member-metadata.ts'
 import { MemberState } from './reconciliation.ts'
 
 /**
- * The heartbeat interval during a rebalance. The coordinator cannot notify members of freed partitions, so they must
- * poll more often. Large groups use a longer interval, to stay within 100 heartbeats per second.
+ * The heartbeat interval during a rebalance. It is short because a member learns only from a heartbeat response that a
+ * partition has become free. The interval grows for large groups, to stay within 100 heartbeats per second.
  */
 const REBALANCING_HEARTBEAT_MS = 500
 const REBALANCING_HEARTBEAT_PER_MEMBER_MS = 10

@@ -5,8 +5,8 @@ import type { MemberMetadata } from './member.ts'
 
 /** The member's data after a heartbeat. Null fields of the request keep their former value. */
 export function mergeMetadata(stored: MemberMetadata | null, request: ConsumerHeartbeat): MemberMetadata {
-  // Ignore the stored metadata on a join, which carries all fields. A static member may have restarted with a different
-  // kind of subscription.
+  // A joining member sends all fields, so do not fall back on the stored metadata. The stored values could be stale,
+  // because a static member may have restarted with a different kind of subscription.
   const before = request.memberEpoch === 0 ? null : stored
   return {
     instanceId: request.instanceId ?? before?.instanceId ?? null,

@@ -2,7 +2,10 @@ import type { ValueOf } from '../records/kinds.ts'
 import { NO_ASSIGNMENT, MemberState } from './reconciliation.ts'
 import type { CurrentAssignment } from './reconciliation.ts'
 
-/** What a member sent about itself. The regular expression is empty when there is none, as in Kafka's records. */
+/**
+ * The metadata that a member sent about itself. As in Kafka's records, `topicRegex` is an empty string if the member
+ * does not subscribe by regular expression.
+ */
 export interface MemberMetadata extends ValueOf<'consumerMember'> {
   readonly topicRegex: string
 }

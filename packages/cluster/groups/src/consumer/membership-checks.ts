@@ -30,7 +30,7 @@ export function validatePattern(group: ConsumerGroupState, { topicRegex }: Consu
  * Checks whether a member may join or rejoin. Its former epoch is irrelevant, because a joining member owns nothing.
  *
  * A static member that is still in the group may join again with the same member id, because the first response may
- * have been lost. Kafka returns error 111 in that case, which its client treats as fatal.
+ * have been lost. Kafka returns UNRELEASED_INSTANCE_ID (111) in that case, which its client treats as fatal.
  */
 export function validateJoin(group: ConsumerGroupState, request: ConsumerHeartbeat, maxSize: number): Rejection | null {
   const { members, staticMembers } = group
@@ -38,8 +38,8 @@ export function validateJoin(group: ConsumerGroupState, request: ConsumerHeartbe
   const holder = instanceId === null ? undefined : staticMembers.get(instanceId)
   if (holder !== undefined && holder !== memberId) {
     const held = members.get(holder)
-    // A classic static member can always be replaced, because it cannot announce a temporary leave before restarting
-    // with the new protocol.
+    // A static member that uses the classic protocol can always be replaced. That protocol has no temporary leave, so
+    // the member cannot release its instance id before it restarts with the consumer protocol.
     if (held?.current.memberEpoch === LEAVE_TEMPORARILY || held?.isClassic === true) return null
     return rejection(ErrorCode.UNRELEASED_INSTANCE_ID, `instance id ${instanceId} is in use by member ${holder}`)
   }

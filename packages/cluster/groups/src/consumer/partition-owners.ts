@@ -41,12 +41,12 @@ export class PartitionOwners {
   }
 
   /**
-   * Frees a member's partitions, except those that another member now owns. That can happen during replay, because
-   * compaction can remove the record that first freed them:
+   * Frees a member's partitions, except those that another member now owns. Two members can claim the same partition
+   * during replay, if compaction removes the record that freed it:
    *
    * 1. The log says: A has partition 0; A has nothing; B has partition 0; A has partition 1.
-   * 2. Replay reads the first record. Compaction then removes the second, so B takes a partition that A has.
-   * 3. A's last record releases partition 0. If that freed it, a third member could get it while B reads it.
+   * 2. Replay reads the first record. Compaction then removes the second, so B takes a partition that A still has.
+   * 3. A's last record releases partition 0. If it became free, a third member could get it while B is reading it.
    */
   private release(memberId: string, owned: OwnedPartitions, except: readonly OwnedPartitions[]): void {
     for (const [topic, partitions] of owned) {

@@ -45,8 +45,8 @@ export interface ReconcileTarget {
 }
 
 /**
- * The next assignment of a member. `owned` is what the member reports as owned; null when it has not changed. Returns
- * the same object when nothing changes.
+ * Returns a member's next assignment, or `current` itself if nothing changes. `owned` lists the partitions that the
+ * member reports owning, or is null if they have not changed since its last report.
  */
 export function reconcile(
   current: CurrentAssignment,
@@ -58,8 +58,8 @@ export function reconcile(
   }
   if (current.state === MemberState.waiting) return keepIfEqual(current, nextStep(current, goal, owned))
   if (owned === null || ownsAny(owned, current.revoking)) return current
-  // The epoch increases by one to confirm the revocation, even when the member must revoke more before it reaches the
-  // target epoch.
+  // The member has revoked its partitions, so bump its epoch by one as confirmation. Do so even if the member must
+  // revoke more partitions before it reaches the target epoch.
   return nextStep(current, goal, owned, current.memberEpoch + 1)
 }
 

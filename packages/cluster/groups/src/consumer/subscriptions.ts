@@ -33,7 +33,10 @@ export class Subscriptions {
   private readonly state: ConsumerGroupState
   private readonly resolutions = new Map<string, RegexResolution>()
   readonly permissions = new TopicPermissions()
-  /** For each regular expression, the versions of the topics and permissions when its matches were last published. */
+  /**
+   * For each regular expression, the topic metadata version and the permissions version from which its published
+   * matches were computed.
+   */
   private readonly published = new Map<string, { readonly version: number; readonly permissions: number }>()
   /** The topic metadata version that was last checked, or null to force a refresh. */
   private seenVersion: number | null = null

@@ -24,7 +24,10 @@ export class TopicPermissions {
   /** A counter that increases whenever an authorization decision may have changed. */
   version = 0
 
-  /** Takes the permissions from a request of the member. Returns true if they must be evaluated again. */
+  /**
+   * Stores the permissions that came with a member's request. Returns true if the caller must check again which topics
+   * the member may describe.
+   */
   update(memberId: string, { mayDescribe, aclVersion }: TopicAccess, nowMs: number): boolean {
     const before = this.known.get(memberId)
     if (before !== undefined && nowMs < before.untilMs && before.aclVersion === aclVersion) return false
@@ -41,8 +44,9 @@ export class TopicPermissions {
   }
 
   /**
-   * Returns a predicate for the topics that the member may describe. If its permissions are not known yet, it is
-   * limited to the previously matched topics (`offered`) that were not hidden from it.
+   * Returns a predicate for the topics that the member may describe. While the member's permissions are unknown, the
+   * predicate accepts only topics that were already allowed: those in `offered` (the previous matches) and not in the
+   * member's `hiddenTopics`.
    */
   of({ memberId, metadata }: Member, offered: ReadonlySet<string>): (topic: string) => boolean {
     const known = this.known.get(memberId)
@@ -57,7 +61,10 @@ export class TopicPermissions {
     }
   }
 
-  /** Returns the subset of `topics` that the member may not describe, reusing its stored list if unchanged. */
+  /**
+   * Returns the subset of `topics` that the member may not describe. If the result equals the member's stored
+   * `hiddenTopics`, returns that same array.
+   */
   hiddenAmong(topics: readonly string[], member: Member, offered: ReadonlySet<string>): readonly string[] {
     const stored = member.metadata.hiddenTopics
     const known = this.known.get(member.memberId)

@@ -31,8 +31,8 @@ export class TopicSet {
   }
 
   /**
-   * A hash below 2^53 that does not depend on the order of the topics. When it changes, the group needs a new
-   * assignment.
+   * Hashes the topics' names, IDs and partition counts to a number below 2^53, regardless of their order. When the hash
+   * changes, the group needs a new assignment.
    */
   hash(): number {
     let low = 0

@@ -19,8 +19,8 @@ interface SeenCommit {
 /** The number of commits in the window. */
 const WINDOW = 10
 /**
- * The minimum silence before a group with only one or two commits counts as stopped. So few commits do not reveal its
- * commit interval.
+ * The minimum time without a commit before a group counts as stopped, if it has committed only once or twice. That is
+ * too few commits to estimate the group's usual commit interval.
  */
 const LONE_COMMIT_MS = 300_000
 
@@ -38,7 +38,10 @@ const LONE_COMMIT_MS = 300_000
  */
 export class LagWindow {
   private readonly commits: SeenCommit[] = []
-  /** The log end offsets measured since the last commit. A group that had reached any of them is not behind. */
+  /**
+   * The log end offsets measured since the last commit. If the committed offset has reached any of them, the group was
+   * caught up at that time and does not count as lagging.
+   */
   private ends: number[] = []
 
   /** Adds a measurement. A commit that is measured several times counts once. */

@@ -28,8 +28,8 @@ export class LogHistory {
   }
 
   /**
-   * How old the first unread record was at the last measurement: 0 for a reader at the end of the log, null when it is
-   * unknown.
+   * Estimates the age in seconds of the first unread record, as of the last measurement. Returns 0 for a reader at the
+   * end of the log, and null if the age is unknown.
    */
   lagSeconds(offset: number): number | null {
     const sinceMs = this.ends.interpolateTime(Math.max(offset, this.logStart))
@@ -42,8 +42,8 @@ export class LogHistory {
   }
 
   /**
-   * Whether it is worth reading the timestamp of the record at `offset`. That is so if the error of `lagSeconds`
-   * exceeds both `closeMs` and a tenth of the lag.
+   * Whether the estimate from `lagSeconds` is so imprecise that the timestamp of the record at `offset` should be read
+   * instead. True if the possible error exceeds both `closeMs` and a tenth of the lag.
    */
   needsTimestamp(offset: number, closeMs: number): boolean {
     if (this.ends.isEmpty || offset < this.logStart) return false
@@ -60,8 +60,9 @@ export class LogHistory {
   }
 
   /**
-   * Seconds until retention deletes the record at `offset`, at the current rate. 0 when it is already deleted, Infinity
-   * when the log start does not move, null when it is unknown.
+   * Estimates the seconds until retention deletes the record at `offset`, from the rate at which the log start offset
+   * advances. Returns 0 if the record is already deleted, Infinity if the log start does not move, and null if the rate
+   * is unknown.
    */
   secondsToRetention(offset: number): number | null {
     const rate = this.starts.rate()

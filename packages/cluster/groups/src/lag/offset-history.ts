@@ -6,8 +6,8 @@ interface Point {
 }
 
 /**
- * A log's end (or start) offset over time, as a non-decreasing series of points. When there are too many points, the
- * one that adds the least precision for its age is removed, so recent history is denser.
+ * A log's end (or start) offset over time, as a non-decreasing series of points. When the series grows too long, the
+ * least useful point is dropped. Old points need less precision, so recent history stays denser.
  */
 export class OffsetHistory {
   private readonly points: Point[] = []
@@ -22,8 +22,8 @@ export class OffsetHistory {
   }
 
   /**
-   * Adds a measurement that is later than all others. If the log has become shorter, the points above its end are
-   * removed.
+   * Adds the newest measurement. If the offset has gone down because the log was truncated, the points with a higher
+   * offset are removed first.
    */
   add(offset: number, atMs: number): void {
     while ((this.points.at(-1)?.offset ?? 0) > offset) this.points.pop()
@@ -59,8 +59,8 @@ export class OffsetHistory {
   }
 
   /**
-   * The possible error of `interpolateTime`: the time between the measurements around the offset. Infinity before the
-   * first one.
+   * Returns the maximum error of `interpolateTime`, which is the time between the two measurements on either side of
+   * `offset`. Returns Infinity for an offset below the first measurement.
    */
   errorMs(offset: number): number {
     const { points } = this

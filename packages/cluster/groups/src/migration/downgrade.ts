@@ -9,11 +9,11 @@ import type { CallContext } from '../decision.ts'
 
 /**
  * Converts a consumer group into a classic group after its last consumer-protocol member has left. The epoch becomes
- * the generation. If the group was not stable, it rebalances, and members can commit in that generation meanwhile.
- * `put` registers `to` as the group.
+ * the generation. A group that was not stable starts a rebalance, during which its members can still commit offsets
+ * with that generation. The `put` callback registers `to` in place of `from`.
  *
- * Each member keeps the partitions that it owns or is revoking. Kafka writes the target assignment instead, which could
- * give a new consumer-protocol member partitions that other members still read.
+ * Each member keeps the partitions that it owns or is revoking. Kafka writes the target assignment instead, with the
+ * risk that a new consumer-protocol member is given partitions that other members are still reading.
  */
 export function downgrade(from: ConsumerGroup, to: ClassicGroup, call: CallContext, put: () => void): void {
   const { replayed, reconciler } = from

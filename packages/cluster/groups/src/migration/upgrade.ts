@@ -21,8 +21,8 @@ import type { TopicsView } from '../config.ts'
 import type { ConsumerHeartbeat } from '../requests.ts'
 
 /**
- * Checks whether a classic group with members can become a consumer group because of this heartbeat. Returns null when
- * it can.
+ * Checks whether this heartbeat may convert a non-empty classic group into a consumer group. Returns the rejection, or
+ * null if the conversion is allowed.
  */
 export function validateUpgrade(from: ClassicGroup, to: ConsumerGroup, request: ConsumerHeartbeat): Rejection | null {
   const { consumer } = from.config
@@ -64,8 +64,9 @@ function validateMember({ members, protocol }: ClassicGroup): string | null {
 }
 
 /**
- * Decodes a member's subscription. A member that joined during a rebalance may not support `protocol`. Another of its
- * protocols is then used, because consumers send the same subscription for each.
+ * Decodes a member's subscription for `protocol`. A member that joined during a rebalance may not support that
+ * protocol, in which case its first protocol is used. This is safe because consumers send the same subscription for
+ * every protocol.
  */
 function memberSubscription({ joinParams }: ClassicMember, protocol: string | null): Subscription | null {
   const { metadata } = joinParams.protocols.find(({ name }) => name === protocol) ?? joinParams.protocols[0] ?? {}

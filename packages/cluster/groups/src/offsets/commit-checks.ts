@@ -5,8 +5,9 @@ import type { ConsumerGroupState } from '../consumer/group-state.ts'
 import type { Member } from '../consumer/member.ts'
 
 /**
- * Checks whether a member may commit for a partition in this epoch. An older epoch is accepted if the member has owned
- * the partition since then, because nobody else can have committed in between.
+ * Checks whether a member may commit an offset for a partition with the epoch in its request. An outdated epoch is
+ * accepted if the member has owned the partition ever since that epoch, because no other member can have committed in
+ * between.
  */
 export function validateConsumerCommit(
   group: ConsumerGroupState,
@@ -38,8 +39,8 @@ function staleEpoch({ isClassic }: Member): ErrorCode {
 
 /**
  * Checks whether a classic member may commit in this generation, and restarts its session. Commits are also accepted
- * while members join a rebalance: consumers commit before they give up their partitions, and would otherwise read the
- * records twice.
+ * during the join phase of a rebalance, because consumers commit just before they give up their partitions. Rejecting
+ * those commits would cause records to be read twice.
  */
 export function checkClassicCommit(
   group: ClassicGroup,
@@ -47,8 +48,8 @@ export function checkClassicCommit(
   nowMs: number,
 ): ErrorCode {
   const { memberId, groupInstanceId, generation } = request
-  // A commit without a generation comes from an operator or from a consumer without a group. It must not interfere with
-  // active members.
+  // A commit without a generation comes from an operator or from a consumer that has not joined the group. Accept it
+  // only if the group is empty, so that it cannot interfere with active members.
   if (generation < 0 && group.state === 'Empty') return ErrorCode.NONE
   const error = group.members.check(memberId, groupInstanceId)
   const member = group.members.get(memberId)

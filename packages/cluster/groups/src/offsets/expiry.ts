@@ -15,7 +15,10 @@ interface Clocks {
   readonly earliestMs: number
 }
 
-/** What an expiry round does with an offset. `unread` starts its retention period, and `dated` restarts it. */
+/**
+ * What an expiry round does with an offset. `unread` records that the topic has no subscriber, which starts the
+ * offset's retention period. `dated` gives the offset a new timestamp, which restarts that period.
+ */
 type ExpiryAction = 'kept' | 'unread' | 'dated' | 'removed'
 
 interface Budget {
@@ -24,16 +27,17 @@ interface Budget {
 }
 
 /**
- * Periodically removes expired offsets and the groups that this leaves empty, except share groups. A round over all
- * groups is spread across several calls.
+ * Periodically removes expired offsets, and then groups that have neither members nor offsets. Share groups are exempt.
+ * A round over all groups is spread across several calls.
  *
- * In a group with members, an offset's retention period starts when a round finds that no member subscribes to its
- * topic. That time is stored with the offset, and cleared as soon as a member subscribes. A restarting member therefore
- * finds its offsets, however old they are, even after a coordinator change.
+ * In a group with members, an offset's retention period starts when a round finds that no member subscribes to the
+ * topic. The start time is stored with the offset, and cleared as soon as a member subscribes. A restarting member
+ * therefore finds its offsets, however old they are, even after a coordinator change.
  *
- * An offset's timestamp may come from a wrong clock, which cannot be detected later. So a coordinator removes only
- * offsets that expire while it is running. An offset that appears to have expired earlier is given a new timestamp and
- * a full retention period. With correct clocks, that happens only if no coordinator was running when it expired.
+ * A stored timestamp may have come from a wrong clock, and there is no way to tell afterwards. So a coordinator removes
+ * only offsets that expire while it is running. An offset that appears to have expired before the coordinator started
+ * gets a new timestamp and a full retention period. With correct clocks, this affects only offsets that expired while
+ * no coordinator was running.
  */
 export class OffsetExpiry {
   dueMs = Number.POSITIVE_INFINITY
@@ -63,7 +67,7 @@ export class OffsetExpiry {
       const before = budget.changes
       this.expire(group, clocks, out, budget)
       if (budget.changes < before) changed(groupId)
-      // The limit may have been reached in the middle of this group. Check it again in the next call.
+      // The change budget may have run out partway through this group, so visit the group again in the next call.
       if (budget.changes === 0) this.left.push(groupId)
       const isBudgetSpent = budget.checks <= 0 || budget.changes === 0
       if (isBudgetSpent && this.left.length > 0) return
@@ -106,7 +110,8 @@ export class OffsetExpiry {
         budget.checks--
         const action = offsets?.isCurrent(commit) === true ? this.chooseAction(commit, since, clocks) : 'removed'
         if (action === 'kept') continue
-        // Skip partitions with a pending transactional offset, because a new record would supersede it.
+        // Skip partitions with a pending transactional offset. A record written now would come later in the log and
+        // override that offset.
         if (this.registry.pending.has(groupId, topic, commit.partition)) continue
         if (budget.changes === 0) return
         budget.changes--
@@ -130,8 +135,8 @@ export class OffsetExpiry {
   }
 
   /**
-   * Whether this coordinator accepted the offset but gave it a timestamp from before its own start. That happens if the
-   * wall clock was behind and has since been corrected.
+   * Whether the offset got its timestamp from a wall clock that was behind and has since been corrected. Such an offset
+   * was written by this coordinator, yet its apparent age exceeds the coordinator's uptime.
    */
   private isDatedTooEarly({ commitMs, unreadMs }: Commit, { nowMs, wallMs }: Clocks): boolean {
     const dateMs = Math.max(commitMs, unreadMs)
@@ -170,8 +175,9 @@ function committedValue({
 type Since = (commit: Commit) => number
 
 /**
- * Returns a function that gives the start of an offset's retention period. In an empty group, that is the later of the
- * commit time and the time the group became empty. Otherwise it is `unreadMs`, or Infinity if that is unset.
+ * Returns a function that gives the start of an offset's retention period. In an empty group, the period starts at the
+ * commit or when the group became empty, whichever is later. In a group with members, it starts at the offset's
+ * `unreadMs`, or never (Infinity) if `unreadMs` is unset.
  *
  * Returns null if the group's subscriptions are unknown, in which case its offsets must not expire.
  */

@@ -43,7 +43,10 @@ export class GroupOffsets {
     return commit !== undefined && this.isCurrent(commit) ? commit : null
   }
 
-  /** Whether there is an offset, even if it belongs to a deleted topic of this name. */
+  /**
+   * Whether an offset is stored for the partition. An offset left over from a deleted topic of the same name also
+   * counts.
+   */
   has(topic: string, partition: number): boolean {
     return this.topics.get(topic)?.has(partition) === true
   }

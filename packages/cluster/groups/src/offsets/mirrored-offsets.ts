@@ -9,15 +9,18 @@ export interface MirroredOffset {
   readonly leaderEpoch: number
 }
 
-/** Whether any member might be reading the topic. The coordinator knows the subscriptions of consumers only. */
+/**
+ * Whether any member might be reading the topic. A member that is not a consumer might read any topic, because the
+ * coordinator cannot decode its subscription.
+ */
 export function isConsumed(group: OffsetGroup | null, topic: string): boolean {
   if (group === null || group.size === 0) return false
   return group.isSubscribed(topic) || (group.type === 'classic' && !group.isConsumerProtocol)
 }
 
 /**
- * Whether a mirrored offset may replace the group's offset. The mirror's own check may be stale, so the coordinator
- * verifies that no client commit or newer mirrored commit has arrived since.
+ * Whether an offset mirrored from another cluster may replace the group's offset. The mirror checks this before it
+ * commits, but a client commit or a newer mirrored commit may have arrived in between, so the coordinator checks again.
  */
 export function mayReplace(
   registry: GroupRegistry,

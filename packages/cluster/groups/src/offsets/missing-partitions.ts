@@ -26,7 +26,8 @@ export function removeMissing(
     for (const [topic, commits] of offsets.byTopic()) {
       if (!missing.names.has(topic)) continue
       for (const commit of commits.values())
-        // Write no tombstone if it would also cancel a pending transactional offset for a newer topic with this name.
+        // Keep the old offset if the topic was recreated and a transaction has a pending offset for the new topic. Both
+        // offsets have the same key, so the tombstone would cancel the pending offset too.
         if (
           missing.has(commit) &&
           registry.pending.at(groupId, topic, commit.partition).every((offset) => missing.has(offset))

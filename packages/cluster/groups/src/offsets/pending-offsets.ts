@@ -14,8 +14,8 @@ interface PendingOffset {
 }
 
 /**
- * Offsets committed inside transactions that are still open. Among the transactions that commit, the record that is
- * last in the log wins for each partition, because compaction keeps that record.
+ * The offsets of transactions that are still open. If several transactions commit an offset for the same partition, the
+ * offset that was written to the log last wins, because that is the record that compaction keeps.
  */
 export class PendingOffsets {
   /** The pending offsets, keyed by group id and then by partition. */
@@ -63,8 +63,9 @@ export class PendingOffsets {
   }
 
   /**
-   * Removes a finished transaction's offsets and returns those that take effect, or none if it aborted. A commit also
-   * drops other transactions' pending offsets that are earlier in the log. Later ones stay pending.
+   * Removes a finished transaction's pending offsets. Returns the offsets to apply, which is an empty list after an
+   * abort. A committed offset also supersedes other transactions' pending offsets for the same partition, if they come
+   * before it in the log.
    */
   end(producerId: number, commit: boolean): readonly OffsetRecord[] {
     const committed: OffsetRecord[] = []

@@ -164,7 +164,8 @@ function readOffsets(
 ): Fetched {
   const offsets = registry.offsetsOf(groupId)
   const topics = asked ?? allPartitions(offsets)
-  // Offsets of a topic that members are consuming belong to those members, so do not report them as mirrored.
+  // Do not report an offset as mirrored while members are consuming its topic, because those members now control the
+  // offset.
   const showsMirrored = (topic: string): boolean =>
     memberEpoch === MIRRORED_OFFSET_EPOCH && !isConsumed(registry.offsetGroup(groupId), topic)
   return topics.map(({ name, partitions }) => ({

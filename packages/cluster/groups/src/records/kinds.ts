@@ -17,8 +17,9 @@ import type { Reader, RecordSchema, Schema, Type, TypeOf, Writer } from '@millra
 const HIGH = 0x1_0000_0000
 
 /**
- * An int64 hash that is only compared for equality. Millrace's hashes have at most 53 bits and are read exactly. A hash
- * written by Kafka is rounded and never matches, so the group sees one spurious topic change.
+ * An int64 hash that is only compared for equality. Millrace's hashes have at most 53 bits, so they fit into a number
+ * exactly. A hash written by Kafka is rounded when read, and never equals Millrace's hash. The only effect is that the
+ * group sees one spurious topic change.
  */
 const hash64: Type<number> = Object.freeze({
   kind: 'int64' as const,
@@ -36,9 +37,9 @@ const hash64: Type<number> = Object.freeze({
 })
 
 /**
- * The keys and values of `__consumer_offsets`, in Kafka's format, because tools read this topic directly. A key is the
- * record type and fields without flexible encoding; a value starts with its version. Types 17 to 23 belong to streams
- * groups, which are not supported.
+ * The keys and values of `__consumer_offsets`. They use Kafka's format, because tools read this topic directly. A key
+ * starts with the record type, and never uses the flexible encoding. A value starts with its version. Types 17 to 23
+ * belong to streams groups, which are not supported.
  */
 interface Kind<N extends string, K, V> {
   readonly name: N
@@ -164,8 +165,8 @@ const ConsumerMemberValue = message({
       null,
     ),
     /**
-     * Topics that match the member's regex or classic subscription but are withheld from it, because it may not
-     * describe them. Kafka does not write this field.
+     * Topics that match the member's regex or classic subscription, but that the member is not authorized to describe.
+     * They are not assigned to the member. Kafka does not write this field.
      */
     hiddenTopics: tagged(OWN_TAGS, 0, array(string), []),
   },
@@ -239,7 +240,9 @@ const ShareAssignmentValue = message({
 
 const namedPartitions = struct({ topicId: uuid, topicName: string, partitions: array(int32) })
 
-/** The partitions for which a share group has delivery state, and the changes to it that are in progress. */
+/**
+ * The partitions for which a share group has delivery state, and those whose state is being created, reset or deleted.
+ */
 const ShareTopicsValue = message({
   name: 'ShareGroupStatePartitionMetadataValue',
   versions: [0, 0],
@@ -273,8 +276,8 @@ type StoredGroup = TypeOf<typeof GroupMetadataValue>
 
 interface GroupValue extends StoredGroup {
   /**
-   * The hash of the topics for which the coordinator last requested a rebalance. Set only if that rebalance still left
-   * partitions unassigned.
+   * The hash of the topic metadata when the coordinator last requested a rebalance because of unassigned partitions.
+   * Set only if partitions were still unassigned afterwards, so that the request is not repeated.
    */
   readonly requestedHash?: number
   /** The members. If a member supports several protocols, `protocols` lists their names. */

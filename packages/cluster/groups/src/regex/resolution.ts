@@ -20,8 +20,10 @@ export class RegexResolution {
   private checkedCount = 0
 
   /**
-   * Compiles the pattern. An invalid pattern, which another broker may have accepted, matches no topic. The cost limit
-   * is not applied, so that a group whose expensive pattern an earlier version accepted keeps its partitions.
+   * Compiles the pattern. A stored pattern can be invalid if a different broker accepted it, and then matches no topic.
+   *
+   * The cost limit is not applied here. An earlier version may have accepted an expensive pattern, and the group that
+   * uses it must keep its partitions.
    */
   constructor(text: string) {
     const pattern = TopicPattern.compile(text, Infinity)

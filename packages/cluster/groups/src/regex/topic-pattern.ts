@@ -9,8 +9,9 @@ export interface PatternProblem {
 /** The maximum length of a pattern, in characters. Longer patterns take milliseconds to compile. */
 const MAX_PATTERN = 4096
 /**
- * The maximum matching cost of a pattern. Even a short pattern can take seconds if it uses repetition. A plain list of
- * topic names of up to {@link MAX_PATTERN} characters stays below this limit.
+ * The maximum matching cost of a pattern. A length limit alone is not enough, because a short pattern with repetition
+ * can take seconds to match. A pattern that only lists topic names stays below this cost, even at {@link MAX_PATTERN}
+ * characters.
  */
 const MAX_COST = 5000
 
@@ -19,9 +20,9 @@ const MAX_COST = 5000
  * in the length of the name for every pattern; backreferences and lookaround are rejected because they need
  * backtracking.
  *
- * Only patterns that contain two underscores, such as `\Q__consumer_offsets\E` or `__.*`, match internal topics. `.*`
- * does not: a consumer that reads all topics and commits would read its own commits forever. Kafka's brokers match
- * internal topics with both patterns; its classic consumers leave them out.
+ * A pattern matches internal topics only if it contains `__`, as in `\Q__consumer_offsets\E` or `__.*`. If `.*` matched
+ * them too, a consumer that reads all topics would read its own commits forever. Kafka's brokers do let `.*` match
+ * internal topics, whereas Kafka's classic consumers leave them out.
  */
 export class TopicPattern {
   private readonly compiled: RE2JS

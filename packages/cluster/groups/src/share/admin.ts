@@ -8,8 +8,8 @@ import type { DeleteShareOffsets, ResetShareOffsets, ShareOutcome } from '../sha
 import { markDeleting, newTopicState, type TopicState } from './topic-states.ts'
 
 /**
- * Handles AlterShareGroupOffsets. If a topic is new to the group, its partitions that the request omits start according
- * to `share.auto.offset.reset`.
+ * Handles AlterShareGroupOffsets. If a topic is new to the group and the request lists only some of its partitions, the
+ * other partitions start according to `share.auto.offset.reset`.
  */
 export function resetOffsets(group: ShareGroup, { topics, reply }: ResetShareOffsets, call: CallContext): void {
   const problem = validateChange(group)

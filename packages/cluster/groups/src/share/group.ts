@@ -142,7 +142,7 @@ export class ShareGroup {
     this.reassign(call)
   }
 
-  /** Moves a member to its target assignment. `knownEpoch` is the last epoch that it has learned of. */
+  /** Moves a member to its target assignment. `knownEpoch` is the last epoch that the member has received. */
   reconcileMember(memberId: string, knownEpoch: number, call: CallContext): void {
     const { targetEpoch, targets } = this.replayed
     const before = this.replayed.currentAssignment(memberId)
@@ -175,8 +175,8 @@ export class ShareGroup {
   // Events
 
   /**
-   * Starts all timeouts after the log was replayed. The topics may have changed in the meantime, so the group is due at
-   * once.
+   * Starts all timeouts after the log has been replayed. Also schedules an immediate tick, because the topics may have
+   * changed since the records were written.
    */
   loaded(nowMs: number): void {
     for (const memberId of this.replayed.members.keys()) this.restartSession(memberId, nowMs)
@@ -199,8 +199,8 @@ export class ShareGroup {
     const before = this.assignable
     this.refreshTopics(call)
     const { epoch, targetEpoch, metadataHash, members, targets } = this.replayed
-    // Also reassign if the last assignment is incomplete, because a previous coordinator may have written only some of
-    // its batches.
+    // Also reassign if the stored assignment is incomplete. An assignment can span several batches, and the previous
+    // coordinator may have written only some of them.
     const isComplete = epoch === targetEpoch && members.size === targets.size
     if (members.size > 0 && (!isComplete || this.assignable.hash() !== metadataHash)) {
       const detail = this.assignable.differenceFrom(before)
@@ -253,8 +253,8 @@ export class ShareGroup {
   }
 
   /**
-   * Requests state for new partitions, and finds those that can be assigned. The share coordinator itself deletes the
-   * state of deleted topics.
+   * Requests delivery state for new partitions, and determines which partitions are ready to be assigned. Deleted
+   * topics are simply forgotten, because the share coordinator deletes their state.
    */
   private refreshTopics(call: CallContext): void {
     const { replayed, context } = this
@@ -270,8 +270,8 @@ export class ShareGroup {
       const topicInfo = context.topics.byName(name)
       if (topicInfo === null) continue
       const topic = replayed.states.topics.get(topicInfo.id) ?? newTopicState(name)
-      // If state is still being created for the topic, newly added partitions wait for the next round, because they
-      // need a different start offset.
+      // Do not request state for added partitions while the topic's earlier partitions are still being initialized. The
+      // added partitions need a different start offset, so they wait for the next round.
       if (!topic.isDeleting && topic.ready === topic.known && topic.known < topicInfo.partitions)
         intents.set(topicInfo.id, { ...topic, known: topicInfo.partitions })
     }
@@ -325,8 +325,8 @@ function sameNames(a: readonly string[], b: readonly string[]): boolean {
 }
 
 /**
- * The rebalances of a share group. Partitions have no single owner there, so a move is a partition that a member has
- * gained.
+ * The rebalances of a share group. A partition can be assigned to several members, so every partition that a member
+ * gains counts as a move.
  */
 class ShareRebalances extends RebalanceHistory {
   private moves = new Moves()

@@ -8,7 +8,10 @@ import type { ConsumerHeartbeatResponse } from '../requests.ts'
 import type { ShareGroup } from './group.ts'
 import type { ShareHeartbeat } from '../share-requests.ts'
 
-/** A short heartbeat interval for members that sit idle while delivery state is created, which takes a few commits. */
+/**
+ * The heartbeat interval for members that are waiting for the group's delivery state to be created. It is short because
+ * the members are idle until then, and the creation takes only a few commits.
+ */
 const CREATING_STATE_HEARTBEAT_MS = 100
 
 /** ShareGroupHeartbeat: a member joins, stays or leaves. */

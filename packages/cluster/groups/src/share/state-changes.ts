@@ -6,8 +6,8 @@ import { isPending, partitionRange, toRecordValue, type TopicState, type TopicSt
 
 const RETRY_MS = { first: 100, max: 10_000 }
 /**
- * How long to wait for a round's result. It normally arrives much sooner, but never arrives if the round's record took
- * too long to commit.
+ * How long to wait for the result of a round of state changes. The result normally arrives much sooner. But if the
+ * record that announces the round takes too long to commit, no result ever arrives.
  */
 const ROUND_TIMEOUT_MS = 30_000
 
@@ -19,10 +19,11 @@ interface RunningRound {
 
 /**
  * Creates, resets and deletes the delivery state of a share group. The intended change is logged first, so that a new
- * coordinator can resume it. It is then applied in rounds, one at a time, until the store has confirmed each topic.
+ * coordinator can resume it. The change is then sent to the state store in rounds, one round at a time, until the store
+ * has confirmed each topic.
  *
- * Every round, including a retry, first writes a record and is sent only once that record is committed. This stops a
- * deposed coordinator from deleting or resetting state that its successor is using.
+ * Every round, including a retry, first writes a record and is sent only once that record is committed. A deposed
+ * coordinator cannot commit records, so it cannot delete or reset state that its successor is using.
  */
 export class StateChanges {
   /** When the next round begins, unless a result comes first. */
@@ -107,12 +108,14 @@ export class StateChanges {
 }
 
 /**
- * Returns a topic's state after a round has applied `done`, keeping any changes requested during the round. If `done`
- * had resets, all resets are cleared, because no new one can be requested while one is pending.
+ * Returns a topic's state after a round has completed. `done` is the state that the round applied. Changes requested
+ * during the round stay pending. If the round included resets, the whole list of resets can be cleared, because no new
+ * reset is accepted while one is pending.
  */
 function stateAfter(topic: TopicState, done: TopicState): TopicState {
   if (topic.isDeleting) return topic
-  // If state was reported missing during the round, the round did not recreate it, so do not advance `ready`.
+  // If `ready` changed during the round, some delivery state was reported missing. This round has not recreated that
+  // state, so do not advance `ready`.
   const ready = topic.ready === done.ready ? done.known : topic.ready
   return { ...topic, ready, resets: done.resets.length > 0 ? [] : topic.resets }
 }

@@ -2,12 +2,18 @@ import type { Uuid } from '@millrace/base'
 import type { ValueOf } from '../records/kinds.ts'
 import type { StartOffset } from '../share-requests.ts'
 
-/** What a share group knows about its delivery state for one topic, which is stored in `__share_group_state`. */
+/**
+ * A share group's record of which partitions of a topic have delivery state. The delivery state itself is stored in
+ * `__share_group_state`.
+ */
 export interface TopicState {
   readonly name: string
   /** The partitions below this number have state, and may be assigned. */
   readonly ready: number
-  /** The partitions below this number may have state. State is being created for those from `ready` upwards. */
+  /**
+   * The number of partitions for which delivery state has been requested. State is still being created for the
+   * partitions from `ready` up to this number.
+   */
   readonly known: number
   /** Resets that are still to be applied. */
   readonly resets: readonly StartOffset[]

@@ -116,8 +116,8 @@ describe('the uniform assignor with equal subscriptions', () => {
 })
 
 /**
- * Checks that as few partitions as possible have moved. Each member can keep up to its even share, and each leftover
- * partition lets one member keep one more.
+ * Checks that as few partitions as possible have moved. At best, each member keeps an equal share of the partitions. If
+ * dividing them leaves a remainder of N, then N members can keep one extra partition.
  */
 function expectLeastMoved(
   members: readonly AssignorMember[],

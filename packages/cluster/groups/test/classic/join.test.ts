@@ -163,7 +163,7 @@ describe('when all members have joined', () => {
     ]
     const joins = wants.map((names) => harness.joinNew({ protocols: names.map((name) => protocol(name)) }))
     harness.advance(500)
-    // All members support b and c. The first member prefers b, the others c.
+    // All members support protocols b and c. Only the first member prefers b, so c wins the vote.
     expect(joins.map(({ response }) => response.protocolName)).toEqual(['c', 'c', 'c'])
   })
 })

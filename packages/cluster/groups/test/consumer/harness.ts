@@ -112,7 +112,7 @@ export function claim(memberId: string, generation: number) {
   return { memberId, generation, knowsMemberEpochs: true }
 }
 
-/** A consumer group with an encoded log, from which it can be loaded again. */
+/** Runs a consumer group and keeps its encoded records in a log, so that a test can reload the group. */
 export class GroupHarness {
   readonly topics = new Topics()
   readonly config: GroupsConfig
@@ -199,7 +199,7 @@ export class GroupHarness {
   }
 }
 
-/** A consumer that revokes partitions at once and then confirms it. */
+/** A consumer that revokes partitions immediately and then confirms the revocation. */
 export class Consumer {
   readonly memberId: string
   private readonly harness: GroupHarness

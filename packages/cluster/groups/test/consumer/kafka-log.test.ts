@@ -5,8 +5,8 @@ import { validateConsumerCommit } from '../../src/offsets/commit-checks.ts'
 import { claim, GroupHarness } from './harness.ts'
 
 /**
- * What Apache Kafka 4.3 wrote for a group, in order: member a joins, b joins a moment later and is assigned with the
- * next heartbeat, a revokes two of four partitions, and b gets them.
+ * The records that Apache Kafka 4.3 wrote for this scenario: member `a` joins. Member `b` joins a moment later, and
+ * gets a target assignment at the next heartbeat. `a` revokes two of its four partitions, and `b` receives them.
  */
 const KAFKA_LOG: readonly (readonly [key: string, value: string])[] = [
   ['0005000167000161', '000000000670726f62650b2f3132372e302e302e31020274010000ea600001000100'],

@@ -2,8 +2,8 @@ import { describe, expect, test } from 'vitest'
 import { Consumer, GroupHarness, HEARTBEAT_MS } from './harness.ts'
 
 /**
- * A client that follows the requested heartbeat interval. It needs a moment to revoke partitions and then confirms it
- * at once.
+ * A client that follows the requested heartbeat interval. It takes a moment to revoke partitions, and confirms the
+ * revocation as soon as it is done.
  */
 interface Client {
   readonly consumer: Consumer

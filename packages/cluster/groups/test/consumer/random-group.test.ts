@@ -78,7 +78,10 @@ class SlowConsumer {
     return [...this.owned].some((partition) => !assignment.has(partition))
   }
 
-  /** Revokes the partitions. The timeout continues until the member has confirmed it. */
+  /**
+   * Gives up the partitions that are no longer assigned. The rebalance timeout keeps running until the member confirms
+   * the revocation.
+   */
   settle(): void {
     for (const partition of this.owned) if (!this.received.has(partition)) this.owned.delete(partition)
   }

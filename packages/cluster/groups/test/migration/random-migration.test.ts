@@ -11,8 +11,8 @@ import { MigrationHarness } from './migration-harness.ts'
 const MODERN_SESSION_MS = 45_000
 
 /**
- * The common part of both kinds of consumers: they own their partitions until they revoke them or learn that they are
- * fenced.
+ * The base class for consumers of both protocols. A consumer owns its partitions until it revokes them or learns that
+ * it is fenced.
  */
 abstract class Consumer {
   readonly owned = new Set<number>()
@@ -96,8 +96,9 @@ class Modern extends Consumer {
 }
 
 /**
- * A consumer that uses the classic protocol. Before it joins again it revokes all partitions (eager) or only those it
- * must (cooperative). As the leader it does not watch for new partitions, so the coordinator must notice them.
+ * A consumer that uses the classic protocol. Before it rejoins, an eager consumer revokes all its partitions, and a
+ * cooperative consumer revokes only those that were reassigned. Even as the group leader it does not watch for new
+ * partitions, so the coordinator must notice them.
  */
 class Classic extends Consumer {
   protected readonly sessionMs = SESSION_MS
@@ -133,8 +134,8 @@ class Classic extends Consumer {
   }
 
   /**
-   * Restarts the client's session timer unless the request failed. An error does not prove that the session was
-   * extended.
+   * Restarts the client's session timer, unless the request failed. After an error, the client cannot assume that the
+   * coordinator has extended the session.
    */
   private askedNow(asked: Asked<{ readonly error: ErrorCode }>): void {
     if (asked.waits || asked.response.error === ErrorCode.NONE) this.heardMs = this.world.nowMs

@@ -132,8 +132,8 @@ describe('the offsets of an empty group', () => {
   })
 
   /**
-   * Commits while both of the coordinator's clocks are `days` behind. Correcting the wall clock does not affect its
-   * monotonic time.
+   * Commits an offset while both of the coordinator's clocks are `days` days behind, and then corrects the wall clock.
+   * The monotonic clock stays behind.
    */
   function committedLate(days: number, retentionMs = -1): ShardHarness {
     const harness = new ShardHarness()

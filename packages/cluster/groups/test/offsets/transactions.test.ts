@@ -191,7 +191,8 @@ describe('offsets that are committed in a transaction', () => {
       shard.transactionEnded?.(7, commit)
       for (const { key, value: bytes } of left.filter((record) => !first.has(record))) shard.replay(key, bytes)
       shard.loaded(harness.nowMs)
-      // The tick must write nothing. If the replay had lost the member's pattern, the tick would revoke its partitions.
+      // The tick must write nothing. If the replay had lost the member's regex subscription, the tick would revoke the
+      // member's partitions.
       expect(shard.tick(harness.nowMs).records).toEqual([])
     },
   )

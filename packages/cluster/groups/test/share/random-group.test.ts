@@ -28,7 +28,8 @@ function step(world: ShareWorld, random: SeededRandom): void {
     },
   ])()
   harness.advance(0)
-  // Drop timed-out rounds. The real store responds within ten seconds, so it could not apply them any more.
+  // Keep only the newest round. The older rounds have timed out, and the real store would not apply them this late,
+  // because it responds within ten seconds.
   world.rounds.splice(0, world.rounds.length - 1)
 }
 

@@ -27,7 +27,7 @@ export type AuthorizationResult<Request, Response> =
       readonly topicError?: TopicError
     }
 
-/** Authorizes a request. Every API has one; it is called only if the node has an authorizer. */
+/** Authorizes a request. Every API has an access rule, which is called only if the node has an authorizer. */
 export type AccessRule<Request, Response> = (call: Call<Request>) => AuthorizationResult<Request, Response>
 
 /** The access rule for APIs that also work before a client has authenticated. */

@@ -5,12 +5,15 @@ import { auditSubjects } from './administrative-requests.ts'
 
 /** The maximum number of resources in one log entry. A request can name thousands of topics. */
 const MAX_SUBJECTS = 20
-/** The maximum length of a logged resource, in characters. Any topic name fits, with its description. */
+/**
+ * The maximum number of characters logged per resource. It is enough for the longest topic name plus details such as
+ * the partition count.
+ */
 const MAX_SUBJECT = 500
 
 /**
- * Logs who did or attempted what. Events that clients can repeat without any permission are logged at most once every
- * ten seconds.
+ * Logs which client performed or attempted an operation. To prevent flooding, events that even an unauthorized client
+ * can trigger are logged at most once every ten seconds.
  */
 export class AuditLog {
   private readonly world: World
@@ -28,8 +31,8 @@ export class AuditLog {
   }
 
   /**
-   * Logs an accepted request, of which `request` is the authorized part. Without an authorizer, anonymous requests are
-   * not logged.
+   * Logs an accepted administrative request. `request` holds only the parts that passed authorization. If the node has
+   * no authorizer, anonymous requests are not logged.
    */
   accepted(exchange: Exchange, request: unknown, hasAuthorizer: boolean): void {
     if (!hasAuthorizer && exchange.connection.caller.principal === ANONYMOUS) return

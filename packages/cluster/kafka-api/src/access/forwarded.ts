@@ -1,6 +1,6 @@
-// Authorization of requests that are forwarded to the controller. It happens on the broker to which the client is
-// connected, so a forwarded request is already authorized, even if the controller runs an older release that would not
-// check it.
+// Access rules for requests that are forwarded to the controller. The broker that receives a request authorizes it
+// before forwarding it. The request is therefore checked even if the controller runs an older release that does no such
+// check.
 import { ErrorCode, ZERO_UUID } from '@millrace/base'
 import type {
   AlterConfigsRequest,
@@ -61,8 +61,8 @@ const UNKNOWN_TOPIC = {
 type NamedTopic = DeleteTopicsRequest['topics'][number]
 
 /**
- * Authorizes DeleteTopics. If a denied topic was requested by ID, the response reveals its name only if the client may
- * describe it.
+ * Authorizes DeleteTopics. If a denied topic was requested by ID, the response includes the topic's name only if the
+ * client has DESCRIBE permission on the topic.
  */
 export const deleteTopicsAccess: AccessRule<DeleteTopicsRequest, DeleteTopicsResponse> = ({
   request,
@@ -121,9 +121,10 @@ interface RequestedSetting {
 }
 
 /**
- * Whether a request changes a topic's mirror settings. Such a change is restricted, because it could expose any topic
- * of the source cluster or stop a mirror. Unchanged values do not count, because tools that clone or edit a topic send
- * back every setting. `present` is null if this node does not know the topic yet.
+ * Whether a request changes a topic's mirror settings. Such a change needs extra permission, because it could expose
+ * any topic of the source cluster or stop a mirror. Unchanged values do not count, because tools that clone or edit a
+ * topic send back every setting. `present` holds the topic's current settings, or is null if this node does not know
+ * the topic yet.
  */
 function changesMirrorSettings(
   given: readonly RequestedSetting[],

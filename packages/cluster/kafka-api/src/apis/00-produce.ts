@@ -33,20 +33,20 @@ const CURRENT_LEADER_SINCE = 10
 /** The first version that supports TRANSACTION_ABORTABLE. */
 const TRANSACTION_ABORTABLE_SINCE = 11
 /**
- * The first version whose producers bump their epoch with each transaction, and leave it to the leader to add the
- * partition (KIP-890).
+ * The first version in which the producer epoch is bumped with each transaction, and the partition leader, not the
+ * producer, adds the partition to the transaction (KIP-890).
  */
 const BUMPS_EPOCH_SINCE = 12
 /** The first version that names topics by id (KIP-516). */
 const TOPIC_IDS_SINCE = 13
 /**
- * How long a produce request runs before we check what it is waiting for. Nearly all requests complete sooner and skip
- * that check.
+ * After this time, an unfinished produce request is checked to see whether it is waiting for a disk or for followers.
+ * Nearly all requests complete sooner, and so avoid the cost of the check.
  */
 const FAST_PATH_MS = 50
 /**
- * The minimum timeout for acks=1 requests. Kafka ignores their timeout, so clients may send any value, but here they
- * may have to wait for a disk.
+ * The minimum timeout for acks=1 requests. Kafka ignores the timeout of these requests, so clients may send any value.
+ * In Millrace such a request may have to wait for a disk, so a very short timeout would make it fail.
  */
 const MIN_ACKS_1_TIMEOUT_MS = 30_000
 /** The approximate memory that a request retains for a partition whose batch is written. */
@@ -74,14 +74,17 @@ export function producedPartitions({ topicData }: ProduceRequest): readonly Requ
 /**
  * Detects kafkajs, which sends no software name (unlike librdkafka) and a leader epoch of 0 (Java sends -1).
  *
- * kafkajs has one request in flight per broker. Needless retries must be avoided, because it picks new partitions on a
- * retry, and so loses or duplicates records.
+ * When kafkajs retries a request, it picks new partitions for the records, which loses or duplicates some of them. So
+ * the broker must not cause needless retries. It can rely on kafkajs having only one request in flight per broker.
  */
 function isFromKafkajs({ version, connection }: Exchange<ProduceResponse>, batch: Uint8Array): boolean {
   return version === KAFKAJS_VERSION && connection.software === 'unnamed' && leaderEpoch(batch, 0) === 0
 }
 
-/** A topic of the request. The next `count` partitions belong to it. */
+/**
+ * A topic in a Produce request. The partitions of all topics are kept in one flat list, and `count` is the number of
+ * consecutive entries that belong to this topic.
+ */
 interface ProduceTopic {
   readonly name: string
   readonly topicId: Uuid
@@ -143,8 +146,8 @@ class PendingProduce extends Deadline {
   }
 
   /**
-   * Validates the batches, yielding to other clients because a request can hold millions of records. The records are
-   * written even if the client disconnects meanwhile.
+   * Validates the batches. A request can hold millions of records, so the work is split into time slices, with other
+   * clients served in between. The records are written even if the client disconnects meanwhile.
    */
   private validate(validator: BatchValidator, from: number): void {
     const { clock, timers } = this.deps.broker.world
@@ -244,8 +247,9 @@ class PendingProduce extends Deadline {
   }
 
   /**
-   * Recycles the frame once the logs have copied its batches, at the end of this turn or when their disks accept them.
-   * If a batch is delayed for any other reason, the frame is left to the garbage collector.
+   * Recycles the request's frame buffer once the logs have copied the batches out of it. That happens at the end of
+   * this event loop turn, or later if a disk is slow. If a batch is delayed for any other reason, the buffer is left to
+   * the garbage collector.
    */
   private recycleIfWritten(frame: Uint8Array): void {
     const { replicas } = this
@@ -262,7 +266,8 @@ class PendingProduce extends Deadline {
    * backpressure to producers.
    */
   private whenWritten(proceed: () => void): void {
-    // Wait for each replica only once, because other producers may keep its queue from ever being empty.
+    // Wait for each replica's write queue only once, without checking it again. Other producers may keep refilling the
+    // queue, so it might never be empty.
     let waits = 0
     const drained = (): void => {
       if (--waits === 0) this.exchange.connection.guard(proceed)
@@ -289,8 +294,8 @@ class PendingProduce extends Deadline {
   }
 
   /**
-   * Creates the callback for an append. It must not throw, because the log calls it in a loop that serves several
-   * clients.
+   * Creates the callback for an append. The callback must not throw, because the log runs the callbacks of several
+   * clients in one loop.
    */
   private appendCallback(partition: ProducePartition): AppendCallback {
     return (error, baseOffset, logStart, logAppendTimeMs, message) => {
@@ -340,8 +345,8 @@ class PendingProduce extends Deadline {
   }
 
   /**
-   * Closes the connection if a partition failed, which is the only way to report an error with acks=0. Returns whether
-   * it did.
+   * Closes the connection if a partition failed, which is the only way to report an error with acks=0. Returns true if
+   * the connection was closed.
    */
   private closeOnError(): boolean {
     const failed = this.partitions.find(({ error }) => error !== ErrorCode.NONE)

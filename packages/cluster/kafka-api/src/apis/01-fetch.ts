@@ -100,8 +100,9 @@ function reauthorize(partitions: readonly FetchPartition[], { topicError }: Fetc
 }
 
 /**
- * Shuffles a throttled consumer's partitions, so that none starves. Sessions and librdkafka rotate the order by one per
- * fetch, but under a quota every second fetch is empty, so the same partitions would always miss their turn.
+ * Shuffles a throttled consumer's partitions, so that no partition starves. Normally fetch sessions and librdkafka
+ * ensure fairness by rotating the partitions by one position per fetch. Under a quota, however, every second fetch is
+ * empty, so the same partitions could always be first in the empty fetches and never be read.
  */
 function shuffle(partitions: readonly FetchPartition[], random: Random): FetchPartition[] {
   const order: FetchPartition[] = []
@@ -170,7 +171,8 @@ function buildResponse(
 }
 
 /**
- * The leaders of partitions that this broker does not lead, or leads in a newer epoch than the client knows (KIP-951).
+ * Returns the current leader of each partition that failed with NOT_LEADER_OR_FOLLOWER or FENCED_LEADER_EPOCH, so that
+ * the response can redirect the client (KIP-951).
  */
 function currentLeaders(
   { broker }: HandlerDeps,

@@ -42,11 +42,11 @@ const DEBUGGING_REPLICA = -2
  *
  * - If no record is new enough, the offset is -1 and there is no error.
  * - Right after an election, the latest offset is unknown. Clients retry on the OFFSET_NOT_AVAILABLE error.
- * - The special timestamps -5 and -6 find nothing unless the topic is tiered.
+ * - LATEST_TIERED (-5) and EARLIEST_PENDING_UPLOAD (-6) find nothing unless the topic is tiered.
  * - A partition that is listed twice fails with INVALID_REQUEST.
  *
- * Followers do not use this API, so any replica id except -2 means a consumer. Clients built on an older franz-go, such
- * as KMinion, send 0.
+ * Followers do not use this API, so every replica id except DEBUGGING_REPLICA (-2) is treated as a consumer. This
+ * matters for clients built on an older franz-go, such as KMinion, which send replica id 0.
  */
 export function listOffsets(
   exchange: Exchange<ListOffsetsResponse>,

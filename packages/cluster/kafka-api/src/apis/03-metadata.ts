@@ -26,15 +26,15 @@ type RequestedTopic = NonNullable<MetadataRequest['topics']>[number]
 
 /** The first version that supports LISTENER_NOT_FOUND. */
 const LISTENER_NOT_FOUND_SINCE = 6
-/** The first version whose requests have a field for topic ids, and the first in which they can be used. */
+/** Requests have a topic id field from version 10, but may use it only from version 12. */
 const TOPIC_ID_FIELD_SINCE = 10
 const TOPIC_IDS_SINCE = 12
 /** The fixed cost of describing a topic, where describing one partition costs 1. */
 const TOPIC_WORK = 2
 
 /**
- * Filters topics by what the client may see. It works topic by topic, because a long response is encoded as it is
- * built.
+ * Hides the topics that the client is not authorized to see. The filter takes one topic at a time, because a long
+ * response is encoded while it is still being built.
  */
 interface Visibility {
   /** The topic as the client sees it; null if it is left out. */
@@ -55,8 +55,8 @@ const EVERYTHING: Visibility = { shown: (topic) => topic, denied: [] }
  * missing topic may create it, and the client then retries. A null topic list, or an empty list in version 0, requests
  * all topics.
  *
- * A long response is built over many event loop turns. Each partition is then described as of some time between request
- * and response, and the broker list includes every leader that is named.
+ * A long response is built over many event loop turns, so its partitions may reflect different moments, all after the
+ * request arrived. The broker list still includes every broker that the response names as a leader.
  */
 export function metadata(exchange: Exchange<MetadataResponse>, request: AuthorizedRequest, deps: HandlerDeps): void {
   const { version } = exchange
@@ -78,8 +78,8 @@ function namedTopics({ topics }: MetadataRequest, version: number): readonly Req
 }
 
 /**
- * Estimates the cost of the response, in partitions. For an all-topics request, it stops counting and returns Infinity
- * once the cost exceeds one event loop turn.
+ * Estimates the work of building the response, measured in partitions. For an all-topics request, returns Infinity as
+ * soon as the count exceeds what one event loop turn may process.
  */
 function estimateWork(image: ClusterImage, named: readonly RequestedTopic[] | null): number {
   let work = 0
@@ -220,8 +220,8 @@ class MetadataBuilder {
   }
 
   /**
-   * Returns the broker list, including recently fenced brokers. If a broker disappears from the list, librdkafka
-   * ignores the new leaders of that broker's partitions for a second.
+   * Returns the broker list. Recently fenced brokers stay in the list for the sake of librdkafka: when a broker
+   * disappears from the list, librdkafka ignores the new leaders of that broker's partitions for a second.
    */
   private brokers(live: ReadonlyMap<number, ClientEndpoint>): ClientEndpoint[] {
     const { broker, listener } = this.deps
@@ -248,10 +248,11 @@ class MetadataBuilder {
   }
 
   /**
-   * Returns the topics for an all-topics request, as a copy so that a recreated topic is not listed twice.
+   * Returns the topics for an all-topics request. The list is a snapshot, so that a topic that is recreated while the
+   * response is being built does not appear twice.
    *
-   * Unlisted topics are hidden from third-party clients, whose subscription patterns would otherwise match them.
-   * Millrace's tools see every topic, which they need for migrations and drains.
+   * Schedule topics and retry topics are hidden from third-party clients, whose subscription patterns would otherwise
+   * match them. Millrace's own tools see every topic, because migrations and drains need the full list.
    */
   private listedTopics(): readonly TopicImage[] {
     const all = Array.from(this.image.topics.values())
@@ -263,12 +264,16 @@ class MetadataBuilder {
     const name = requested.name ?? ''
     const error = this.unknownTopic(name)
     const isAwaited = error !== ErrorCode.LEADER_NOT_AVAILABLE && error !== ErrorCode.INVALID_TOPIC_EXCEPTION
-    // A schedule topic is missing when its target topic is, so report the target as the missing topic.
+    // For a missing schedule topic, report the topic that it delivers to. The absence of that target topic is the real
+    // cause.
     if (isAwaited) this.deps.traffic.missed(this.exchange, scheduleTarget(name) ?? name)
     return failedTopic(error, name)
   }
 
-  /** Returns the error for a missing topic, and has the topic created if the client and the settings allow it. */
+  /**
+   * Returns the error for a missing topic. Also queues the topic for automatic creation if both the request and the
+   * broker settings allow that.
+   */
   private unknownTopic(name: string): ErrorCode {
     if (topicNameProblem(name) !== null) return ErrorCode.INVALID_TOPIC_EXCEPTION
     const { topicCreation } = this.deps
@@ -346,7 +351,8 @@ export const metadataAccess: AccessRule<AuthorizedRequest, MetadataResponse> = (
     (topic) => isById(topic) || permissions.mayTopic(Operation.DESCRIBE, topic.name ?? ''),
   )
   const denied = (named?.denied ?? []).map(({ name }) => deniedTopic(name, ZERO_UUID))
-  // If every topic was denied, the remaining list is empty. Version 0 reads that as all topics, so hide the result.
+  // If every requested topic was denied, the handler receives an empty topic list. In version 0 an empty list means all
+  // topics, so drop the topics that the handler returns.
   const hidesRest = !isAll && version === 0 && named?.allowed.length === 0
   const withOperations = (topic: TopicResponse): TopicResponse =>
     request.includeTopicAuthorizedOperations && topic.name !== null

@@ -16,7 +16,7 @@ type TopicResponse = GroupResponse['topics'][number]
 type RequestedGroup = OffsetFetchRequest['groups'][number]
 type RequestedTopic = NonNullable<RequestedGroup['topics']>[number]
 
-/** The first version that has an error for the whole group. Before it, each partition has the error. */
+/** The first version with a group-level error code. Earlier versions repeat the error in each partition. */
 const GROUP_ERROR_SINCE = 2
 /** The first version that can name several groups (KIP-709). */
 const BATCHED_SINCE = 8
@@ -24,12 +24,13 @@ const BATCHED_SINCE = 8
 const TOPIC_IDS_SINCE = 10
 
 /**
- * Returns committed offsets, or -1 where there is none. A loading coordinator returns an error instead of -1, which
+ * Returns committed offsets, or -1 for a partition that has none. A loading coordinator returns an error, because -1
  * would make consumers reset their position. A missing group has no offsets and is not an error. A null topic list
  * requests all topics.
  *
- * The broker refreshes its metadata first, unless the request uses topic ids that it knows. Otherwise, if a topic was
- * just recreated, the client could get the old topic's offset and skip the new topic's first records.
+ * The broker first refreshes its metadata, in case a topic was just recreated. With stale metadata, the client could
+ * get the old topic's offset and skip the new topic's first records. The refresh is skipped if the request names all
+ * topics by ids that the broker knows.
  */
 export function offsetFetch(
   exchange: Exchange<OffsetFetchResponse>,
@@ -69,8 +70,8 @@ function requestedGroups({ groups, groupId, topics }: OffsetFetchRequest, versio
 }
 
 /**
- * Removes duplicate groups and partitions. They could inflate the response, because an offset's metadata can be a
- * thousand times larger than the partition number that requests it.
+ * Removes duplicate groups and partitions from the request. With duplicates, a small request could produce a huge
+ * response, because an offset's metadata can be a thousand times larger than a partition number.
  */
 function deduplicate(groups: readonly RequestedGroup[]): readonly RequestedGroup[] {
   return Array.from(Map.groupBy(groups, ({ groupId }) => groupId).values(), (entries) => {
@@ -139,8 +140,8 @@ class GroupOffsetFetch implements CoordinatorRequest<FetchResult, GroupResponse>
   }
 
   /**
-   * Builds an error response. COORDINATOR_NOT_AVAILABLE is fatal to Java consumers before 3.9, so it becomes
-   * NOT_COORDINATOR, which makes them rediscover the coordinator.
+   * Builds an error response. COORDINATOR_NOT_AVAILABLE is fatal to Java consumers before 3.9, so NOT_COORDINATOR is
+   * sent instead. That error makes clients rediscover the coordinator.
    */
   failed(error: ErrorCode): GroupResponse {
     const errorCode = error === ErrorCode.COORDINATOR_NOT_AVAILABLE ? ErrorCode.NOT_COORDINATOR : error

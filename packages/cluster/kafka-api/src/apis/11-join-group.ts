@@ -8,7 +8,7 @@ import { callCoordinator, clientHost } from '../groups/coordinator-requests.ts'
 import { topicAccess } from '../groups/topic-access.ts'
 import type { HandlerDeps } from '../handler-deps.ts'
 
-/** The first version with a rebalance timeout. Before it, the session timeout is used. */
+/** The first version with a rebalance timeout. Earlier versions use the session timeout in its place. */
 const REBALANCE_TIMEOUT_SINCE = 1
 /** The first version in which a new member gets its id before it joins (KIP-394). */
 const KNOWN_MEMBER_ID_SINCE = 4
@@ -25,8 +25,8 @@ export function joinGroup(exchange: Exchange<JoinGroupResponse>, request: JoinGr
   const join = { ...toJoinGroup(exchange, request), ...topicAccess(exchange, deps) }
   const coordinatorRequest = {
     groupId,
-    // Wait for the coordinator to load. If rejected, kafkajs may send its heartbeats to the new coordinator and its
-    // commits to the old one.
+    // If the coordinator is still loading, wait instead of returning an error. After a rejected join, kafkajs may send
+    // its heartbeats to the new coordinator but its commits to the old one.
     waitsForLoading: true,
     retainedBytes: protocolBytes(join.protocols),
     request: (reply: JoinGroup['reply']): JoinGroup => ({ ...join, reply }),
@@ -78,10 +78,10 @@ function failed(memberId: string, error: ErrorCode, version: number): JoinGroupR
 }
 
 /**
- * Authorizes the group for the request, and again for the response, which can come much later.
+ * Checks access to the group when the request arrives, and again before the response, which can be sent much later.
  *
- * The leader receives the other members' subscriptions unfiltered. It needs the name of a denied topic to report the
- * authorization failure, and to assign the topic once access is granted.
+ * The group leader receives the other members' subscriptions unfiltered, including topics that it may not describe. The
+ * leader needs those names to report the authorization failure, and to assign the topics once access is granted.
  */
 export const joinGroupAccess: AccessRule<JoinGroupRequest, JoinGroupResponse> = ({ request, version, permissions }) => {
   const denial = (): JoinGroupResponse | null =>

@@ -17,10 +17,11 @@ const PROTOCOL_SINCE = 5
 const NO_ASSIGNMENT = new Uint8Array(0)
 
 /**
- * Handles SyncGroup: the leader sends all assignments, and each member receives its own once they are committed.
+ * Handles SyncGroup. The leader sends the assignments of all members. Once these are committed, each member receives
+ * its assignment.
  *
- * While the coordinator is loading, members are told to rejoin. Their generation is lost, and
- * COORDINATOR_LOAD_IN_PROGRESS would be fatal to Java consumers here.
+ * While the coordinator is loading, members are told to rejoin, because their unfinished generation was lost. Returning
+ * COORDINATOR_LOAD_IN_PROGRESS instead would be fatal to Java consumers.
  */
 export function syncGroup(exchange: Exchange<SyncGroupResponse>, request: SyncGroupRequest, deps: HandlerDeps): void {
   const { groupId, protocolType, protocolName } = request
@@ -67,10 +68,11 @@ function failed(error: ErrorCode): SyncGroupResponse {
 }
 
 /**
- * Authorizes the group for the request, and again for the response, which can come much later.
+ * Checks access to the group when the request arrives, and again before the response, which can be sent much later.
  *
- * A member that is assigned a topic it may not describe receives an error, unless it sent that assignment itself.
- * Silently dropping the partitions would leave them unread without anyone noticing.
+ * If a member's assignment contains a topic that the member may not describe, the request fails. Silently dropping
+ * those partitions would leave them unread without anyone noticing. A leader that assigned the topic to itself is
+ * exempt.
  */
 export const syncGroupAccess: AccessRule<SyncGroupRequest, SyncGroupResponse> = ({ request, permissions }) => {
   const { groupId, memberId } = request

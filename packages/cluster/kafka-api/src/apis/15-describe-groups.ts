@@ -17,8 +17,8 @@ import { GROUP_OPERATIONS } from '../access/permissions.ts'
 type GroupResponse = DescribeGroupsResponse['groups'][number]
 
 /**
- * The first version with an error for a group that does not exist (KIP-1043). Before it, such a group has the state
- * `Dead`.
+ * The first version that returns an error for a group that does not exist (KIP-1043). Earlier versions report such a
+ * group with the state `Dead`.
  */
 const NOT_FOUND_ERROR_SINCE = 6
 
@@ -106,7 +106,7 @@ function visibleMembers(
   { protocolType, members }: GroupResponse,
   isVisible: (topic: string) => boolean,
 ): GroupResponse['members'] {
-  // Leave other protocols' members unchanged, because we cannot decode their data.
+  // Only the consumer protocol's member data can be decoded, so leave the members of other groups unchanged.
   if (protocolType !== CONSUMER_PROTOCOL) return members
   const memberBytes = (member: GroupResponse['members'][number]) => ({
     metadata: member.memberMetadata,

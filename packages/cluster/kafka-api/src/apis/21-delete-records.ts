@@ -13,11 +13,11 @@ type PartitionResponse = DeleteRecordsResponse['topics'][number]['partitions'][n
 const HIGH_WATERMARK = -1
 
 /**
- * Deletes the records below an offset, where -1 means the high watermark. The response waits for all replicas. On a
- * timeout it returns REQUEST_TIMED_OUT, but the deletion continues.
+ * Deletes the records below an offset, where -1 means the high watermark. The response waits for all replicas. After a
+ * timeout, the error is REQUEST_TIMED_OUT, but the deletion continues.
  *
- * It is rejected for `__consumer_offsets`, protected topics, compact-only topics, and mirror topics, whose log start
- * offset follows their source.
+ * The request is rejected for `__consumer_offsets`, protected topics and compact-only topics. It is also rejected for
+ * mirror topics, because they take their log start offset from the source cluster.
  */
 export function deleteRecords(
   exchange: Exchange<DeleteRecordsResponse>,

@@ -11,11 +11,12 @@ import { callTransactionCoordinator, fencedError } from '../transactions/coordin
 const FENCED_SINCE = 4
 
 /**
- * Gives an idempotent producer a new id with epoch 0, on any broker. Such a producer bumps its epoch by itself
- * (KIP-360). The error is COORDINATOR_LOAD_IN_PROGRESS until the broker has a block of ids; clients retry at once.
+ * Gives an idempotent producer a new id with epoch 0. Any broker can do this, and the producer later bumps the epoch by
+ * itself (KIP-360). Until the broker has a block of ids, it returns COORDINATOR_LOAD_IN_PROGRESS, and clients retry at
+ * once.
  *
- * With a transactional id, the coordinator fences the producer that had it before, and aborts its open transaction.
- * Until that is done the client gets CONCURRENT_TRANSACTIONS and retries.
+ * If the request has a transactional id, the coordinator fences the previous producer with that id and aborts that
+ * producer's open transaction. Meanwhile the client gets CONCURRENT_TRANSACTIONS and retries.
  */
 export function initProducerId(
   exchange: Exchange<InitProducerIdResponse>,

@@ -10,9 +10,10 @@ type RequestedPartition = OffsetForLeaderEpochRequest['topics'][number]['partiti
 type PartitionResponse = OffsetForLeaderEpochResponse['topics'][number]['partitions'][number]
 
 /**
- * Returns the largest leader epoch that is not above the requested one, and the offset where it ends. With it a
- * consumer detects whether records that it has read were truncated (KIP-320). Both are -1 when there is no such
- * epoch. librdkafka uses version 2 only. Followers do not use this API, so the replica id is ignored.
+ * Returns the largest leader epoch that is not above the requested epoch, and its end offset. Both are -1 if there is
+ * no such epoch. A consumer uses the result to detect that records it has already read were truncated (KIP-320).
+ *
+ * librdkafka uses version 2 only. Followers do not use this API, so the replica id is ignored.
  */
 export function offsetForLeaderEpoch(
   exchange: Exchange<OffsetForLeaderEpochResponse>,

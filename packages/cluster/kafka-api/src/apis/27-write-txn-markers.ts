@@ -12,9 +12,9 @@ type Marker = WriteTxnMarkersRequest['markers'][number]
 const MAX_LOGGED = 20
 
 /**
- * Writes transaction markers to partitions that this broker leads. Coordinators use inter-broker connections instead,
- * so a client needs this API only to abort a hanging transaction (`kafka-transactions abort`). An abort hides records
- * from consumers, so it is logged.
+ * Writes transaction markers to partitions that this broker leads. Coordinators send their markers over inter-broker
+ * connections, so this API serves only to abort a hanging transaction (`kafka-transactions abort`). Such requests are
+ * logged, because an abort hides records from consumers.
  */
 export function writeTxnMarkers(
   exchange: Exchange<WriteTxnMarkersResponse>,

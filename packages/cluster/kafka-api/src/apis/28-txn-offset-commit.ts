@@ -17,8 +17,9 @@ const ADDS_OFFSETS_SINCE = 5
 const ABORTABLE_SINCE = 4
 
 /**
- * Commits offsets of a group as part of a transaction. They are written at once, and take effect when the transaction
- * commits. Until then OffsetFetch fails for consumers that want stable offsets, so that none starts from the old ones.
+ * Commits a group's offsets as part of a transaction. The offsets are written at once, but take effect only when the
+ * transaction commits. Until then, an OffsetFetch that requires stable offsets fails, so that no consumer starts from
+ * the old offsets.
  */
 export function txnOffsetCommit(
   exchange: Exchange<TxnOffsetCommitResponse>,
@@ -69,7 +70,8 @@ function commit(
   exchange.releaseRequest()
   const producer = { producerId, producerEpoch }
   const member = { memberId, groupInstanceId, generation: request.generationId }
-  // Hold later requests while the transaction coordinator is consulted, so that newer offsets cannot overtake these.
+  // Hold back the connection's later requests while we wait for the transaction coordinator, so that a later commit
+  // cannot overtake this one.
   const release = exchange.hold()
   const cancel = deps.broker.groups.submitInTransaction<OffsetCommitResponse>(
     {

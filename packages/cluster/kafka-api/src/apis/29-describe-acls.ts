@@ -16,8 +16,8 @@ import type { HandlerDeps } from '../handler-deps.ts'
 type Resource = DescribeAclsResponse['resources'][number]
 
 /**
- * Lists the ACLs, grouped by resource. Without an authorizer it returns an error and not an empty list, which
- * could be read as "nobody may do anything".
+ * Lists the ACLs, grouped by resource. Returns an error if the broker has no authorizer, because an empty list could be
+ * misread as "nobody may do anything".
  */
 export function describeAcls(
   exchange: Exchange<DescribeAclsResponse>,

@@ -62,10 +62,12 @@ const TYPES: Readonly<Record<ConfigType, number>> = {
 }
 
 /**
- * Describes the settings of topics, brokers and groups: value, source, and synonyms, which are all settings that could
- * supply the value, in order of precedence. Settings without effect are included, because tools expect to find every
- * key. No list of keys, or an empty one, means all. Passwords are never returned. Only the broker itself knows its
- * server.properties, so clients ask each broker for its own settings.
+ * Describes the settings of topics, brokers and groups, each with its value, source and synonyms. The synonyms are all
+ * settings that could supply the value, in order of precedence.
+ *
+ * A null or empty key list requests all settings. Settings that have no effect in Millrace are included, because tools
+ * expect to find every key. Passwords are never returned. A broker knows only its own server.properties, so clients
+ * must query each broker separately.
  */
 export function describeConfigs(
   exchange: Exchange<DescribeConfigsResponse>,
@@ -100,8 +102,8 @@ export function describeConfigs(
 }
 
 /**
- * Merges duplicate resources and their keys. Duplicates could inflate the response, because a description is a thousand
- * times larger than the name that requests it.
+ * Merges duplicate resources and their keys. With duplicates, a small request could produce a huge response, because a
+ * resource's description is a thousand times larger than its name.
  */
 function deduplicate({ resources }: DescribeConfigsRequest): readonly Resource[] {
   return Array.from(
@@ -119,8 +121,8 @@ function deduplicate({ resources }: DescribeConfigsRequest): readonly Resource[]
 }
 
 /**
- * How long a large response may wait for memory that other clients' unread responses hold. We wait instead of failing,
- * because clients allow 30 seconds but do not retry a failed resource.
+ * How long a large response may wait for memory, which is freed as other clients read their responses. Waiting is
+ * better than failing, because clients wait 30 seconds for a response but do not retry a failed resource.
  */
 const MEMORY_TIMEOUT_US = 20_000_000
 const RETRY_US = 500_000
@@ -197,7 +199,7 @@ class ConfigDescriber {
     const broker = mergeLayers(...layers.map(({ values }) => values))
     return requestedKeys(resource, keys).map((key) => ({
       ...this.entry(key, withBrokerSynonyms(key, own, layers)),
-      // Compute the value separately, because a synonym may use a different unit (such as hours instead of
+      // Do not take the value from the first synonym, which may use a different unit (such as hours instead of
       // milliseconds).
       value:
         own.source === Source.GROUP

@@ -13,7 +13,8 @@ const DEFAULT = 1
 const ANY = 2
 
 /**
- * Lists the client quotas whose entity has all parts of the filter; a strict filter excludes entities with other parts.
+ * Lists the client quotas whose entity matches every component of the filter. A strict filter also excludes entities
+ * that have additional components.
  */
 export function describeClientQuotas(
   exchange: Exchange<DescribeClientQuotasResponse>,
@@ -42,7 +43,10 @@ function isNamed({ entityType, entityName }: QuotaEntityPart, name: string | nul
   return entityName === name || (entityType === IP && sameAddress(entityName ?? '', name ?? ''))
 }
 
-/** Chooses the error code for an invalid filter. An unknown entity type may come from a newer protocol version. */
+/**
+ * Chooses the error code for an invalid filter. An unknown entity type gets UNSUPPORTED_VERSION, because the type may
+ * belong to a newer protocol version.
+ */
 function filterError({ components }: DescribeClientQuotasRequest): ErrorCode {
   const hasUnknownType = components.some(({ entityType: type }) => type !== '' && !QUOTA_ENTITY_TYPES.includes(type))
   return hasUnknownType ? ErrorCode.UNSUPPORTED_VERSION : ErrorCode.INVALID_REQUEST

@@ -14,9 +14,11 @@ const MAX_PRODUCERS = 10_000
 const TRUNCATED = `the partition has more than ${MAX_PRODUCERS} producers; only that many are listed, those with an open transaction first`
 
 /**
- * Describes the idempotent producers of partitions that this broker leads. Other partitions get an error, and clients
- * ask their leader. The response size is limited: partitions beyond it get NOT_LEADER_OR_FOLLOWER, after which clients
- * look up the leader and retry them.
+ * Describes the idempotent producers of partitions that this broker leads. Other partitions get an error, which sends
+ * the client to the right leader.
+ *
+ * The response size is limited. Partitions that do not fit get NOT_LEADER_OR_FOLLOWER, because that error makes clients
+ * request them again.
  */
 export function describeProducers(
   exchange: Exchange<DescribeProducersResponse>,

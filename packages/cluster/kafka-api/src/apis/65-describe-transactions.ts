@@ -9,8 +9,8 @@ import type { HandlerDeps } from '../handler-deps.ts'
 type State = DescribeTransactionsResponse['transactionStates'][number]
 
 /**
- * Describes transactional ids that this broker coordinates (KIP-664), each one once. The response size is limited: ids
- * beyond it get COORDINATOR_LOAD_IN_PROGRESS, on which clients retry them.
+ * Describes transactional ids that this broker coordinates (KIP-664), ignoring duplicates. The response size is
+ * limited. Ids that do not fit get COORDINATOR_LOAD_IN_PROGRESS, because that error makes clients request them again.
  */
 export function describeTransactions(
   exchange: Exchange<DescribeTransactionsResponse>,

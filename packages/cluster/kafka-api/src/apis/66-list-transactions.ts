@@ -23,8 +23,9 @@ const STATES: ReadonlySet<string> = new Set([
 const MAX_STEPS = 1_000_000
 
 /**
- * Lists the transactional ids that this broker coordinates (KIP-664). An empty filter matches all; filters with unknown
- * states are reported. A duration of 0 is no filter either, because clients such as kcl send it when they want all.
+ * Lists the transactional ids that this broker coordinates (KIP-664). An empty filter matches every id. So does a
+ * duration filter of 0, because clients such as kcl send 0 to list everything. Unknown states in the state filter are
+ * reported in the response.
  */
 export function listTransactions(
   exchange: Exchange<ListTransactionsResponse>,

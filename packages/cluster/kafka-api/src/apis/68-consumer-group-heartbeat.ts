@@ -11,8 +11,8 @@ import type { HandlerDeps } from '../handler-deps.ts'
 const CLIENT_MEMBER_ID_SINCE = 1
 
 /**
- * Handles the single request with which a consumer group member joins, stays alive, receives and revokes partitions,
- * and leaves (KIP-848).
+ * Handles ConsumerGroupHeartbeat (KIP-848). A member uses this one request to join, stay alive, receive and revoke
+ * partitions, and leave.
  */
 export function consumerGroupHeartbeat(
   exchange: Exchange<ConsumerGroupHeartbeatResponse>,

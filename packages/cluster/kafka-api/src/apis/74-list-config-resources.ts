@@ -14,8 +14,8 @@ const ALL_TYPES: readonly number[] = Object.values(ResourceType)
 const TYPES_SINCE = 1
 
 /**
- * Lists the resources that have settings: all topics, the live brokers, and the groups for which something was set.
- * There are no client metrics.
+ * Lists the resources that have settings: all topics, the live brokers, and the groups with at least one override.
+ * Millrace has no client metrics resources, so none are listed.
  */
 export function listConfigResources(
   exchange: Exchange<ListConfigResourcesResponse>,

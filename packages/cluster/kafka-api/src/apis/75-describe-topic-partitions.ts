@@ -18,9 +18,11 @@ type PartitionResponse = TopicResponse['partitions'][number]
 const MAX_PARTITIONS = 2000
 
 /**
- * Describes partitions with their eligible leader replicas (KIP-966), page by page and ordered by topic name. An empty
- * list of topics means all. The cursor names the first partition of the next page. Every requested topic is in the
- * response or after the cursor, because Java retries missing ones.
+ * Describes partitions with their eligible leader replicas (KIP-966). The result is paginated and ordered by topic
+ * name, and the cursor names the first partition of the next page. An empty topic list requests all topics.
+ *
+ * Every requested topic must appear either on this page or on a later one, because the Java client retries topics that
+ * are missing from the result.
  */
 export function describeTopicPartitions(
   exchange: Exchange<DescribeTopicPartitionsResponse>,
@@ -110,7 +112,10 @@ function unknownTopic(name: string): TopicResponse {
   }
 }
 
-/** As in Metadata, a topic that the client may not describe looks the same whether it exists or not. */
+/**
+ * Authorizes DescribeTopicPartitions. As in Metadata, a client that may not describe a topic cannot tell from the
+ * response whether the topic exists.
+ */
 export const describeTopicPartitionsAccess: AccessRule<
   DescribeTopicPartitionsRequest,
   DescribeTopicPartitionsResponse
@@ -131,8 +136,9 @@ export const describeTopicPartitionsAccess: AccessRule<
 }
 
 /**
- * Lists the topics that the client may describe, so that denied topics neither fill pages nor appear in a cursor. It
- * returns enough for the cursor's topic, one full page and the next cursor.
+ * Lists the topics that the client may describe, starting at the cursor. Filtering before pagination keeps denied
+ * topics from filling a page or appearing in a cursor. The list stops once it covers the cursor's topic, one full page,
+ * and one more topic for the next cursor.
  */
 function visibleTopics(
   { sortedTopics }: HandlerDeps,

@@ -35,12 +35,12 @@ interface Call {
 }
 
 /**
- * Applies the acknowledgements of a member of a share group, and acquires records for it in the partitions of its
- * session (KIP-932). The response is sent when the acknowledgements are committed. It has whole batches, and says which
- * of their offsets the member has acquired.
+ * Handles ShareFetch (KIP-932). Applies the member's acknowledgements, and then acquires records for the member from
+ * the partitions in its share session. The response is sent once the acknowledgements are committed. It contains whole
+ * batches, and lists the offsets in them that the member has acquired.
  *
- * Every partition that a request names joins the session, also if it is named only for an acknowledgement. A request
- * that closes the session or renews locks (version 2, KIP-1222) acquires nothing.
+ * Every partition that a request names is added to the session, even if it is named only for an acknowledgement. A
+ * request that closes the session or renews locks (version 2, KIP-1222) acquires nothing.
  */
 export function shareFetch(
   exchange: Exchange<ShareFetchResponse>,

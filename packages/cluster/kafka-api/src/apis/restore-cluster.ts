@@ -41,9 +41,12 @@ const SERVED_DURING_RESTORE: ReadonlySet<number> = new Set(
 const NO_RESULT = { fix: null, progress: '', report: new Uint8Array(0) }
 
 /**
- * A restore requires ALTER on the cluster, like an ACL change, and listing requires DESCRIBE. Copying or undeleting a
- * topic also requires READ on the old name and CREATE on the new name. Deleting a topic requires only what DeleteTopics
- * does.
+ * Authorizes RestoreCluster. The required permissions depend on the action:
+ *
+ * - Restore: ALTER on the cluster, as for an ACL change.
+ * - List: DESCRIBE on the cluster.
+ * - Copy or undelete a topic: ALTER on the cluster, READ on the old name and CREATE on the new name.
+ * - Delete a topic: the same as for DeleteTopics.
  *
  * Anyone who knows a restore's random ID may poll its progress, regardless of the restored ACLs.
  */
@@ -87,8 +90,9 @@ export const restoreCluster: Handler<RestoreClusterRequest, RestoreClusterRespon
 }
 
 /**
- * Whether a running restore blocks this request. If so, the connection is closed, which makes every client retry. Only
- * the embedded client of the latest restore attempt, recognized by its client ID, may use a half-restored cluster.
+ * Whether a running restore blocks this request. The caller then closes the connection, because all client libraries
+ * retry after a disconnect. A half-restored cluster may be used only by the embedded client that performs the latest
+ * restore attempt, which is recognized by its client ID.
  */
 export function waitsForRestore({ api, clientId }: Exchange, { broker, listener }: HandlerDeps): boolean {
   const attempt = broker.image.tierOwner === null ? null : restoreAttempt(broker.image)

@@ -14,12 +14,15 @@ export interface AuthenticationFailure {
 const INTERVAL_US = 10_000_000
 /** This many failures per interval are logged individually. */
 const DETAILED = 5
-/** Addresses beyond this many are counted together, because an attacker may have any number of them. */
+/**
+ * The maximum number of addresses that are tracked individually. Further addresses share one counter, because an
+ * attacker may use any number of addresses.
+ */
 const MAX_HOSTS = 1000
 const SHOWN_HOSTS = 5
 /**
- * The failure rate above which an address is blocked. Each attempt's TLS handshake takes a millisecond on the main
- * thread, which slows down other clients.
+ * The number of authentication failures per second above which an address is blocked. The limit protects other clients,
+ * because the TLS handshake of each attempt takes a millisecond on the main thread.
  */
 const MAX_PER_SECOND = 50
 const BURST = { count: 1, lengthMs: 1000 }

@@ -4,8 +4,8 @@ import type { VerifyToken } from './settings.ts'
 const FAILED = Buffer.from('{"status":"invalid_token"}')
 
 /**
- * OAUTHBEARER (RFC 7628): the client sends a token. If it is invalid, the server reports that in a challenge, to which
- * the client responds with one byte; only then does authentication fail.
+ * OAUTHBEARER (RFC 7628), in which the client sends a token. An invalid token does not fail at once. The server first
+ * sends the error as a challenge, the client acknowledges it with one byte, and only then does authentication fail.
  */
 export class OAuthBearerExchange implements SaslExchange {
   private readonly verify: VerifyToken

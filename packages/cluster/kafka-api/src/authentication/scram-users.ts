@@ -23,7 +23,8 @@ interface CredentialParameters {
 /** The parameters of the credentials that our CLI and client create. */
 const DEFAULT_PARAMETERS: CredentialParameters = { iterations: 4096, salt: 32 }
 /**
- * The number of users sampled for credential parameters. It keeps authentication time independent of the user count.
+ * How many real users are sampled to choose the iteration count and salt length of a fake credential. The limit keeps
+ * authentication time independent of the number of users.
  */
 const SAMPLED_USERS = 100
 
@@ -51,7 +52,8 @@ export class ScramUsers {
     const cluster = this.cluster()
     const stored = cluster.scramCredential(user, mechanism)
     if (stored !== null) return { credential: stored, exists: true }
-    // A password that was set in the cluster replaces the one in the properties file permanently, for all mechanisms.
+    // Once the bootstrap user has been given a password in the cluster metadata, the password in the properties file is
+    // never accepted again, for any mechanism.
     const isReplaced = cluster.scramUsers.has(user) || wasRemoved(cluster, user)
     if (first !== null && !isReplaced && this.first.get(mechanism)?.name === user)
       return { credential: first, exists: true }

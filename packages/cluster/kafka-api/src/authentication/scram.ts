@@ -19,8 +19,8 @@ interface ClientFirst extends FoundCredential {
 }
 
 /**
- * SCRAM (RFC 5802 and 7677) without channel binding. The client proves that it knows the password, and the node that it
- * knows the credential.
+ * SCRAM (RFC 5802 and 7677) without channel binding. The client proves that it knows the password, and the server
+ * proves that it has the stored credential.
  */
 export class ScramExchange implements SaslExchange {
   private readonly mechanism: ScramMechanism
@@ -55,8 +55,9 @@ export class ScramExchange implements SaslExchange {
     const both = nonce + this.newNonce()
     const reply = `r=${both},s=${Buffer.from(salt).toString('base64')},i=${iterations}`
     const channel = Buffer.from(header).toString('base64')
-    // librdkafka before 2.6.1, still in wide use, prepends its own nonce a second time. Accept that, as Kafka 3 does.
-    // It is safe because the proof covers the server nonce through the transcript.
+    // librdkafka before 2.6.1, which is still in wide use, repeats the client nonce in front of the combined nonce.
+    // Accept this form too, as Kafka 3 does. It is safe because the client's proof signs the whole exchange, including
+    // the server nonce.
     const nonces = [both, nonce + both]
     this.clientFirst = { ...found, user, nonces, transcript: `${bare},${reply}`, channel }
     return { kind: 'challenge', reply: Buffer.from(reply) }

@@ -89,17 +89,23 @@ const DESCRIBED: ReadonlyMap<number, Describe<never, never>> = new Map([
   entryFor(WriteTxnMarkersApi, markerChanges),
 ])
 
-/** The APIs that change voters. Brokers do not know the voters, so only the response shows what has changed. */
+/**
+ * The APIs that change the quorum's voters. A broker's metadata does not list the voters, so the change can be
+ * determined only from the response.
+ */
 const NOT_IN_METADATA: ReadonlySet<number> = new Set([AddRaftVoterApi.key, RemoveRaftVoterApi.key])
 /**
- * How often to try a metadata refresh. Each attempt takes up to a second, and a controller election takes a few
- * seconds.
+ * The maximum number of attempts to refresh the metadata. Each takes up to a second, so together they outlast a
+ * controller election of a few seconds.
  */
 const REFRESH_ATTEMPTS = 30
 
 type Sender = Pick<Exchange, 'connection' | 'clientId' | 'api'>
 
-/** Determines what administrative requests have changed, and reports the changes and their principal to `changed`. */
+/**
+ * Determines what each administrative request has changed, and reports the changes to the `changed` callback, together
+ * with the principal that made them.
+ */
 export class ChangeObserver {
   private readonly broker: BrokerContext
   private readonly changed: (record: ChangeRecord) => void
@@ -113,7 +119,10 @@ export class ChangeObserver {
     this.metadata = new MetadataRefresh(broker)
   }
 
-  /** Starts observing a request, and must be called before it is served. `request` is the authorized part. */
+  /**
+   * Starts observing a request. Call this before the request is served. `request` holds only the parts that passed
+   * authorization.
+   */
   observe(exchange: Exchange, request: unknown): void {
     const describe = DESCRIBED.get(exchange.api.key)
     if (describe === undefined || (request as { readonly validateOnly?: boolean }).validateOnly === true) return
@@ -126,8 +135,9 @@ export class ChangeObserver {
   }
 
   /**
-   * Observes a request that timed out but that the controller may still have applied. `success` builds the response for
-   * that case, which is checked against the metadata once this node has caught up with the controller.
+   * Observes a request that timed out, but that the controller may still have applied. Waits until this node's metadata
+   * has caught up with the controller, and then checks which of the changes took effect. `success` builds the response
+   * that the request would have received if it had succeeded.
    */
   observeLate(exchange: Exchange, success: () => unknown): void {
     const { onResponse, api, chargedBytes } = exchange

@@ -41,8 +41,8 @@ export const configChanges: Describe<{ readonly resources: readonly Resource[] }
 }
 
 /**
- * Hides the values of a password setting. Settings whose names suggest a secret are hidden too, because this release
- * may not know them. Topic and group settings are never secret.
+ * Hides the old and new values of a password setting. Any setting whose name suggests a secret is treated the same way,
+ * because it may be a password setting that this release does not know. Topic and group settings are never secret.
  */
 function redactSecret(change: SettingChange): SettingChange {
   return isSecret(change.name) ? { name: change.name, from: null, to: null, isHidden: true } : change

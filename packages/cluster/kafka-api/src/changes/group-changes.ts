@@ -62,8 +62,9 @@ function committedOffsets({ groups }: BrokerContext, groupId: string, topics: re
 }
 
 /**
- * Reports offset resets, which tools perform with OffsetCommit. A commit from a non-member counts as a reset if the
- * group has had members or the offset moves backwards. That excludes standalone consumers, which only move forward.
+ * Reports offset resets, which tools perform by sending OffsetCommit without being a group member. Standalone consumers
+ * commit in the same way, but only move forward. So such a commit counts as a reset only if the group has had members
+ * or the offset moves backwards.
  */
 export const offsetCommitChanges: Describe<OffsetCommitRequest, OffsetCommitResponse> = (request, broker) => {
   const { groupId: name, memberId, generationIdOrMemberEpoch: generation } = request
@@ -152,7 +153,10 @@ export const deleteShareOffsetsChanges: Describe<DeleteShareGroupOffsetsRequest,
     return partitions.length === 0 ? [] : [{ type: 'group', name, action: 'delete-offsets', partitions }]
   }
 
-/** Reports transactions that an operator aborts or commits. Brokers send their own markers over other connections. */
+/**
+ * Reports transactions that an operator aborts or commits with WriteTxnMarkers. Regular transactions are not reported,
+ * because brokers send those markers over inter-broker connections.
+ */
 export const markerChanges: Describe<WriteTxnMarkersRequest, WriteTxnMarkersResponse> =
   ({ markers }) =>
   (response) =>

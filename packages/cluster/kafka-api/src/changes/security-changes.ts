@@ -121,7 +121,10 @@ export const userChanges: Describe<AlterUserScramCredentialsRequest, AlterUserSc
     })
 }
 
-/** Compares salt and stored key. A retried request repeats the same salt, so it does not count as a change. */
+/**
+ * Whether two SCRAM credentials have the same salt and stored key. A retried request sends the same salt again, so the
+ * retry is not reported as a second change.
+ */
 function isSame(one: ScramCredential | undefined, other: ScramCredential | undefined): boolean {
   if (one === undefined || other === undefined) return one === other
   return Buffer.compare(one.salt, other.salt) === 0 && Buffer.compare(one.storedKey, other.storedKey) === 0

@@ -47,7 +47,10 @@ export const createTopicsChanges: Describe<Pick<CreateTopicsRequest, 'topics'>, 
     })
 }
 
-/** Describes the creation of a topic from a restore point, or a topic deletion that followed a restore point. */
+/**
+ * Describes the topic change made by a RestoreCluster request: either a topic was created from a restore point, or a
+ * topic was deleted after a restore point had been taken.
+ */
 export function restoredTopicChanges(
   { image }: BrokerContext,
   request: RestoreClusterRequest,
@@ -151,7 +154,8 @@ export const electionChanges: Describe<ElectLeadersRequest, ElectLeadersResponse
   const before = currentTopics(broker, all)
   const moved = movedPartitions(broker, before, { action: 'elect', of: ({ leader }) => leader })
   return ({ replicaElectionResults: results }) => {
-    // If an election for all partitions timed out, the response lists none, so compare every partition.
+    // If an election for all partitions timed out, the response lists no partitions. Find the changes by comparing
+    // every partition's leader before and after.
     if (topicPartitions === null && results.length === 0)
       return Array.from(before, ([name, topic]) => moved(name, [...(topic?.partitions.keys() ?? [])])).flat()
     return results.flatMap(({ topic, partitionResult }) =>

@@ -68,8 +68,9 @@ export interface ChangeRecord {
 }
 
 /**
- * Captures the state before a request, and returns a function that lists the differences. That function is called with
- * the response, once this node has the new state. Rejected and duplicate requests therefore report no changes.
+ * Captures the state before a request, and returns a function that lists what has changed since. That function is
+ * called with the response, once this node has the new state. Because states are compared, a rejected or duplicate
+ * request reports no changes.
  */
 export type Describe<Request, Response> = (
   request: Request,

@@ -21,12 +21,15 @@ import {
 import type { ClientConnection, Exchange } from '../connections/exchange.ts'
 import type { PausablePort } from './pausable-port.ts'
 
-/** A client is assumed to have no other broker if it returns after this many redirects, at least `ATTEMPT_US` apart. */
+/**
+ * If a client still comes back after this many redirects, we assume that it cannot reach any other broker. Redirects
+ * less than `ATTEMPT_US` apart count as one.
+ */
 const ATTEMPTS = 3
 const ATTEMPT_US = 1_000_000
 /**
- * The longest grace period, in session timeouts, for which a returning client is served. The period starts at one
- * session timeout and grows each time.
+ * A client that keeps coming back is served for a grace period before it is redirected again. The period starts at one
+ * session timeout and grows with each repetition, up to this many session timeouts.
  */
 const MAX_GRACE = 64
 const GRACE_GROWTH = 4
@@ -35,8 +38,8 @@ const MAX_CLIENTS = 10_000
 /** The highest correlation id that a client uses for its first request. */
 const FIRST_ID = 1
 /**
- * A connection that starts at this correlation ID or above comes from a returning client. Clients whose IDs continue
- * across connections reach it within a few attempts.
+ * If a connection's first correlation ID is at least this high, the client is reconnecting and is not a new process.
+ * Clients that keep counting their IDs across connections reach this value within a few attempts.
  */
 const RETURNED_ID = 8
 /**
@@ -50,7 +53,10 @@ const MEMBER_APIS: ReadonlySet<number> = new Set(
 const AUTHENTICATION_APIS: ReadonlySet<number> = new Set(
   [ApiVersionsApi, SaslHandshakeApi, SaslAuthenticateApi].map(({ key }) => key),
 )
-/** The APIs that operators need for diagnosis. Serving them does not keep producers or consumers on this broker. */
+/**
+ * The APIs that operators need for diagnosis. They are still served while the broker suspects that it is isolated,
+ * because they do not stop producers or consumers from moving to another broker.
+ */
 const OPERATOR_APIS: ReadonlySet<number> = new Set(
   [DescribeClusterApi, DescribeConfigsApi, DescribeLogDirsApi, DescribeQuorumApi, ListGroupsApi].map(({ key }) => key),
 )
@@ -64,8 +70,8 @@ interface ClientState {
   /** The length of the next grace period, in session timeouts. */
   nextGrace: number
   /**
-   * Whether the client's correlation ids continue across connections, as in Java and librdkafka. If so, they
-   * distinguish a new process from a returning one.
+   * Whether the client keeps counting its correlation ids across connections, as Java and librdkafka do. If so, a
+   * connection's first id shows whether the client is a new process or is reconnecting.
    */
   continuesIds: boolean
 }
@@ -73,8 +79,8 @@ interface ClientState {
 interface ConnectionState {
   readonly client: ClientState
   /**
-   * The correlation id of the connection's initial ApiVersions request, or null if it began with another request. For a
-   * redirected group member, which keeps its connection, this is updated on each request.
+   * The correlation id of the connection's initial ApiVersions request, or null if the connection began with another
+   * request. A redirected group member does not reconnect, so each of its redirected requests updates this id.
    */
   firstId: number | null
   hasMetadata: boolean
@@ -82,13 +88,13 @@ interface ConnectionState {
 }
 
 /**
- * Redirects clients to other brokers while this broker is isolated and its metadata is stale. It closes their
- * connections, because an error code would only make them request metadata from this broker again. The first Metadata
- * request of a connection is served, so that a new client can discover the other brokers.
+ * Redirects clients to other brokers while this broker is isolated and its metadata is stale. A client is redirected by
+ * closing its connection, because an error code would only make it request metadata from this broker again. The first
+ * Metadata request of a connection is served, so that a new client can discover the other brokers.
  *
- * If the isolation is only suspected, the other brokers may be dead, so a client that keeps coming back is served. It
- * is redirected again after a while, because the other brokers may have returned, or it may have been confused with
- * another client of the same name.
+ * If the isolation is only suspected, the other brokers may in fact be dead. So a client that keeps coming back is
+ * served for a grace period, and then redirected again. The period is limited because the other brokers may have
+ * recovered, or the repeated attempts may have come from different clients with the same address and client id.
  */
 export class ClientRedirector {
   private readonly broker: Pick<BrokerContext, 'world' | 'config' | 'failures'>
@@ -105,8 +111,8 @@ export class ClientRedirector {
   }
 
   /**
-   * The broker's isolation state. Suspected isolation is ignored for internal clients: they use the links between
-   * nodes, so they could not reach the other brokers either.
+   * The broker's isolation state. Suspected isolation is ignored for internal clients. They use the same network links
+   * as this broker, so they could not reach the other brokers either.
    */
   private get isolation(): BrokerFailures['isolation'] {
     const { isolation } = this.broker.failures
@@ -122,8 +128,8 @@ export class ClientRedirector {
     // Always serve debug requests, because no other broker can diagnose this one.
     if (key === DebugNodeApi.key) return true
     if (key === MetadataApi.key && !state.hasMetadata) return (state.hasMetadata = true)
-    // Count only a group member's JoinGroup as an attempt, because it retries other requests without looking for
-    // another coordinator.
+    // Of a group member's requests, only JoinGroup counts as an attempt. Clients retry the other group requests without
+    // looking for another coordinator, so those retries do not show that other brokers are unreachable.
     if (!this.serves(state) && (key === JoinGroupApi.key || !MEMBER_APIS.has(key))) this.countAttempt(state)
     state.isServed = this.serves(state)
     if (state.isServed) return true
@@ -139,8 +145,8 @@ export class ClientRedirector {
   }
 
   /**
-   * Closes the connections that are no longer served, because a client that is waiting for a response may never send
-   * another request. Call it every second.
+   * Closes the connections of clients that must be redirected. This cannot be left to their next request, because a
+   * client that is waiting for a response may never send one. Call this every second.
    */
   sweep(connections: Iterable<ClientConnection>): void {
     const isIsolated = this.isolation !== 'none'
@@ -206,8 +212,8 @@ export class ClientRedirector {
 }
 
 /**
- * Whether the connection comes from a new process that has not tried another broker yet, regardless of other clients
- * with the same name.
+ * Whether the connection comes from a newly started client process. Such a process has not tried another broker yet, so
+ * it does not share the grace period of other clients with the same address and client id.
  */
 function isNew({ client, firstId }: ConnectionState): boolean {
   return client.continuesIds && firstId !== null && firstId < RETURNED_ID

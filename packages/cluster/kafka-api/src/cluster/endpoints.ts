@@ -17,7 +17,7 @@ export interface ClientEndpoint {
   readonly rack: string | null
 }
 
-/** The address of the broker on the listener; null when it does not have this listener. */
+/** Returns the broker's address on the given listener, or null if the broker has no such listener. */
 export function findEndpoint(broker: BrokerImage, listener: string): ClientEndpoint | null {
   const endpoint =
     listener === NODE_LISTENER
@@ -29,7 +29,7 @@ export function findEndpoint(broker: BrokerImage, listener: string): ClientEndpo
 }
 
 /**
- * The addresses of the leaders that a response names, each once, so that the client need not ask for metadata
+ * Returns the distinct addresses of the given leaders. Including them in a response saves the client a Metadata request
  * (KIP-951).
  */
 export function findEndpoints(
@@ -59,9 +59,9 @@ export function liveEndpoints(image: ClusterImage, listener: string): ReadonlyMa
 }
 
 /**
- * Chooses the broker to report as the controller, to which clients send administrative requests. Any live broker can
- * forward them, but the active controller's own node saves a hop. Java, kafkajs and other clients would retry forever
- * if given -1 or an id that is not in the broker list.
+ * Chooses the broker to report as the controller. Clients send their administrative requests to that broker. Any live
+ * broker can forward the requests, but the active controller's node is preferred because it saves a hop. The id must be
+ * in the broker list: given -1 or an unlisted id, Java, kafkajs and other clients retry forever.
  */
 export function clientController(
   live: ReadonlyMap<number, unknown>,

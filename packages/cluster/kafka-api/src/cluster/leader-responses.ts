@@ -22,7 +22,7 @@ const NO_LEADER: PartitionLeader = { error: ErrorCode.LEADER_NOT_AVAILABLE, lead
 export class LeaderLookup {
   /** The brokers that clients of the listener can reach. */
   readonly live: ReadonlyMap<number, ClientEndpoint>
-  /** How long the response should wait for the controller to elect new leaders; 0 when it need not. */
+  /** How long the response should wait for the controller to elect new leaders, or 0 if it can be sent now. */
   waitUs = 0
   private readonly failures: BrokerFailures
 
@@ -32,8 +32,8 @@ export class LeaderLookup {
   }
 
   /**
-   * Returns a partition's leader. The error is LEADER_NOT_AVAILABLE if there is none or it may have died, and
-   * LISTENER_NOT_FOUND if this listener's clients cannot reach it.
+   * Returns a partition's leader. The error is LEADER_NOT_AVAILABLE if the partition has no leader or the leader may
+   * have died. It is LISTENER_NOT_FOUND if the leader has no address on this listener.
    */
   leaderOf({ leader }: Pick<PartitionImage, 'leader'>): PartitionLeader {
     if (leader < 0) return NO_LEADER
@@ -45,8 +45,8 @@ export class LeaderLookup {
 }
 
 /**
- * Sends responses that name leaders. If a leader may have just died, the response waits up to a second for a new one to
- * be elected. Given the dead leader, librdkafka would back off for a second.
+ * Sends responses that name partition leaders. If a leader may have just died, the response waits up to a second for a
+ * new leader to be elected. Responding with the dead leader would make librdkafka back off for a second.
  */
 export class LeaderResponses {
   private readonly broker: BrokerContext
@@ -72,8 +72,8 @@ export class LeaderResponses {
   }
 
   /**
-   * Sends a response that is built in many steps. It is too large to build twice, so pending elections are awaited
-   * first.
+   * Sends a large response that is built in many steps. Waits for pending leader elections before the first step,
+   * because rebuilding such a response after an election would be too expensive.
    */
   respondInSteps<R>(exchange: Exchange<R>, steps: Generator<void, R>, work: number): void {
     function* responding(): Generator<void, void> {

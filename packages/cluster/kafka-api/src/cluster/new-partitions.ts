@@ -15,9 +15,9 @@ export interface RequestedTopic {
 }
 
 /**
- * Wraps a handler so that a partition is usable as soon as its creation is acknowledged, because some clients do not
- * retry. If the leader lacks the new metadata or is still creating the log, the request waits, as do later requests on
- * its connection. On a timeout, the handler responds with the usual retriable error.
+ * Wraps a handler so that requests for a newly created partition wait instead of failing, because some clients do not
+ * retry. The request waits until this broker has the new metadata and has created the log. Later requests on the
+ * connection wait behind it. After a timeout, the handler responds with the usual retriable error.
  */
 export function awaitingNewPartitions<Request extends { readonly timeoutMs: number }, Response>(
   listTopics: (request: Request) => readonly RequestedTopic[],
@@ -71,7 +71,8 @@ function findTopic({ name, topicId }: RequestedTopic, { broker: { image } }: Han
 }
 
 /**
- * Whether the client may use the topic. Requests never wait for a denied topic, as that would reveal whether it exists.
+ * Whether the client may use the topic. A request never waits for a denied topic, because the delay would reveal
+ * whether the topic exists.
  */
 function isAuthorized(topic: string, exchange: Exchange): boolean {
   return (exchange.topicError?.(topic) ?? ErrorCode.NONE) === ErrorCode.NONE

@@ -25,8 +25,8 @@ interface PausableConnection extends BudgetWaiter {
 }
 
 /**
- * Decides whether a connection may start its next request. No other code makes that decision. The inherited deadline is
- * the end of the throttle time.
+ * Decides whether a connection may start its next request. No other code makes that decision. The class extends
+ * `Deadline` in order to be woken when the client's throttle time ends.
  */
 export class Backpressure extends Deadline {
   private readonly resources: ListenerResources
@@ -59,14 +59,17 @@ export class Backpressure extends Deadline {
   }
 
   /**
-   * Whether a queued fetch must keep waiting. Only an unread response, a throttle or a disconnect blocks it. Other
-   * pause reasons are ignored, because they may be waiting for this very fetch to finish.
+   * Whether a queued fetch must keep waiting. Only an unread response, a throttle or a disconnect blocks the fetch. The
+   * other pause reasons may last until this very fetch finishes, so waiting for them could deadlock.
    */
   get blocksFetches(): boolean {
     return !this.hasClient || this.pending.isBlocked || this.isWaiting
   }
 
-  /** Starts or extends the throttle time. The client was notified of it, and waits as well (KIP-219). */
+  /**
+   * Mutes the connection for the throttle time, or extends the current mute. The response has told the client this
+   * time, so the client also waits on its side (KIP-219).
+   */
   muteFor(ms: number): void {
     const { wheel, world } = this.resources
     const forMs = Math.min(ms, MAX_MUTE_MS)
@@ -90,8 +93,9 @@ export class Backpressure extends Deadline {
   }
 
   /**
-   * Stops throttling when the client disconnects. Its remaining requests are few and still count toward its quota. If
-   * delayed, they could overwrite what the client sends on its next connection.
+   * Stops throttling when the client disconnects. If the requests left on this connection were delayed, they could
+   * overwrite newer data that the client sends after reconnecting. There are only a few such requests, and they still
+   * count toward the quota.
    */
   clientDisconnected(): void {
     this.hasClient = false
@@ -101,8 +105,8 @@ export class Backpressure extends Deadline {
   private get limitReason(): PauseReason | null {
     const { pending } = this
     if (pending.isBlocked) return 'unread'
-    // Also pause behind a throttled request that is unfinished, because its throttle time starts only with its
-    // response.
+    // Also pause if the last request has exceeded a quota but is still unfinished. The connection is not muted yet in
+    // that case, because the throttle time starts only when the response is sent.
     if (this.isWaiting || (this.hasClient && (pending.unfinishedLast?.throttleTimeMs ?? 0) > 0)) return 'quota'
     return pending.isFull ? 'pending' : null
   }
@@ -116,8 +120,8 @@ export class Backpressure extends Deadline {
     const { connection } = this
     const { requestBudget } = this.resources
     if (!requestBudget.exhausted || connection.heldBytes <= LIMITS.exemptRequestBytes) return false
-    // Wait for a pending request to free memory. If there is none, the connection may have to exceed the budget to
-    // finish reading its frame.
+    // If the connection has pending requests, wait for them to free memory. If it has none, ask for permission to
+    // exceed the budget, so that the connection can finish reading its frame.
     return connection.hasPendingRequests || !requestBudget.mayOverdraw(connection)
   }
 }

@@ -40,9 +40,11 @@ export interface ConnectionHost extends ListenerResources {
 type State = 'open' | 'draining' | 'ended'
 
 /**
- * One client's connection. Requests start in arrival order unless a {@link PauseReason} applies, and responses are
- * written in the same order. Every event that might end a pause calls `advance`, which rechecks all reasons, so events
- * need not know what is waiting for them. A fully received request starts even if the client has disconnected.
+ * One client's connection. Requests start in arrival order, and responses are written in the same order. A fully
+ * received request starts even if the client has disconnected.
+ *
+ * No request starts while a {@link PauseReason} applies. Every event that might end a pause calls `advance`, which
+ * rechecks all reasons, so the caller need not know why the connection was paused.
  */
 export class Connection implements ClientConnection, ByteHandler, BudgetWaiter {
   readonly remote: string
@@ -63,7 +65,10 @@ export class Connection implements ClientConnection, ByteHandler, BudgetWaiter {
   private state: State = 'open'
   /** The bytes charged to the request budget for requests that have not started. */
   private frameBytes = 0
-  /** The part of `frameBytes` that is charged as waiting memory, because the connection is paused by its own limits. */
+  /**
+   * The part of `frameBytes` that is charged to the budget's separate allowance for waiting requests. Buffered frames
+   * are charged there while a per-connection limit pauses the connection.
+   */
   private waitingFrameBytes = 0
   /**
    * How many once-per-second checks have found the next request header incomplete. We count checks instead of time, so
@@ -200,12 +205,15 @@ export class Connection implements ClientConnection, ByteHandler, BudgetWaiter {
     // Do not count a client as idle while it is waiting for us, or is still reading a response.
     if (pending.isBlocked ? this.progress.hasAdvanced(this.stream) : this.paused || !pending.isEmpty)
       this.lastActiveUs = nowUs
-    // Close without logging, because idle connections are routine. Unstarted requests are dropped, since they could
-    // overwrite newer ones.
+    // Close an idle connection without logging, because this is routine. Requests that have not started are dropped,
+    // since running them this late could overwrite newer data.
     if (idleTimeoutMs >= 0 && nowUs - this.lastActiveUs > idleTimeoutMs * 1000) this.close()
   }
 
-  /** Reserves the slot of the response. Call it before the handler, which may respond at once. */
+  /**
+   * Reserves the request's position in the response order. Call this before running the handler, which may respond at
+   * once.
+   */
   add(exchange: Exchange): void {
     this.pending.add(exchange)
   }
@@ -301,14 +309,16 @@ export class Connection implements ClientConnection, ByteHandler, BudgetWaiter {
       this.lastActiveUs = nowUs
       this.headerChecks = 0
       this.host.accept(this, frame)
-      // The request is now waiting, so advance at the end of the turn to recount its memory as waiting memory.
+      // The request has started to wait. Schedule an `advance`, which moves the request's memory charge to the
+      // allowance for waiting requests.
       if (this.pending.unfinishedLast?.isWorking === false) this.advanceSoon()
     }
   }
 
   /**
-   * Whether to keep reading the socket while paused for ordering or fairness. Reading continues until the next request
-   * is complete, and beyond that while little is buffered.
+   * Whether to keep reading from the socket although the connection is paused. This is allowed only for the `order` and
+   * `turn` reasons. Reading stops once a complete request is buffered and the buffered bytes exceed
+   * `LIMITS.exemptRequestBytes`.
    */
   private readsAhead(pauseReason: PauseReason): boolean {
     return (

@@ -20,17 +20,20 @@ const MAX_CLIENT_ID = 1000
 /** Requests up to this size are charged at their encoded size, with no allowance for decoding. */
 const SMALL_BYTES = 64 * 1024
 /**
- * A decoded list of small elements takes about this many times its encoded size. The records of a produce request are
- * not decoded.
+ * The estimated memory of a decoded request, as a multiple of its encoded size. The estimate assumes lists of small
+ * elements. It does not apply to the records in a produce request, which are not decoded.
  */
 const DECODED_FACTOR = 8
 /** The size of a flexible response header: length, correlation id and an empty tag section. */
 const FLEXIBLE_HEADER_BYTES = 9
 
-/** The error for a topic that the sender of a request may not use; NONE if it may. */
+/** Returns the authorization error for a topic, or NONE if the sender of the request may use the topic. */
 export type TopicError = (topic: string) => ErrorCode
 
-/** The restrictions that authorization places on an allowed request. `complete` takes the exchange's response type. */
+/**
+ * The restrictions that authorization places on an allowed request. `complete` adjusts the response before it is sent.
+ * Its parameter is declared as `never`, but receives the exchange's response.
+ */
 interface Restriction {
   readonly complete?: (response: never) => unknown
   readonly topicError?: TopicError
@@ -59,8 +62,8 @@ export interface ClientConnection {
   readonly isFromNode: boolean
   readonly remote: string
   /**
-   * The principal and host of this connection. Authentication replaces the whole object, because authorization results
-   * are cached for it.
+   * The principal and host of this connection. Authentication must replace this object instead of modifying it, because
+   * authorization results are cached per object.
    */
   caller: Caller
   /** The SASL handler, or null on a listener without SASL. */
@@ -99,8 +102,9 @@ export interface ClientConnection {
 }
 
 /**
- * One request and its response. The handler finishes it exactly once: with a response, without one (acks=0), or by
- * closing the connection. Later calls have no effect, nor have calls after the client has disconnected.
+ * One request and its response. The handler finishes the exchange exactly once: with a response, without a response
+ * (acks=0), or by closing the connection. Attempts to respond are ignored once the exchange has finished or the client
+ * has disconnected.
  */
 export class Exchange<Response = unknown> {
   readonly connection: ClientConnection
@@ -113,9 +117,9 @@ export class Exchange<Response = unknown> {
   /** The memory that the request takes now. */
   retainedBytes: number
   /**
-   * Whether the node is actively working on the request, as opposed to waiting. Handlers set this. A working request
-   * survives a disconnect, and its memory can hold back other requests. A waiting request is dropped when its client
-   * disconnects.
+   * Set by the handler while the node is actively working on the request, as opposed to waiting for something. A
+   * working request continues if its client disconnects, whereas a waiting request is dropped. A working request's
+   * memory also counts against the request budget, and so can delay other requests.
    */
   isWorking = false
   /** If true, later requests on the connection do not start until this request finishes. */
@@ -133,7 +137,7 @@ export class Exchange<Response = unknown> {
   private complete: ((response: never) => unknown) | null = null
   /** The allowed part of the request, if only a part is allowed. */
   private allowedRequest: unknown = null
-  /** Holds the bytes of the response. The connection releases it once they are written. */
+  /** The memory that holds the response. The connection releases it after writing the response. */
   memory: ResponseMemory | null = null
   /** The quota usage to which this request is charged; null while there are no client quotas. */
   usage: ClientUsage | null = null
@@ -141,7 +145,7 @@ export class Exchange<Response = unknown> {
   throttleTimeMs = 0
   /** When the request arrived, or when a fetch stopped waiting for records. */
   startUs: number
-  /** The first error of the response. A handler that calls `respondParts` sets it itself. */
+  /** The first error code in the response. A handler that calls `respondParts` must set this field itself. */
   error: ErrorCode = ErrorCode.NONE
   /** The first topic whose records the request writes or reads, for the log. */
   topic: string | null = null
@@ -172,7 +176,10 @@ export class Exchange<Response = unknown> {
     return this.frame.subarray(this.bodyStart, this.bodyEnd)
   }
 
-  /** Applies the authorization result. `allowedRequest` is null if it is the whole request. */
+  /**
+   * Applies the authorization result. `allowedRequest` is the authorized part of the request, or null if the whole
+   * request is authorized.
+   */
   restrict({ complete, topicError }: Restriction, allowedRequest: unknown): void {
     this.complete = complete ?? null
     this.topicError = topicError ?? null
@@ -189,7 +196,10 @@ export class Exchange<Response = unknown> {
     this.allowedRequest = rest
   }
 
-  /** Drops and returns the bytes of the request. Call it before waiting long for something. */
+  /**
+   * Releases the exchange's reference to the request buffer, and returns the buffer. Call this before a long wait, so
+   * that the memory can be freed.
+   */
   releaseRequest(): Uint8Array {
     const { frame } = this
     this.frame = NO_BYTES

@@ -13,19 +13,20 @@ const FIRST_CAPACITY = 64 * 1024
 const MAX_FIRST_CAPACITY = 1024 * 1024
 
 /**
- * The number of consumed chunks that may remain in the list. A limit is needed because the list never empties while a
- * client sends faster than it is served.
+ * The maximum number of consumed chunks that stay in the chunk list before they are removed. Clearing the list only
+ * when all chunks are consumed is not enough, because that never happens while a client sends faster than it is served.
  */
 const MAX_CONSUMED_CHUNKS = 8
 
-/** Thrown for a length that no request can have. It closes the connection. */
+/** Thrown when a frame's length prefix is out of range. The connection is then closed. */
 export class InvalidFrameLength extends Error {
   override readonly name = 'InvalidFrameLength'
 }
 
 /**
- * Splits a byte stream into frames: an int32 length, then that many bytes. Chunks are borrowed from the stream, but
- * frames belong to the caller, so each byte is copied once unless it was read directly into `readTarget`.
+ * Splits a byte stream into frames: an int32 length, then that many bytes. The stream reuses the memory of its chunks,
+ * whereas the caller keeps the frames. Each byte is therefore copied once, unless the socket read it directly into
+ * `readTarget`.
  *
  * A frame's buffer grows fourfold at a time as chunks arrive, so merely announcing a large frame costs no memory. A
  * connection that has sent large frames starts with a larger buffer, up to a limit.
@@ -70,8 +71,8 @@ export class FrameAssembler {
   }
 
   /**
-   * Returns the free part of the incomplete frame's buffer, for the socket to read into. Returns null while chunks are
-   * queued, because they must be copied there first.
+   * Returns the free part of the incomplete frame's buffer, for the socket to read into. Returns null while earlier
+   * chunks are queued, because their bytes must go into the buffer first.
    */
   readTarget(): Uint8Array | null {
     const { partial, partialBytes } = this
@@ -94,13 +95,16 @@ export class FrameAssembler {
     return this.lengthBytes > 0 || this.unreadBytes > 0 || this.whole !== null
   }
 
-  /** How many bytes of the partial frame have arrived, its length included. */
+  /** The number of bytes of the incomplete frame that have arrived, including the length prefix. */
   get arrivedBytes(): number {
     const wholeBytes = this.whole === null ? 0 : LENGTH_BYTES + this.whole.length
     return wholeBytes + this.lengthBytes + this.partialBytes + this.unreadBytes
   }
 
-  /** The next whole frame without its length; null until more bytes arrive. Throws {@link InvalidFrameLength}. */
+  /**
+   * Returns the next complete frame without its length prefix, or null if more bytes are needed. Throws
+   * {@link InvalidFrameLength}.
+   */
   next(): Uint8Array | null {
     const frame = this.whole ?? this.read()
     this.whole = null
@@ -181,7 +185,7 @@ export class FrameAssembler {
     }
   }
 
-  /** The buffer of the partial frame, enlarged where `count` more bytes need it. */
+  /** Returns the incomplete frame's buffer, growing it if it has no room for `count` more bytes. */
   private bufferFor(count: number, size: number): Uint8Array {
     const current = this.partial as Uint8Array
     const needed = this.partialBytes + count

@@ -16,8 +16,8 @@ interface Job {
 export class LongResponses {
   private readonly timers: Timers
   /**
-   * The non-empty job queues, keyed by the logarithm of the job size, in the order in which they are served. Each queue
-   * is in arrival order, and a connection has at most one job.
+   * The non-empty job queues, keyed by the logarithm of the job size. The queues are served in the map's iteration
+   * order, and the jobs of a queue in arrival order. A connection has at most one job.
    */
   private readonly queues = new Map<number, Set<Job>>()
 

@@ -99,7 +99,10 @@ export class PendingRequests {
     this.resources.requestBudget.charge(exchange.chargedBytes)
   }
 
-  /** Charges the memory that the requests retain now. Returns whether one of them has finished or started to wait. */
+  /**
+   * Updates the request budget to match the memory that the pending requests now retain. Returns true if the charge has
+   * changed, which happens when a request finishes or starts to wait.
+   */
   recount(): boolean {
     let working = 0
     let waiting = 0
@@ -152,8 +155,8 @@ export class PendingRequests {
   }
 
   /**
-   * Drops requests once the client can no longer read responses. With 'waiting', requests that the node is working on
-   * are kept.
+   * Drops requests once the client can no longer read responses. If `which` is 'waiting', the requests that the node is
+   * actively working on are kept.
    */
   drop(which: 'all' | 'waiting'): void {
     const stays = (exchange: Exchange): boolean => which === 'waiting' && exchange.isWorking && !exchange.finished

@@ -15,7 +15,8 @@ export interface BudgetWaiter {
 }
 
 /**
- * How long a request may exceed the budget while others wait, in once-per-second checks. Most clients time out by then.
+ * How long one connection may exceed the budget while other connections wait. The unit is checks, which run once per
+ * second. Most clients have timed out after this long.
  */
 const MAX_CHECKS = 30
 
@@ -25,20 +26,22 @@ const NOBODY: ReadonlySet<BudgetWaiter> = new Set()
 interface Overdraft {
   readonly waiter: BudgetWaiter
   /**
-   * The bytes received as of the last check. It is -1 before the first check, which may come too soon to expect
-   * progress.
+   * The bytes that the connection had received at the last check, used to detect a stalled client. It starts at -1 so
+   * that the first check always passes, because that check may come too soon to expect progress.
    */
   arrivedBytes: number
   checks: number
 }
 
 /**
- * Limits the memory used by all requests of a listener, including partly received ones. A charge never fails, because
- * the bytes have already arrived. Instead, a connection stops reading while the budget is exhausted. One connection at
- * a time may exceed the budget, which guarantees progress when one huge request or several partial requests fill it.
+ * Limits the memory used by all requests of a listener, including partly received ones. Charging the budget never
+ * fails, because the bytes have already arrived. Instead, connections stop reading while the budget is exhausted. One
+ * connection at a time may keep reading (the overdraft). Without it, one huge request or several partial requests could
+ * fill the budget and never complete.
  *
- * Requests can wait minutes for group members, records or followers, which may in turn need the budget. Waiting
- * requests therefore have a separate allowance, and only the excess counts against the budget.
+ * A request can wait minutes for group members, records or followers, and the requests that would end this wait need
+ * memory too. Waiting requests therefore have a separate allowance, and count against the budget only to the extent
+ * that they exceed it.
  */
 export class RequestBudget {
   readonly limit: number
@@ -50,8 +53,8 @@ export class RequestBudget {
   private readonly waiters = new Set<BudgetWaiter>()
   private overdraft: Overdraft | null = null
   /**
-   * The waiting connections that may read once to prove that they are alive, each with the number of bytes it had
-   * received before.
+   * The paused connections that may read once more, to show that their clients are still sending. Each maps to the
+   * number of bytes that it had received before this probe.
    */
   private probed = new Map<BudgetWaiter, number>()
 
@@ -78,8 +81,9 @@ export class RequestBudget {
   }
 
   /**
-   * Returns the connections that block others: they were allowed to read but received nothing, while the budget stayed
-   * exhausted since the previous call. Call this every second.
+   * Returns the stalled connections that hold memory which other connections need. A connection is stalled if it was
+   * allowed to read but received nothing. Connections are reported only if the budget has stayed exhausted since the
+   * previous call. Call this every second.
    */
   silent(): ReadonlySet<BudgetWaiter> {
     const wasExhausted = this.stayedExhausted && this.exhausted
@@ -101,8 +105,8 @@ export class RequestBudget {
   }
 
   /**
-   * Adjusts the memory of waiting requests. `bytes` is negative when requests stop waiting, and paused connections are
-   * then woken by the next `release`.
+   * Adds `bytes` to the memory held by waiting requests. The value is negative when requests stop waiting. This method
+   * does not wake paused connections; the next `release` does.
    */
   chargeWaiting(bytes: number): void {
     this.waiting += bytes
@@ -126,9 +130,9 @@ export class RequestBudget {
   }
 
   /**
-   * Whether this connection may keep reading although the budget is exhausted. If no connection holds the overdraft, it
-   * is granted at once, provided that the others use at most half the budget. Call {@link endOverdraft} once the
-   * request is served.
+   * Whether this connection may keep reading although the budget is exhausted. Only one connection at a time holds this
+   * right, the overdraft. If the overdraft is free and all other connections together use at most half the budget, this
+   * connection gets it at once. Call {@link endOverdraft} once the request is served.
    */
   mayOverdraw(waiter: BudgetWaiter): boolean {
     if (this.overdraft === null && this.used - waiter.heldBytes <= this.limit / 2)
@@ -153,8 +157,8 @@ export class RequestBudget {
   }
 
   /**
-   * Lets the next waiter exceed the budget. `isCheck` is true during the periodic check, when the waiter has a full
-   * interval in which to make progress.
+   * Lets the next waiting connection exceed the budget. `isCheck` is true if the caller is the periodic check. The next
+   * check is then a full interval away, so the connection must have made progress by then.
    */
   private grantNextOverdraft(isCheck: boolean): void {
     for (const waiter of this.waiters) {

@@ -4,9 +4,9 @@ import { type ByteStream, LIMITS } from '@millrace/base'
 const PROGRESS_BYTES = 256 * 1024
 
 /**
- * Counts the response bytes of all connections of a listener: being read from the log, waiting to be written, or
- * written and not yet taken by the socket. While the budget is exhausted, each response is smaller, which slows down
- * clients that read slowly, and clients that read nothing are disconnected.
+ * Limits the memory used by all responses of a listener. It counts bytes that are being read from the log, are waiting
+ * to be written, or are still buffered by a socket. While the budget is exhausted, responses are kept smaller, and
+ * clients that have stopped reading are disconnected.
  */
 export class ResponseBudget {
   readonly limit: number

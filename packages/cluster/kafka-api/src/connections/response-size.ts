@@ -14,13 +14,16 @@ export class ResponseSize {
   private readonly limit: number
   private bytes = 0
 
-  /** The limit shrinks while clients do not read their pending responses. */
+  /** Takes the size limit from the budget. The limit is lower while unread responses are using up the budget. */
   constructor(budget: ResponseBudget) {
     this.limit = budget.allowance(MAX_RESPONSE_BYTES)
     this.isReduced = this.limit < MAX_RESPONSE_BYTES
   }
 
-  /** Adds an item if it fits into the response. The first one always does, so that clients make progress. */
+  /**
+   * Counts an item and returns true if it fits into the response. The first item is always accepted, so that clients
+   * make progress.
+   */
   tryAdd(item: unknown): boolean {
     if (this.isReached) return false
     const before = this.bytes

@@ -13,8 +13,8 @@ import type { Mechanism } from '../authentication/settings.ts'
 import { Exchange, type ClientConnection, type SaslHandler } from './exchange.ts'
 
 /**
- * A client that has not authenticated after this many checks is disconnected. Checks run once per second, so process
- * pauses do not count.
+ * A client that has not authenticated after this many once-per-second checks is disconnected. Counting checks instead
+ * of time keeps a process pause from counting against the client.
  */
 const MAX_CHECKS = 30
 

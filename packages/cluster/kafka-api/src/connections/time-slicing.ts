@@ -12,8 +12,8 @@ interface Work<T> {
 }
 
 /**
- * Processes a client's list, yielding to other clients in between. It stops when the client disconnects, unless an
- * observer needs the result.
+ * Processes a list from a request in time slices, serving other clients in between. Stops if the client disconnects,
+ * unless a change observer still needs the result.
  */
 export function forEachSliced<T>(
   exchange: Pick<Exchange, 'finished' | 'onResponse' | 'connection'>,

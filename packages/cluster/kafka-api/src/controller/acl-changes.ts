@@ -5,7 +5,10 @@ import { type Failure, NO_AUTHORIZER, onCluster } from '../access/access.ts'
 import type { Handler } from '../handler-deps.ts'
 import { type ErrorResponse, forwardToController } from './forwarding.ts'
 
-/** The maximum number of comparisons between filters and ACLs. The response lists the matching ACLs for each filter. */
+/**
+ * The maximum number of filter-to-ACL comparisons in one DeleteAcls request. It also bounds the response, which lists
+ * the matching ACLs for each filter.
+ */
 const MAX_COMPARISONS = 1_000_000
 const TOO_MANY_FILTERS: Failure = {
   errorCode: ErrorCode.INVALID_REQUEST,

@@ -8,7 +8,8 @@ const DEFAULT_TIMEOUT_MS = 30_000
 const MAX_TIMEOUT_MS = 300_000
 
 /**
- * The maximum number of topics, resources, ACLs or users in a request. The controller handles all of them in one turn.
+ * The maximum number of topics, resources, ACLs or users in a forwarded request. The limit exists because the
+ * controller handles a whole request in one event loop turn.
  */
 export const MAX_FORWARDED_ITEMS = 20_000
 
@@ -19,7 +20,7 @@ const LIMITED_BY_CONTROLLER: ReadonlySet<number> = new Set([
   CreatePartitionsApi.key,
 ])
 
-/** Why the controller did not handle a request, as responses carry it. */
+/** The error to return to the client when the controller did not handle a forwarded request. */
 export interface ForwardingError {
   readonly errorCode: ErrorCode
   readonly errorMessage: string
@@ -29,8 +30,8 @@ export interface ForwardingError {
 export type ErrorResponse<Request, Response> = (request: Request, error: ForwardingError, version: number) => Response
 
 /**
- * Forwards a request to the active controller and its response to the client. Both keep their encoding: the broker
- * decodes the request only to reject malformed ones.
+ * Forwards a request to the active controller, and relays the response to the client. Both are passed on as encoded
+ * bytes. The broker decodes the request only to check that it is well formed.
  */
 export function forwardToController<Request, Response>(
   errorResponse: ErrorResponse<Request, Response>,
@@ -71,8 +72,8 @@ function firstInt32({ buffer, byteOffset }: Uint8Array): number {
 }
 
 /**
- * Returns how long to wait for the controller. A request with a timeout of 0 waits too, because librdkafka would treat
- * REQUEST_TIMED_OUT as success and hide a rejection.
+ * Returns how long to wait for the controller. A timeout of 0 is replaced with the default. Responding at once with
+ * REQUEST_TIMED_OUT would hide a rejection by the controller, because librdkafka would treat that error as success.
  */
 function requestTimeoutMs(request: unknown): number {
   const { timeoutMs = 0 } = request as { readonly timeoutMs?: number }

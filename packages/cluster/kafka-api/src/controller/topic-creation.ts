@@ -47,10 +47,11 @@ export class TopicCreation {
   }
 
   /**
-   * Whether a request for a missing topic should create it.
+   * Whether a Metadata request for a missing topic should create the topic.
    *
-   * For a schedule topic, this depends only on its target topic. Clients do not set `allowAutoTopicCreation` for
-   * schedule topics, because a broker without scheduling would create an ordinary topic and never deliver its records.
+   * A schedule topic is created if the topic that it delivers to exists and supports scheduling, regardless of
+   * `allowAutoTopicCreation`. Clients leave that flag unset for schedule topics, because a broker without scheduling
+   * would create an ordinary topic and never deliver its records.
    */
   applies(name: string, { allowAutoTopicCreation }: MetadataRequest): boolean {
     const target = scheduleTarget(name)
@@ -62,9 +63,9 @@ export class TopicCreation {
   }
 
   /**
-   * Returns the error for a missing topic, which is LEADER_NOT_AVAILABLE if the topic can be created. Stopped brokers
-   * count toward the replication factor, because they create their replicas when they return. Internal topics are left
-   * to their coordinators.
+   * Returns the error for a missing topic, which is LEADER_NOT_AVAILABLE if the topic can be auto-created. Stopped
+   * brokers count when checking that there are enough brokers for the replication factor, because they create their
+   * replicas when they return. Internal topics are not auto-created here, because their coordinators create them.
    */
   errorFor(name: string): ErrorCode {
     if (isInternalTopic(name)) return ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
@@ -107,8 +108,8 @@ export class TopicCreation {
   }
 
   /**
-   * Builds a topic's CreateTopics entry. A schedule topic is made as durable as its target. Other topics use -1, which
-   * selects the broker defaults.
+   * Builds a topic's CreateTopics entry. A schedule topic gets the same durability settings as the topic that it
+   * delivers to. Other topics get the broker's default partition count and replication factor (-1).
    */
   private newTopic(name: string): CreateTopicsRequest['topics'][number] {
     const target = scheduleTarget(name)

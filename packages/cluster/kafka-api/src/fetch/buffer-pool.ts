@@ -1,11 +1,15 @@
 import { type Clock, LIMITS, trackRetained } from '@millrace/base'
 
-/** The buffer size: one read from a partition, plus the extra bytes read from the preceding index entry onwards. */
+/**
+ * The size of a pooled buffer. It holds one read from a partition plus a margin, because a read starts at the index
+ * entry before the requested offset.
+ */
 export const bufferBytes = (): number => Math.ceil(LIMITS.fetchPieceBytes * (1 + 1 / 16))
 /** The size of a buffer in production. */
 export const BUFFER_BYTES: number = bufferBytes()
 /**
- * If a borrowed buffer is not returned within this time, the pool assumes that a slow client holds it and replaces it.
+ * If a borrowed buffer is not returned within this time, the pool assumes that a slow client is holding it, and
+ * allocates a replacement.
  */
 const MAX_LOAN_US = 2_000_000
 /** Buffers that were not needed for this long are freed. */

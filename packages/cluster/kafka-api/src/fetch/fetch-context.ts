@@ -9,8 +9,8 @@ import { type FetchSession, type SessionFetch, SessionPartition } from './fetch-
 
 const NO_SESSION = 0
 /**
- * The session epochs of full fetch requests. The final epoch closes the current session, and the initial epoch also
- * requests a new one.
+ * The two session epochs that mark a full fetch request. FINAL_EPOCH closes the current session. INITIAL_EPOCH closes
+ * it and requests a new session.
  */
 const FINAL_EPOCH = -1
 const INITIAL_EPOCH = 0
@@ -43,8 +43,8 @@ export interface FetchContextInit {
 
 /**
  * Finds or creates a request's fetch context, checking in the same order as Kafka. A full request closes the session
- * that it names. An incremental request needs an existing session, its current epoch, and the same use of topic ids or
- * names. Otherwise, this returns the top-level error.
+ * that it names. An incremental request must name an existing session, carry that session's current epoch, and identify
+ * topics in the same way as the session (by id or by name). If a check fails, returns the response's top-level error.
  */
 export function newFetchContext(init: FetchContextInit): FetchContext | ErrorCode {
   const { deps, version, request } = init
@@ -132,7 +132,10 @@ class FullFetch extends SessionlessFetch {
   }
 }
 
-/** Reads all partitions of a session; the response contains those that have changed since the last one. */
+/**
+ * A fetch within an existing session. It reads all of the session's partitions, but returns only those that have
+ * changed since the previous response.
+ */
 class IncrementalFetch implements FetchContext {
   readonly partitions: readonly SessionPartition[]
   private readonly session: FetchSession
@@ -170,8 +173,8 @@ class IncrementalFetch implements FetchContext {
 }
 
 /**
- * The local replica, or the error that says why there is none. INCONSISTENT_TOPIC_ID when the topic was deleted and
- * created again.
+ * Returns the local replica, or an error if there is none. The error is INCONSISTENT_TOPIC_ID if the topic was deleted
+ * and recreated.
  */
 function findReplica(
   deps: HandlerDeps,

@@ -59,8 +59,8 @@ export class FetchMemory implements ReadMemory {
   }
 
   /**
-   * Prevents reuse of this memory, because the disk may still write to it for an abandoned read. The pool replaces
-   * buffers that are not returned.
+   * Prevents reuse of this memory after a disk read was abandoned, because that read may still write into it. The
+   * buffers are never returned, and the pool eventually replaces them.
    */
   abandon(): void {
     this.isAbandoned = true

@@ -71,8 +71,9 @@ export class FetchPartition extends PartitionWaiter implements FetchedPartition 
   }
   private byId = false
   /**
-   * The replica revision at which the client was caught up, or null if it is behind. It saves rechecking idle
-   * partitions, which are the majority in a large session.
+   * The replica's revision when the client was last found to be caught up, or null if the client is behind. While the
+   * revision is unchanged, the partition need not be rechecked. This matters because most partitions of a large session
+   * are idle.
    */
   private idleRevision: number | null = null
 
@@ -87,7 +88,8 @@ export class FetchPartition extends PartitionWaiter implements FetchedPartition 
   }
 
   /**
-   * Whether the client must get a response at once: because of an error, a divergence, or another replica to read from.
+   * Whether the fetch must respond at once, because this partition has an error, a diverging epoch or a preferred read
+   * replica.
    */
   get needsResponse(): boolean {
     return this.error !== ErrorCode.NONE || this.diverging !== null || this.preferredReplica >= 0
@@ -145,13 +147,14 @@ export class FetchPartition extends PartitionWaiter implements FetchedPartition 
     const bytes = continuesAfterSkipped ? this.availableFrom(this.nextOffset) : state.availableBytes
     this.availableBytes = Math.min(bytes, this.maxAvailableBytes)
     const isAtEnd = this.offset === state.highWatermark && this.offset === state.lastStableOffset
-    // Never treat the partition as idle with a selector, whose choice also depends on the state of other brokers.
+    // If there is a replica selector, never mark the partition as idle. The preferred read replica depends on other
+    // brokers too, so it can change while this replica does not.
     this.idleRevision = isAtEnd && !this.needsResponse && this.limits.selector === null ? revision : null
   }
 
   /**
-   * An upper bound for the available bytes. It is at least 1, because a limit below the smallest batch still returns
-   * one batch.
+   * An upper bound for `availableBytes`. It is at least 1, because a fetch returns one batch even if its size limit is
+   * 0.
    */
   get maxAvailableBytes(): number {
     return Math.max(1, this.limits.maxBytes)
@@ -186,9 +189,10 @@ export class FetchPartition extends PartitionWaiter implements FetchedPartition 
   }
 
   /**
-   * Whether the slice may be appended to the records read so far. It must still list every aborted transaction that
-   * extends past those records. If a restore or an unclean election lost an abort marker in between, the client would
-   * skip that producer's records for the rest of the response.
+   * Whether the slice may be appended to the records read so far. Every aborted transaction that is still open at the
+   * end of those records must also be listed in the slice. A restore or an unclean election between the two reads can
+   * remove an abort marker. Without the marker, the client would skip that producer's records for the rest of the
+   * response.
    */
   isContinuedBy({ bytes, aborted = NONE_ABORTED }: ReplicaSlice): boolean {
     if (bytes > this.remainingBytes) return false
@@ -221,8 +225,8 @@ export class FetchPartition extends PartitionWaiter implements FetchedPartition 
   }
 
   /**
-   * Adds the last skipped empty batch to a response that has no records, so that clients that track batch offsets can
-   * advance.
+   * If the partition has no records to return, returns the last empty batch that was skipped. Clients that track batch
+   * offsets can then move past the gap.
    */
   addSkippedBatch(): void {
     const { skipped } = this
@@ -264,9 +268,9 @@ export class FetchPartition extends PartitionWaiter implements FetchedPartition 
 }
 
 /**
- * Merges two slices' aborted transactions without duplicates, which would make librdkafka skip the producer's next
- * transaction. Transactions are matched by their marker, because a replica may know only the part that is in its local
- * log.
+ * Merges the aborted transactions of two slices. Duplicates are removed, because a duplicate would make librdkafka skip
+ * the producer's next transaction too. A transaction is identified by the offset of its abort marker. Its first offset
+ * is unreliable, because a replica may know only the part of the transaction that is in its local log.
  */
 function mergeAborted(earlier: readonly AbortedRange[], later: readonly AbortedRange[]): readonly AbortedRange[] {
   if (earlier.length === 0) return later

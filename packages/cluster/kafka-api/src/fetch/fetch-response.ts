@@ -13,7 +13,10 @@ export interface FetchedPartition {
   readonly highWatermark: number
   readonly lastStableOffset: number
   readonly logStart: number
-  /** Where the client's log and this one diverge; null when they do not, or the client did not ask. */
+  /**
+   * The epoch and offset at which the client's view of the log diverges from this replica. Null if there is no
+   * divergence, or if the client did not request the check.
+   */
   readonly diverging: EpochEnd | null
   /** The in-sync replica that the client should read from, or -1 to stay on this broker. */
   readonly preferredReplica: number

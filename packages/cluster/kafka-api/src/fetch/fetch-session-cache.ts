@@ -3,8 +3,8 @@ import { type Clock, LIMITS, type Random } from '@millrace/base'
 import { FetchSession } from './fetch-session.ts'
 
 /**
- * A session that has been idle this long can be evicted by any new session. An active session of this age can be
- * evicted only by a larger one.
+ * A session that has been idle for this long can be evicted by any new session. An active session that is at least this
+ * old can be evicted only by a new session with more partitions.
  */
 const EVICTION_US = 120_000_000
 const MAX_ID = 0x7fff_ffff
@@ -21,9 +21,9 @@ export interface SessionRequest {
 }
 
 /**
- * A broker's fetch sessions, limited and evicted by Kafka's rules. When all slots are taken, a new session replaces the
- * least recently used session if that has been idle for two minutes, or else a smaller session that is at least two
- * minutes old. Otherwise no session is created.
+ * A broker's fetch sessions, limited and evicted by Kafka's rules. When all slots are taken, a new session evicts the
+ * least recently used session, provided that it has been idle for two minutes. Failing that, the new session evicts a
+ * session that has fewer partitions and is at least two minutes old. If neither exists, no session is created.
  */
 export class FetchSessionCache {
   private readonly clock: Clock

@@ -32,8 +32,8 @@ export class SessionPartition extends FetchPartition {
   }
 
   /**
-   * Returns whether the partition has changed and must be in the next response, and marks it as sent. An error resets
-   * the sent high watermark, so that recovery from the error is reported too.
+   * Returns whether the partition has changed since the last response, and records its current state as sent. An error
+   * clears the recorded high watermark, so that the partition is sent again when the error goes away.
    */
   takeChange(): boolean {
     const changed =
@@ -85,7 +85,7 @@ export class FetchSession {
     return this.order.length
   }
 
-  /** How many partitions the request adds. Those that it removes are not subtracted. */
+  /** Counts the partitions that the request adds to the session, without subtracting the partitions that it removes. */
   addedPartitions(topics: readonly RequestedTopic[]): number {
     let added = 0
     for (const requested of topics) {

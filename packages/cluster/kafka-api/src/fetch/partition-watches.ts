@@ -4,8 +4,8 @@ import type { Replica } from '@millrace/broker'
 const IDLE_US = 20_000_000
 
 /**
- * Waits for a partition to change. Extend this class: the object is its own entry in the watch, so waiting allocates
- * nothing.
+ * The base class for objects that wait for a partition to change. The object itself is the node in the linked list of
+ * waiters, so waiting allocates nothing.
  */
 export abstract class PartitionWaiter {
   /** @internal */ watch: Watch | null = null
@@ -23,7 +23,7 @@ export abstract class PartitionWaiter {
   }
 }
 
-/** All waiters of one replica, which share a single registration with it. */
+/** The waiters of one replica. The watch registers with the replica once, on behalf of all of them. */
 class Watch {
   readonly unregister: () => void
   /** When `removeIdle` first found this watch empty, or null if it has been used since. */

@@ -27,11 +27,12 @@ export interface PendingFetchInit {
 type State = 'new' | 'waiting' | 'ready' | 'reading' | 'ended'
 
 /**
- * A fetch in progress. While fewer than `min.bytes` are available, it waits for its timeout or for its partitions to
- * change. Only changed partitions are rechecked, and all changes of one event loop turn are read together at its end.
+ * A fetch in progress. While fewer than `min.bytes` are available, the fetch waits until a partition changes or the
+ * timeout expires. Only changed partitions are rechecked. Reading is deferred to the end of the event loop turn, so
+ * that it covers all changes of that turn.
  *
- * Empty batches left by compaction do not count as a result. The fetch reads past them, and waits again if nothing
- * follows.
+ * Empty batches left by compaction do not count as a result. The fetch reads past them, and waits again if no records
+ * follow.
  */
 export class PendingFetch extends Deadline implements PartitionFetch {
   private readonly deps: HandlerDeps
@@ -52,7 +53,8 @@ export class PendingFetch extends Deadline implements PartitionFetch {
   /** Whether a partition has already been allowed to exceed the limits with its first batch. */
   private firstBatchGiven = false
   /**
-   * A later partition's first batch that exceeded its size limit. It is returned only if the fetch finds nothing else.
+   * A batch that was held back because it exceeds its partition's size limit, which only the first partition may do.
+   * The batch is returned after all if the fetch finds no other records.
    */
   private oversized: { partition: FetchPartition; slice: ReplicaSlice } | null = null
   /** Whether batches without records were skipped since the last `refresh`. */
@@ -222,7 +224,8 @@ export class PendingFetch extends Deadline implements PartitionFetch {
     if (error !== null) {
       partition.fail(ErrorCode.KAFKA_STORAGE_ERROR)
       this.hasFailedRead = true
-      // Remember failed remote reads. They pass a pending slice, whereas a failed local read passes none.
+      // Remember the partition if the failed read was from the remote tier. A failed remote read comes with a slice
+      // that is marked as pending, whereas a failed local read comes with no slice.
       if ((slice as ReplicaSlice | undefined)?.isPending === true) (this.unavailable ??= []).push(partition)
       return true
     }
@@ -270,8 +273,9 @@ export class PendingFetch extends Deadline implements PartitionFetch {
   }
 
   /**
-   * Gives the response space of unreadable partitions to the remaining partitions, which would otherwise starve behind
-   * them. Returns false if there is nothing more to read.
+   * After a failed read, reads the healthy partitions again with the response space that was reserved for the failed
+   * partitions. Otherwise an unreadable partition could starve the partitions after it. Returns false if there is
+   * nothing more to read.
    */
   private continueAfterFailed(): boolean {
     if (!this.hasFailedRead) return false
@@ -285,8 +289,8 @@ export class PendingFetch extends Deadline implements PartitionFetch {
   }
 
   /**
-   * Reads on or waits again after finding only empty batches. Returns false if the response must be sent without
-   * records.
+   * Continues a fetch that found only empty batches, by reading further or waiting again. Returns false if the response
+   * must be sent without records.
    */
   private continueAfterSkipped(): boolean {
     if (!this.skippedBatches || this.init.partitions.some(({ error }) => error !== ErrorCode.NONE)) return false
@@ -308,8 +312,8 @@ export class PendingFetch extends Deadline implements PartitionFetch {
 }
 
 /**
- * The nearest error that the version supports, because clients treat unknown errors as fatal. KAFKA_STORAGE_ERROR
- * exists since version 6, OFFSET_NOT_AVAILABLE since version 11.
+ * Replaces an error that the request's version does not define, because clients treat unknown errors as fatal.
+ * KAFKA_STORAGE_ERROR was added in version 6, and OFFSET_NOT_AVAILABLE in version 11.
  */
 function errorForVersion(error: ErrorCode, version: number): ErrorCode {
   if (error === ErrorCode.KAFKA_STORAGE_ERROR && version < 6) return ErrorCode.NOT_LEADER_OR_FOLLOWER

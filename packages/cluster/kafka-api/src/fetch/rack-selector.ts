@@ -5,8 +5,8 @@ import type { HandlerDeps } from '../handler-deps.ts'
 const RACK_AWARE = 'org.apache.kafka.common.replica.RackAwareReplicaSelector'
 
 /**
- * Selects the replica that a consumer in this rack reads from, according to `replica.selector.class`; null when it is
- * always the leader.
+ * Returns the replica selector for a consumer in this rack, according to `replica.selector.class`. Returns null if the
+ * consumer should always read from the leader.
  */
 export function selectorFor(deps: HandlerDeps, rack: string): ReplicaSelector | null {
   if (rack === '' || deps.settings.broker('replica.selector.class') !== RACK_AWARE) return null

@@ -6,7 +6,10 @@ import type { Exchange } from '../connections/exchange.ts'
 import { forEachSliced } from '../connections/time-slicing.ts'
 import type { HandlerDeps } from '../handler-deps.ts'
 
-/** The number of groups in a request that are checked for a starting coordinator. The limit keeps each check cheap. */
+/**
+ * A request waits while the coordinator of one of its groups is starting. To keep that check cheap, it covers at most
+ * this many groups.
+ */
 const MAX_AWAITED_GROUPS = 100
 
 /** A request to one group's coordinator, with the functions that turn its outcome into a client response. */
@@ -14,7 +17,9 @@ export interface CoordinatorRequest<R, Result> {
   readonly groupId: string
   /** Wait some seconds while the coordinator loads, instead of failing at once. */
   readonly waitsForLoading?: boolean
-  /** Set if the request may create a share group. It then waits briefly for `__share_group_state` to be created. */
+  /**
+   * Set if the request may create a share group. Such a request waits briefly for `__share_group_state` to be created.
+   */
   readonly needsShareState?: boolean
   /** The number of bytes from the request that the coordinator retains. */
   readonly retainedBytes?: number
@@ -24,9 +29,9 @@ export interface CoordinatorRequest<R, Result> {
 }
 
 /**
- * Asks the coordinator of one group and responds to the client, now or much later. The coordinator request must not
- * refer to the bytes of the client's request, which are released. When the client disconnects, the coordinator request
- * is dropped, unless an observer needs its result.
+ * Sends a request to one group's coordinator, and responds to the client when the result arrives, which can be much
+ * later. The client's request buffer is released meanwhile, so the coordinator request must not refer to it. If the
+ * client disconnects, the coordinator request is dropped, unless a change observer needs the result.
  */
 export function callCoordinator<R, Response>(
   exchange: Exchange<Response>,

@@ -41,8 +41,8 @@ export function toAssignment(partitions: readonly NamedPartitions[]): Assignment
 }
 
 /**
- * Describing a group requires DESCRIBE on its assigned topics. A denied topic that is only subscribed to is omitted
- * from the response instead.
+ * Builds the access rule for describing groups. A group is denied if the client lacks DESCRIBE on any topic assigned to
+ * its members. If a denied topic appears only in subscriptions, the group is returned with that topic omitted.
  */
 export function describeAccess<Member extends { readonly subscribedTopicNames: readonly string[] }>(
   getAssignments: (member: Member) => readonly Assignment[],

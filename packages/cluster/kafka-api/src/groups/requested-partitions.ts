@@ -26,7 +26,7 @@ interface FoundTopic<P> extends TopicWithPartitions<P> {
   readonly error: ErrorCode
 }
 
-/** How topics are named, and which of them the client may not use. */
+/** Whether the request identifies topics by name or by id, and the authorization check for each topic. */
 export interface TopicLookup {
   readonly key: TopicKey
   readonly topicError: TopicError | null
@@ -71,8 +71,8 @@ function areDistinct(partitions: readonly RequestedPartition[]): boolean {
 }
 
 /**
- * The partitions named in a request about committed offsets. Nonexistent partitions fail here and never reach the
- * coordinator, because Kafka's tools cannot describe a group that has an offset for one.
+ * The partitions named in a request about committed offsets. A nonexistent partition fails here and never reaches the
+ * coordinator. If a group had an offset for such a partition, Kafka's tools could not describe the group.
  */
 export class RequestedPartitions<P extends RequestedPartition> {
   private readonly topics: readonly FoundTopic<P>[]

@@ -39,8 +39,8 @@ export interface ProduceInfo {
 /** The first version of Produce that supports zstd. */
 const ZSTD_SINCE = 7
 /**
- * Up to this size, records are compressed on the main thread, because passing them to another thread costs more than
- * the work.
+ * Up to this size, records are compressed on the main thread, because handing them to another thread would cost more
+ * than compressing them.
  */
 const MAX_SYNC_BYTES: Readonly<Record<Codec, number>> = {
   none: Infinity,
@@ -51,18 +51,22 @@ const MAX_SYNC_BYTES: Readonly<Record<Codec, number>> = {
 }
 
 /**
- * Per-codec multipliers for `syncCompressedBytes`. zstd is several times faster than gzip, and snappy and lz4 run on
- * the main thread anyway.
+ * Per-codec multipliers for `syncCompressedBytes`, the size up to which a batch is decompressed inline. zstd gets a
+ * higher limit because it is several times faster than gzip. Snappy and lz4 get the highest, because they run on the
+ * main thread in any case.
  */
 const INLINE_FACTOR = { gzip: 1, zstd: 8, snappy: 16, lz4: 16 } as const
 
 /**
- * The maximum decompressed size of a batch, unless the topic allows larger uncompressed batches. Every record is
- * checked on the main thread, and a megabyte can decompress to millions of them.
+ * The maximum decompressed size of a batch, unless the topic allows larger uncompressed batches. It bounds the time
+ * spent validating records on the main thread, because one compressed megabyte can hold millions of records.
  */
 const MAX_DECOMPRESSED_BYTES = 32 * 1024 * 1024
 
-/** Runs the rest of the work on behalf of the client. `finish` returns true if it continues on another thread. */
+/**
+ * Resumes the validation of a batch after asynchronous work, by running `finish` under the connection's error handling.
+ * `finish` returns true if it has handed more work to another thread.
+ */
 export type Defer = (finish: () => boolean) => void
 
 /** A batch whose header is valid. */
@@ -74,10 +78,12 @@ interface ProducedBatch {
 }
 
 /**
- * Checks the batches of a Produce request and converts them to what the topic stores. Every record is checked, those of
- * compressed batches too, as in Kafka: retention and lookups by timestamp rely on the largest timestamp in the batch
- * header, which some clients set wrongly, and a batch whose records do not match its header would stop every consumer.
- * A compressed batch is stored as it arrived, unless the topic has another codec.
+ * Validates the batches of a Produce request and converts them to the topic's codec if necessary. A batch that needs no
+ * conversion is stored as it arrived.
+ *
+ * As in Kafka, every record is checked, even in compressed batches, for two reasons. A batch whose records do not match
+ * its header would stop every consumer. And some clients write a wrong maximum timestamp into the header, which would
+ * break retention and timestamp lookups.
  */
 export class BatchValidator {
   private readonly deps: HandlerDeps
@@ -89,8 +95,9 @@ export class BatchValidator {
   }
 
   /**
-   * Sets the `batch` of the partition, or its error. Returns true when the records are still being decompressed or
-   * compressed on another thread: then `defer` is called with the rest of the work.
+   * Validates a partition's records, and sets either `partition.batch` or an error. Returns true if the records are
+   * still being decompressed or compressed on another thread. In that case, `defer` is called later to finish the
+   * validation.
    */
   validate(partition: ProducePartition, defer: Defer): boolean {
     const topic = this.deps.settings.topic(partition.topic)
@@ -158,9 +165,9 @@ export class BatchValidator {
   }
 
   /**
-   * Checks records bound for a schedule topic. Returns the topic whose codec and size limit apply, or null if the
-   * partition has failed. Scheduled records use their target topic's settings, so an oversized record fails when it is
-   * sent and not when it is due.
+   * Checks records that are produced to a schedule topic. Returns the topic settings whose codec and size limit apply,
+   * or null if the check failed. Scheduled records are held to the settings of the topic that they will be delivered
+   * to, so that an oversized record fails now and not at delivery time.
    */
   private checkSchedule({ partition, batch, topic }: ProducedBatch, records: Uint8Array): TopicSettings | null {
     const target = scheduleTarget(partition.topic)
@@ -196,8 +203,9 @@ export class BatchValidator {
   }
 
   /**
-   * Handles a batch that could not be decompressed. A corrupt batch fails. A batch that only exceeds the memory limit
-   * is stored unchecked, as in Kafka, unless the topic's settings require reading its records.
+   * Handles a batch that could not be decompressed. A corrupt batch is rejected. A batch that is merely too large to
+   * decompress is accepted, as it would be in Kafka, without checking its records. The exception is a topic whose
+   * settings require reading the records.
    */
   private acceptUnchecked({ partition, batch, topic }: ProducedBatch, { cause, message }: IoError): void {
     const isTooLarge = cause instanceof InvalidBatch && cause.code === ErrorCode.MESSAGE_TOO_LARGE

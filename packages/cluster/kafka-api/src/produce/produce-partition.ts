@@ -16,7 +16,7 @@ export class ProducePartition {
   /** The bytes that the client sent. Null once the batch has been appended or rejected. */
   records: Uint8Array | null
   replica: Replica | null = null
-  /** The id of the topic to which the batch is appended; null if there is none. */
+  /** The id of the topic that the batch is appended to, or null if the batch is not appended. */
   writtenTo: Uuid | null = null
   /** The size of the appended batch. */
   writtenBytes = 0

@@ -1,4 +1,5 @@
-// The broker validates records before they enter a schedule topic, so that any client sees errors when it sends.
+// The broker validates records before they enter a schedule topic. A producer thus learns of an invalid record when
+// sending it, whichever client library it uses.
 import { ErrorCode, scheduleTargetProblem } from '@millrace/base'
 import { type BatchVerdict, type RecordError, type RecordReader, scheduleProblem } from '@millrace/records'
 import type { HandlerDeps } from '../handler-deps.ts'
@@ -13,8 +14,8 @@ interface ScheduledBatch {
 }
 
 /**
- * Checks the records of a valid batch for the schedule topic of `target`. Tombstones are always accepted, so that
- * records can be delivered and cancelled.
+ * Checks the records of a batch that is scheduled for delivery to `target`. Tombstones are always accepted, because
+ * they are how a delivered or cancelled record is removed from the schedule.
  */
 export function checkScheduledRecords(
   { broker, settings, isScheduleFull }: HandlerDeps,
@@ -35,8 +36,8 @@ export function checkScheduledRecords(
     (limits.partitions === 0 ? 'it does not exist' : null) ??
     layoutProblem(partition, image.configs({ kind: 'topic', name: partition.topic }).get('cleanup.policy'))
   const maxBatchBytes = Math.min(maxMessageBytes, segmentBytes)
-  // A record within the batch size limit is exempt from the decompressed size limit, because the scheduler delivers it
-  // uncompressed.
+  // Accept any record that fits the target's batch size limit, even above `max.decompressed.message.bytes`. The
+  // scheduler delivers such a record uncompressed, so that setting does not apply to it.
   const maxRecordBytes = Math.max(maxBatchBytes, ofTarget.maxDecompressedMessageBytes ?? Infinity)
   let hasValues = false
   const isFull = isScheduleFull(target)

@@ -18,8 +18,8 @@ export const BEFORE_AUTHENTICATION: ReadonlySet<number> = new Set([
 const NONE: ReadonlyMap<string, ClientQuota> = new Map()
 
 /**
- * The produce, fetch and request quotas of clients. They apply across all listeners of a node, and to each node
- * separately, as in Kafka. The limits come from the cluster's metadata.
+ * The produce, fetch and request quotas of clients. As in Kafka, each node enforces a quota independently, counting the
+ * usage on all of its listeners together. The limits come from the cluster's metadata.
  */
 export class ClientQuotas {
   private readonly broker: BrokerContext

@@ -8,7 +8,10 @@ export interface ClientUsageDeps {
   readonly clock: Clock
   readonly caller: Caller
   readonly clientId: string
-  /** The version of the meters, used to detect that they have been replaced. */
+  /**
+   * The version of the quota meters when this object was created. A different version later means that the meters have
+   * been replaced.
+   */
   readonly version: number
   /** The client's meters. Each is null if the client has no quota of that kind. */
   readonly produce: Meter | null
@@ -21,11 +24,14 @@ export interface ClientUsageDeps {
 /** Records one connection's quota usage, and computes its throttle time. Several connections usually share a quota. */
 export class ClientUsage {
   private readonly deps: ClientUsageDeps
-  /** The consumer's place in the queue for fetch quota, with the limit from which its due time was computed. */
+  /**
+   * The consumer's reservation in the fetch quota's queue, or null. `limit` is the byte rate that was used to compute
+   * the reservation's due time.
+   */
   private reserved: (Reservation & { readonly limit: number }) | null = null
   private isReplaced = false
   private busyUs = 0
-  /** When the node started its current work for this client, or -1 if it is not working for it. */
+  /** When the node started its current work for this client, or -1 if no such work is in progress. */
   private busySinceUs = -1
 
   constructor(deps: ClientUsageDeps) {
@@ -57,9 +63,10 @@ export class ClientUsage {
   }
 
   /**
-   * Charges fetched records to the quota, and decides whether to send them. They are sent if the quota covers them or
-   * the client's fair share, or if the client's reservation is due. Any excess, such as a large batch, is repaid by
-   * throttling afterwards.
+   * Charges fetched records to the quota, and decides whether to send them. The records are sent if enough quota is
+   * available for all of them, or at least for the client's fair share. If not, the client gets a reservation, and
+   * receives records once the reservation is due. A client that is sent more than the quota covers, such as one large
+   * batch, is throttled afterwards.
    */
   fetched(bytes: number): { readonly waitMs: number; readonly isSent: boolean } {
     const { fetch } = this.deps
@@ -71,7 +78,8 @@ export class ClientUsage {
     if (this.reserved === null && usage.available(limit, nowMs) < share)
       this.reserved = { ...usage.reserve(share, limit, nowMs), limit }
     const { bytes: paidBytes = 0, dueMs = nowMs } = this.reserved ?? {}
-    // A replaced usage object sees no more fetches, so it must not keep a reservation.
+    // Drop the reservation when it is due. Also drop it if the connection has switched to a new usage object, because
+    // no later fetch could claim it.
     if (dueMs <= nowMs || this.isReplaced) this.cancelReservation()
     if (dueMs > nowMs) return { waitMs: throttle(fetch, dueMs - nowMs), isSent: false }
     const debtMs = usage.take(bytes, limit, nowMs)
@@ -138,7 +146,9 @@ function use(meter: Meter | null, amount: number, nowMs: number, maxMs = Infinit
   return throttle(meter, Math.min(meter.usage.waitMs(meter.limit, nowMs), maxMs))
 }
 
-/** Records a throttle time, and returns it capped to what a response can carry. */
+/**
+ * Caps a throttle time at the largest value that a response can carry, adds it to the meter's total, and returns it.
+ */
 function throttle(meter: ClientMeter<unknown>, forMs: number): number {
   const waitMs = Math.min(forMs, MAX_THROTTLE_MS)
   meter.throttledMs += waitMs

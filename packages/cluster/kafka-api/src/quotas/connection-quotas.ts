@@ -20,9 +20,11 @@ export type Admission = { readonly waitMs: number } | { readonly limit: string; 
 const NO_QUOTAS: ReadonlyMap<string, ClientQuota> = new Map()
 
 /**
- * Limits the number of connections of a node, the number per address, and the connection creation rate. Every setting
- * also exists for a single listener. A connection slightly above the rate is delayed; all others above a limit are
- * closed at once, because clients recover from that more quickly than from a server that does not respond.
+ * Limits a node's total connections, its connections per address, and its connection creation rate. Each limit can also
+ * be set per listener.
+ *
+ * A connection that only slightly exceeds the rate is delayed. Any other connection over a limit is closed at once,
+ * because clients recover faster from a closed connection than from an unresponsive server.
  */
 export class ConnectionQuotas {
   /** The number of connections rejected since startup, keyed by the setting or quota that rejected them. */
@@ -43,7 +45,7 @@ export class ConnectionQuotas {
     this.addresses = new ClientMeters('connection_creation_rate', (nowMs) => new UsageRate(this.windows, nowMs))
   }
 
-  /** Admits or rejects a new connection. If it is admitted, `closed` must follow. */
+  /** Admits or rejects a new connection. The caller must call `closed` when an admitted connection ends. */
   admit(listener: string, host: string): Admission {
     const scopes = this.scopesFor(listener)
     const admission = this.countProblem(scopes, host) ?? this.start(scopes, host)

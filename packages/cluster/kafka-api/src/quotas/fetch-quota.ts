@@ -9,8 +9,8 @@ export interface Reservation {
 
 /**
  * A token bucket for the consumers that share one `consumer_byte_rate`. Its balance can be negative. A consumer that
- * finds too few tokens reserves its share and waits until the bucket has refilled by that much. Reservations cannot be
- * taken by others, so consumers are served in arrival order.
+ * finds too few tokens reserves its share, and waits until the bucket has refilled by that amount. No other consumer
+ * can take reserved tokens, so consumers are served in arrival order.
  */
 export class FetchQuota {
   private readonly burstSeconds: number

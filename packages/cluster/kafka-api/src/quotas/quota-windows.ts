@@ -8,7 +8,7 @@ export function quotaWindows(properties: Properties): QuotaWindows {
 }
 
 /**
- * The longest time that a connection is muted. A tiny quota could otherwise mute it for days, during which a disconnect
- * would go unnoticed.
+ * The maximum time for which a throttled connection is muted. A tiny quota could otherwise mute a connection for days,
+ * and the broker does not notice a disconnect while the connection is muted.
  */
 export const MAX_MUTE_MS = 300_000

@@ -13,9 +13,11 @@ export interface TopicSettings {
 }
 
 /**
- * The effective settings: those of a topic or this broker, then the cluster-wide ones, then server.properties, then the
- * defaults. They are parsed when they change and not for each request. The cluster image replaces the settings of a
- * resource and never modifies them, so comparing references is enough to notice a change.
+ * Resolves the settings in effect. The order of precedence is: overrides for a topic or this broker, cluster-wide
+ * overrides, server.properties, defaults.
+ *
+ * Parsed settings are cached until they change. The cluster image never modifies a resource's settings in place, so
+ * comparing object references is enough to detect a change.
  */
 export class EffectiveSettings {
   private readonly context: BrokerContext

@@ -1,4 +1,4 @@
-// The keys that DescribeConfigs returns for a broker, although no table of settings declares them.
+// Extra broker config keys that DescribeConfigs reports. They are not declared in any of the settings tables.
 import { VERSION } from '@millrace/base'
 import type { ConfigKey } from '@millrace/settings'
 

@@ -30,8 +30,8 @@ type State = 'new' | 'waiting' | 'ready' | 'acquiring' | 'ended'
 
 /**
  * A share fetch in progress. It reads one partition at a time, because all partitions share the request's limits. It
- * ignores `min_bytes` and responds as soon as it has any records, because the lock timeout starts when a record is
- * acquired.
+ * responds as soon as it has acquired any records. Waiting for `min_bytes` would use up the lock time of the records
+ * already acquired.
  */
 export class PendingShareFetch extends Deadline implements SessionFetch {
   /** The acquired records by partition, in order of acquisition. */
@@ -210,12 +210,13 @@ export class PendingShareFetch extends Deadline implements SessionFetch {
   }
 
   /**
-   * Records a partition's error. Only a new error ends the wait early, or the client would fetch in a tight loop for as
-   * long as the error lasts.
+   * Records a partition's error. The fetch stops waiting only if the client has not been told about this error before.
+   * Responding at once to a persistent error would make the client fetch in a tight loop.
    */
   private fail(partition: SessionPartition, cause: ErrorCode): void {
     const error = clientError(this.deps, partition, cause)
-    // Clients expect a group authorization error only at the top level, so leave it to their next request.
+    // Do not report a group authorization error for a partition, because clients expect it only at the top level. Just
+    // stop acquiring records. The client's next request will fail with the error.
     if (error === ErrorCode.GROUP_AUTHORIZATION_FAILED) this.mayAcquire = false
     else this.errors.set(partition, error)
     if (error !== partition.reportedError) this.mayWait = false

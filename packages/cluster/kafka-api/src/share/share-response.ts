@@ -23,7 +23,10 @@ export function failedResponse(failure: Failure): ShareResponse<never> {
   return { throttleTimeMs: 0, ...failure, acquisitionLockTimeoutMs: 0, responses: [], nodeEndpoints: [] }
 }
 
-/** Groups the results by topic, and adds the addresses of the leaders that they name. */
+/**
+ * Builds a share response from per-partition results, grouped by topic. If a result redirects the client to another
+ * leader, the response includes that leader's address.
+ */
 export function shareResponse<Partition extends { readonly currentLeader: CurrentLeader }>(
   deps: HandlerDeps,
   session: ShareSession,
@@ -42,8 +45,8 @@ export function shareResponse<Partition extends { readonly currentLeader: Curren
 }
 
 /**
- * Translates an error for the client. KAFKA_STORAGE_ERROR is reported only while this broker is the leader, because
- * Java's share consumer (since 4.4) retries it on the same broker regardless of the metadata.
+ * Replaces KAFKA_STORAGE_ERROR with NOT_LEADER_OR_FOLLOWER if this broker is no longer the leader. After a storage
+ * error, Java's share consumer (since 4.4) keeps retrying on the same broker, whatever the metadata says.
  */
 export function clientError(
   { broker }: HandlerDeps,

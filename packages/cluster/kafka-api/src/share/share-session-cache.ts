@@ -15,8 +15,8 @@ const EVICTION_US = 120_000_000
 /** The number of partitions that every session may have, regardless of other sessions. */
 const GUARANTEED_PARTITIONS = 100
 /**
- * The total number of partitions that all sessions may have beyond their guaranteed share. Without a limit, a client
- * could name any number.
+ * The total number of partitions that all share sessions together may have beyond `GUARANTEED_PARTITIONS` each. Without
+ * this limit, a client could add partitions to its session without bound.
  */
 const SHARED_PARTITIONS = 100_000
 
@@ -59,7 +59,7 @@ export class ShareSessionCache {
     this.slots = slots
   }
 
-  /** Finds or opens the session of a request, and advances its epoch. */
+  /** Finds or opens a request's share session, and advances the session epoch. */
   admit(connection: ClientConnection, request: SessionRequest): ShareSession | Failure {
     const session = this.findOrOpen(connection, request)
     if (!(session instanceof ShareSession)) return session
@@ -80,8 +80,8 @@ export class ShareSessionCache {
   }
 
   /**
-   * Closes a connection's sessions. Call it after the connection's last request, so that its acknowledgements still
-   * apply.
+   * Closes a connection's share sessions. Call this only after the connection's last request has been handled, so that
+   * the acknowledgements in that request are still applied.
    */
   disconnected(connection: ClientConnection): void {
     for (const session of this.byConnection.get(connection) ?? []) this.close(session)
@@ -100,7 +100,8 @@ export class ShareSessionCache {
     const session = this.sessions.get(sessionKey(groupId, memberId))
     if (session !== undefined && session.owner.principal !== principal) return OTHER_PRINCIPAL
     if (epoch === OPENING_EPOCH) {
-      // Reuse a session that is reopened on the same connection. No response was lost, so the member keeps its records.
+      // If the client reopens its session on the same connection, reuse the session. The client cannot have missed a
+      // response, so the member can keep the records that it has acquired.
       if (session?.owner.connection === connection) return session
       if (session !== undefined) this.close(session)
       return this.add(new ShareSession(this.broker, { groupId, memberId, principal, connection }))

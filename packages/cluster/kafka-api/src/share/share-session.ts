@@ -22,7 +22,10 @@ export interface SessionFetch {
   interrupt(): void
 }
 
-/** A partition that a session fetches, or in which its member may still hold records. */
+/**
+ * A partition in a share session. It stays in the session while it is being fetched, or while the member may still hold
+ * locks on its records.
+ */
 export class SessionPartition {
   readonly topicId: Uuid
   readonly index: number
@@ -88,7 +91,10 @@ export class ShareSession {
     return [...this.partitions.values()].some(({ lockedUntilUs }) => lockedUntilUs > nowUs)
   }
 
-  /** Advances the epoch for an accepted request, and interrupts any waiting fetch that would delay its response. */
+  /**
+   * Advances the session epoch for a new request. If an earlier fetch is still waiting, it is interrupted, so that it
+   * does not delay the new request's response.
+   */
   advance(epoch: number): void {
     this.currentFetch?.interrupt()
     this.nextEpoch = epoch === MAX_EPOCH ? 1 : epoch + 1
@@ -105,7 +111,10 @@ export class ShareSession {
     return count
   }
 
-  /** Returns the session's entry for a partition, adding it if necessary. Adding it does not start fetching it. */
+  /**
+   * Returns the session's entry for a partition, creating the entry if necessary. A new entry is not fetched until
+   * `startFetching` is called.
+   */
   partition(topicId: Uuid, index: number): SessionPartition {
     const key = partitionIdKey({ topicId, partition: index })
     let partition = this.partitions.get(key)

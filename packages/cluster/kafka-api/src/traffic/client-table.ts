@@ -2,8 +2,8 @@ import { LIMITS } from '@millrace/base'
 import { ClientTraffic } from './counts.ts'
 
 /**
- * Tracks the traffic of the busiest clients. Quieter clients are merged into one aggregate, and start from zero if they
- * return.
+ * Tracks the traffic of the busiest clients. The counters of quieter clients are merged into one aggregate. If a merged
+ * client becomes active again, it gets new counters that start from zero.
  */
 export class ClientTable {
   /** The traffic, keyed by user and then by client id. */

@@ -37,8 +37,8 @@ export class ClientTopics {
   }
 
   /**
-   * Returns the client-topic pairs, skipping clients that were merged into the aggregate of quiet clients. Such a
-   * client may have become active again, and would then be listed twice.
+   * Returns the client-topic pairs, skipping clients that were merged into the aggregate of quiet clients. A merged
+   * client that becomes active again gets a new entry, so it would otherwise be listed twice.
    */
   all(): ClientTopic[] {
     const pairs: ClientTopic[] = []

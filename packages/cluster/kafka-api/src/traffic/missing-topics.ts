@@ -1,6 +1,9 @@
 import type { Clock } from '@millrace/base'
 
-/** Requests within this time count as one, because a tool that creates or deletes a topic polls for the result. */
+/**
+ * Repeated requests for a missing topic within this time count as one. A tool that creates or deletes a topic polls for
+ * the result, and should not look like a stuck client.
+ */
 const REPEAT_US = 1_000_000
 const KEPT_US = 120_000_000
 const MAX_ENTRIES = 200
@@ -18,8 +21,8 @@ interface Entry extends TopicLookup {
 }
 
 /**
- * Tracks clients that keep requesting metadata for missing topics. For a producer, that is the only sign that it is
- * stuck.
+ * Tracks clients that keep requesting metadata for missing topics. These requests are the broker's only sign that a
+ * producer is stuck on a missing topic.
  */
 export class MissingTopics {
   private readonly clock: Pick<Clock, 'monotonicUs'>

@@ -18,8 +18,8 @@ type Counters = Readonly<Record<string, number>>
 type Growth = <C extends Counters>(owner: object, counters: C) => C
 
 /**
- * A snapshot of the counters, keyed by the object that owns them. An evicted entry returns as a new object, so a
- * restarted counter is never compared with its old value.
+ * A snapshot of the traffic counters, keyed by the object that owns them. An entry that is evicted and later recreated
+ * is a different object, so its reset counters are never compared with their old values.
  */
 interface Sample {
   readonly atUs: number
@@ -108,7 +108,8 @@ export class RecentActivity {
   }
 
   private byClient(nowUs: number, growth: Growth): Pick<BrokerActivity, 'clients' | 'traffic' | 'rejected'> {
-    // Skip the aggregate of quiet clients, whose counters jump by a client's whole history when it is merged.
+    // Skip the aggregate of quiet clients. Merging a client adds its lifetime totals to the aggregate, which would look
+    // like a burst of recent activity.
     const named = [...this.traffic.clients()].filter(({ user }) => user !== '')
     const clients = named.map((client) => {
       const { user, clientId, requests } = client

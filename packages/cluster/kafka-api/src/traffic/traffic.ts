@@ -119,8 +119,8 @@ export class Traffic {
   }
 
   /**
-   * Counts a delivery to a share group member. Bytes are counted for whole batches, but only acquired records are
-   * counted.
+   * Counts a delivery to a share group member. The byte count covers the whole batches that were sent, whereas the
+   * record count covers only the records that the member acquired.
    */
   delivered(exchange: Exchange, deliveries: readonly Delivery[]): void {
     const client = this.clientTraffic(exchange)

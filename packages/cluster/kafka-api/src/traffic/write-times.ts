@@ -1,6 +1,9 @@
 import type { AppendProgress, BrokerLoad } from '@millrace/broker'
 
-/** The time that one produce request has spent in each phase. The replicas of its partitions report its progress. */
+/**
+ * The time that one produce request has spent in each phase. The replicas that append the request's batches report
+ * their progress to this object.
+ */
 export class WriteTimes implements AppendProgress {
   /** When the batches were validated, and handed to their replicas. */
   submittedUs: number

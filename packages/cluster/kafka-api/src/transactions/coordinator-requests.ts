@@ -4,7 +4,7 @@ import { whenCoordinatorStarted } from '../connections/coordinator-wait.ts'
 import type { Exchange } from '../connections/exchange.ts'
 import type { HandlerDeps } from '../handler-deps.ts'
 
-/** A request to the coordinator of a transactional id, and how its outcome becomes the response to the client. */
+/** A request to a transaction coordinator, with the functions that turn its outcome into a client response. */
 export interface TransactionCoordinatorRequest<R, Response> {
   readonly transactionalId: string
   request(reply: Reply<R>): TransactionRequest
@@ -37,7 +37,10 @@ export function callTransactionCoordinator<R, Response>(
   whenCoordinatorStarted(exchange, { isStarting: () => transactions.isStarting(transactionalId), serve }, world)
 }
 
-/** Replaces PRODUCER_FENCED with an older error code in versions before `knownSince`, which do not support it. */
+/**
+ * Replaces PRODUCER_FENCED with INVALID_PRODUCER_EPOCH for request versions before `knownSince`, which do not define
+ * PRODUCER_FENCED.
+ */
 export function fencedError(error: ErrorCode, { version }: Exchange, knownSince: number): ErrorCode {
   return error === ErrorCode.PRODUCER_FENCED && version < knownSince ? ErrorCode.INVALID_PRODUCER_EPOCH : error
 }

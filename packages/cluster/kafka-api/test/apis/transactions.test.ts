@@ -1,4 +1,4 @@
-// AddPartitionsToTxn, AddOffsetsToTxn, EndTxn, WriteTxnMarkers, TxnOffsetCommit, DescribeTransactions and
+// Tests AddPartitionsToTxn, AddOffsetsToTxn, EndTxn, WriteTxnMarkers, TxnOffsetCommit, DescribeTransactions and
 // ListTransactions.
 import { ErrorCode } from '@millrace/base'
 import {
@@ -159,7 +159,8 @@ test('TxnOffsetCommit waits for its own confirmation, whatever happens to the pr
   }
   for (const partition of [0, 1, 2]) client.send(TxnOffsetCommitApi, 3, txnOffsetCommit([partition]))
   world.time.turn()
-  // The first request is confirmed, and then fails to write its records while the second is waiting.
+  // The transaction coordinator confirms the first commit, which lets the second start. The first commit then fails to
+  // write its records. That must not start the third commit while the second is still waiting.
   calls[0]?.request(() => {})
   world.time.turn()
   calls[0]?.failed(ErrorCode.COORDINATOR_NOT_AVAILABLE)

@@ -131,7 +131,7 @@ describe('a connection', () => {
         client.frame(ProduceApi, 9, produceRequest('t', batch(['a']))),
       ]),
     )
-    // Later requests are served while the fetch waits: the produce request ends its wait.
+    // The produce request is served while the earlier fetch is still waiting, and the new record completes that fetch.
     const answers = client.receive()
     expect(replica?.endOffset).toBe(1)
     expect(answers).toHaveLength(3)

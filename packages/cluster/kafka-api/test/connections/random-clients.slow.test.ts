@@ -1,4 +1,5 @@
-// Many clients send requests in pieces while quotas, disks, followers, groups and their own sockets hold them back.
+// A randomized test of backpressure. Many clients send requests in small pieces, and are delayed by quotas, slow disks,
+// lagging followers, group rebalances and full sockets.
 import { createHash } from 'node:crypto'
 import { Draw, overrideLimits } from '@millrace/base'
 import { SeededRandom } from '@millrace/runtime'
@@ -14,7 +15,10 @@ const FIRST = Number(process.env['MILLRACE_SEED'] ?? 1)
 const SEEDS = Array.from({ length: 25 * inject('depth') }, (_, at) => FIRST + at)
 const STEP_MS = 100
 const FAULTY_STEPS = 300
-/** The number of steps that a large request may wait while the other clients take turns at the request budget. */
+/**
+ * The maximum number of steps that the well-behaved client's large request may wait, while the other clients take turns
+ * exceeding the request budget.
+ */
 const BYSTANDER_STEPS = 100
 const HEALED_STEPS = 6000
 /** Data that stays above the test's `syncCompressedBytes` when compressed, so it is decompressed on another thread. */
@@ -124,7 +128,10 @@ class Client {
   }
 }
 
-/** Runs random clients whose waiting requests are never released, and checks that the bystander is still served. */
+/**
+ * Runs random clients whose waiting requests never complete, and checks that a well-behaved client (`bystander`) is
+ * still served.
+ */
 function runWithHolds({ world }: GroupHarness, draw: Draw, clients: readonly Client[], bystander: Client): void {
   let askedAt = 0
   for (let step = 0; step < FAULTY_STEPS; step++) {
@@ -150,7 +157,10 @@ function emptiesBudget({ world, listener }: GroupHarness, clients: readonly Clie
   return false
 }
 
-/** Unblocks all clients except for their quotas, and returns the members that have joined. */
+/**
+ * Removes every cause of delay except quotas, and lets the clients finish. Returns the members whose JoinGroup reached
+ * the coordinator.
+ */
 function runHealed({ world, groups, listener }: GroupHarness, clients: readonly Client[]): string[] {
   const { requestBudget } = listener as ServingListener
   const joined: string[] = []

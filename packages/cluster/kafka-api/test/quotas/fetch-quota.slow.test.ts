@@ -103,8 +103,8 @@ describe('a consumer at its quota gets records of all partitions with a backlog'
   const TOPICS = ['a', 'b']
 
   /**
-   * Counts how often each topic returned records after the burst was used up. `requestOf` builds a request from the
-   * fetch number and session id.
+   * Counts how often each topic returned records after the quota's initial burst allowance was used up. `requestOf`
+   * builds a request from the fetch number and session id.
    */
   function served(requestOf: (at: number, sessionId: number) => ReturnType<typeof fetchRequest>): number[] {
     const of = harness()

@@ -35,7 +35,10 @@ export function scene(options: HarnessOptions = {}): Scene {
   return { ...made, first: of(0), second: of(1), member: (id) => new Member(made.connect(), id) }
 }
 
-/** A member of the group `workers`. It advances its session epoch automatically unless a request overrides it. */
+/**
+ * A member of the share group `workers`. It advances the session epoch automatically, unless the test sets the epoch in
+ * a request.
+ */
 export class Member {
   readonly client: TestClient
   private readonly id: string
@@ -50,7 +53,7 @@ export class Member {
     return this.client.ask(ShareFetchApi, version, this.fetchRequest(named, change))
   }
 
-  /** Sends a fetch that waits up to five seconds, without waiting for its response. */
+  /** Sends a ShareFetch with a maximum wait of five seconds, and returns without reading the response. */
   poll(named: Named = {}, change: Partial<ShareFetchRequest> = {}): void {
     this.client.send(ShareFetchApi, 2, this.fetchRequest(named, { maxWaitMs: 5000, ...change }))
   }

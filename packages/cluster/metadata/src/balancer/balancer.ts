@@ -18,7 +18,7 @@ import { supports } from '../records/levels.ts'
 
 type Request = RequestOf<'balanceReplicas'>
 
-/** The bounds on the pause between balancing rounds, which is otherwise `auto.balance.delay.ms`. */
+/** The pause between balancing rounds is `auto.balance.delay.ms`, clamped to these bounds. */
 const MIN_PAUSE_MS = 1_000
 const MAX_PAUSE_MS = 60_000
 /**
@@ -28,8 +28,8 @@ const MAX_PAUSE_MS = 60_000
 const PAUSE_MS_PER_PARTITION = 1
 
 /**
- * Runs one bounded step of automatic balancing. The balancer works through these goals in order, repeating a pass over
- * all partitions until it changes nothing, and then pauses:
+ * Runs one bounded step of automatic balancing. A round works through the goals below in order, and is followed by a
+ * pause. For each goal, the balancer makes passes over all partitions until a pass changes nothing.
  *
  * 1. `replace`: rebuild the replicas of lost brokers.
  * 2. `replicas`: spread replicas across racks, and even them out.
@@ -70,8 +70,8 @@ class Step {
     const stop = settings.isEnabled ? this.upgradeProblem() : 'automatic balancing is off'
     moves.cancel((topic) => stop ?? (settings.excludedTopics.has(topic) ? `topic ${topic} is excluded` : null))
     const hold = stop ?? watch.outage
-    // If moves were just cancelled, postpone the search to the next step. The broker loads do not reflect the
-    // cancellations yet.
+    // If moves were just cancelled, do not search for new moves until the next step, because the broker loads do not
+    // reflect the cancellations yet.
     const hasMore = hold === null && (moves.changes.length > 0 || this.search())
     const status = this.status(hold)
     const next = { status, moves: moves.running, lost: watch.lost, bytesPerSecond: settings.bytesPerSecond }
@@ -93,7 +93,10 @@ class Step {
     if (watch.hasChanged || moves.hasCompleted || (moves.hasOperator && wasBalanced)) progress.restsUntilMs = nowMs
   }
 
-  /** Returns a reason to wait if any broker runs an older release, which would not throttle the moves as a leader. */
+  /**
+   * Returns a reason to postpone balancing if a live broker runs a release without balancer support. As a partition
+   * leader, such a broker would not throttle the copying.
+   */
   private upgradeProblem(): string | null {
     const older = [...this.state.brokers.values()].filter(
       (broker) => !broker.fenced && !supports(broker.protocolVersion, 'balancer'),
@@ -148,8 +151,8 @@ class Step {
   }
 
   /**
-   * Chooses replacements for a partition's replicas on lost brokers. It skips a partition with another lagging replica,
-   * whose move could not complete and would only occupy a slot.
+   * Chooses replacements for a partition's replicas on lost brokers. Skips the partition if one of its other replicas
+   * is out of sync. The move could not complete then, and would only use up one of the concurrent moves allowed.
    */
   private replacement(partition: PartitionImage, gone: readonly number[], loads: Loads): Choice | null {
     const { leader, isr, addingReplicas, staleLeaderEpoch } = partition
@@ -160,8 +163,8 @@ class Step {
   }
 
   /**
-   * Chooses a move that improves the balance. It skips unhealthy partitions, and leaves partitions on a cordoned broker
-   * to that broker's drain.
+   * Chooses a move that improves the balance. Skips partitions that are under-replicated or being reassigned. Also
+   * skips partitions with a replica on a cordoned broker, because draining that broker will move them.
    */
   private chooseBalancingMove(partition: PartitionImage, goal: Goal, loads: Loads): Choice | null {
     const { replicas, isr } = partition
@@ -171,8 +174,9 @@ class Step {
   }
 
   /**
-   * Waits for a free move slot. A balancing pass can take days, so it is abandoned after a while if failed replacements
-   * need to be retried.
+   * Suspends the current pass while the maximum number of moves is running. If some replicas of lost brokers could not
+   * be replaced earlier, a balancing pass is abandoned after a while so that they are retried. They cannot wait for the
+   * end of the pass, which can take days.
    */
   private waitForCapacity({ goal, sinceMs }: Pass): false {
     const { progress } = this

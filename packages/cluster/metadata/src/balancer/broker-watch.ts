@@ -6,8 +6,8 @@ import type { SeenBroker } from './progress.ts'
 import { isLostBroker, type BalancerSettings } from './stored.ts'
 
 /**
- * How long a broker receives no replicas after its disk was full. Cancelling its moves frees the disk, so without a
- * pause the same partitions would fill it over and over.
+ * How long the balancer assigns no replicas to a broker after its disk was full. Cancelling the moves to that broker
+ * frees disk space, so without this pause the same moves would start again and refill the disk.
  */
 const FULL_PAUSE_MS = 3_600_000
 /** The maximum number of brokers named in a message. */
@@ -28,7 +28,10 @@ export class BrokerWatch {
   readonly lost = new Set<number>()
   /** Whether any broker's condition has changed since the previous step. */
   readonly hasChanged: boolean
-  /** Why the cluster appears to be in an outage, which copying replicas would only worsen. Null if it does not. */
+  /**
+   * The reason why the cluster appears to be in an outage, or null if there is no outage. Copying replicas during an
+   * outage would only make it worse.
+   */
   readonly outage: string | null
   private readonly deps: BrokerWatchDeps
   /** The brokers that are down and have replicas. */
@@ -65,7 +68,10 @@ export class BrokerWatch {
     return !state.brokers.has(id) || (this.lost.has(id) && !isCordoned(state, id))
   }
 
-  /** Why a broker cannot continue to copy a partition; null if it can. A restart does not end its moves. */
+  /**
+   * Returns the reason why moves to this broker must be cancelled, or null if they can continue. A brief restart of the
+   * broker is not such a reason.
+   */
   targetProblem(id: number): string | null {
     const { state, settings, nowMs } = this.deps
     const broker = state.brokers.get(id)

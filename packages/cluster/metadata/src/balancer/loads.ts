@@ -21,8 +21,12 @@ interface Load extends RackedBroker {
  * Counts the replicas and preferred leaders that each available broker will have after the running moves, and proposes
  * improvements.
  *
- * Balancing cannot cycle, because each choice lexicographically lowers this tuple: replicas on lost brokers, replicas
- * that share a rack, the sum of squared replica counts, and the sum of squared leader counts.
+ * Balancing always terminates, because every move lowers one of these numbers without raising any listed before it:
+ *
+ * 1. replicas on lost brokers
+ * 2. replicas that share a rack
+ * 3. the sum of squared replica counts
+ * 4. the sum of squared leader counts
  */
 export class Loads {
   private readonly state: ImageState
@@ -66,7 +70,8 @@ export class Loads {
   }
 
   /**
-   * Moves a replica to a rack with fewer replicas of the partition, or else to a broker with clearly fewer replicas.
+   * Proposes moving one of a partition's replicas. The first choice is a move that spreads the partition more evenly
+   * across racks. The second is a move to a broker that hosts clearly fewer replicas than the current broker.
    */
   balanceReplicas(replicas: readonly number[]): Choice | null {
     const sources = replicas.flatMap((id) => this.open.get(id) ?? []).toSorted((a, b) => b.replicas - a.replicas)

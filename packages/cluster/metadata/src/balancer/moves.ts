@@ -10,7 +10,10 @@ import type { Choice } from './loads.ts'
 import type { BalancerChange } from './progress.ts'
 import { type BalancerMove, balancerState, isCopyingTo, moveKey } from './stored.ts'
 
-/** The size limit for one step's changes. They form one audit entry, which must fit into a setting's value. */
+/**
+ * The maximum size of one balancer step's changes, in characters. The changes are stored as one audit entry, which must
+ * stay within the size limit for a config value.
+ */
 const NOTE_CHARACTERS = 8_000
 
 export interface MovesDeps {
@@ -57,7 +60,8 @@ export class Moves {
   }
 
   /**
-   * The number of moves that are copying records. Idle moves may wait forever, so they do not count against the limit.
+   * The number of moves that are copying records. Only these count against the limit on concurrent moves, because an
+   * idle move may wait forever.
    */
   get copying(): number {
     return this.running.size - this.idle.size
@@ -75,9 +79,9 @@ export class Moves {
   }
 
   /**
-   * Cancels new replicas that cannot catch up, and all new replicas of topics for which `reasonOf` returns a reason.
-   * Replicas that have caught up are kept, because acknowledged records may depend on them. Leaderless partitions are
-   * left alone.
+   * Cancels moves to new replicas that cannot catch up, and the moves of every topic for which `reasonOf` returns a
+   * reason. In both cases, a new replica that has already caught up is kept, because it may be needed to preserve
+   * acknowledged records. Leaderless partitions are left alone.
    */
   cancel(reasonOf: (topic: string) => string | null): void {
     for (const move of this.running.values()) {
@@ -129,7 +133,10 @@ export class Moves {
   }
 }
 
-/** Reorders `to` so that each remaining broker keeps its position in `from`. Cancelling a move relies on this. */
+/**
+ * Reorders `to` so that each broker that is also in `from` keeps its position. Each new broker then has the position of
+ * the broker that it replaces, which is needed to cancel the move.
+ */
 function keepPositions(from: readonly number[], to: readonly number[]): readonly number[] {
   const added = to.filter((id) => !from.includes(id))
   return from.map((id) => (to.includes(id) ? id : (added.shift() as number)))

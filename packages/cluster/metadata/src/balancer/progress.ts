@@ -28,8 +28,8 @@ export interface SeenBroker {
 }
 
 /**
- * The state that one balancer step passes to the next. It is not persisted, because its times come from the
- * controller's monotonic clock, and a new controller can simply wait and search again.
+ * The state that one balancer step passes to the next. It is not persisted, because its timestamps come from this
+ * controller's monotonic clock and would mean nothing to another node. A new controller simply starts over.
  */
 export interface BalancerProgress {
   readonly seen: ReadonlyMap<number, SeenBroker>

@@ -5,8 +5,9 @@ import type { ReplicaName } from '../requests.ts'
 const GOLDEN_SECTION = 0.618_033_988_75
 
 /**
- * Orders all partitions so that any stretch contains a proportional share of each topic. Scanning topic by topic would
- * give a new broker all of the first topics, with all their traffic, and none of the rest.
+ * The order in which the balancer visits partitions. Topics are interleaved, so that any part of the sequence contains
+ * a proportional share of each topic. If topics were visited one by one, a new broker would get every partition of the
+ * first few topics, with all their traffic, and nothing of the other topics.
  */
 export class ScanOrder {
   readonly length: number

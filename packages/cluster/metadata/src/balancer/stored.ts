@@ -14,7 +14,10 @@ import { ONLY_ROW, type TableName, type TableRows } from '../records/table-recor
 
 type Tables = Pick<ClusterImage, 'table'>
 
-/** The number of audit entries kept. It leaves ample time for a broker to copy each entry to the audit log. */
+/**
+ * The number of recent audit entries kept in the metadata. It is high enough that a broker has ample time to copy each
+ * entry to the audit log before the entry is dropped.
+ */
 const KEPT_NOTES = 50
 
 /** The `auto.balance` settings. */
@@ -62,8 +65,8 @@ export interface BalancerState {
 }
 
 /**
- * The changes of one decision, for the audit log. Controllers cannot write to topics, so the entry names a broker to
- * write it.
+ * The changes of one balancer decision, for the audit log. A controller cannot write to topics, so each entry names the
+ * broker that must copy it to the audit log.
  */
 export interface BalancerAuditEntry {
   /** The wall-clock time of the decision. */
@@ -99,7 +102,8 @@ export function moveKey({ topicId, partition }: Pick<BalancerMove, 'topicId' | '
 }
 
 /**
- * Whether a move's new replica is receiving records. Only then does the move use a slot and a share of the rate limit.
+ * Whether a move's new replica on broker `id` is receiving records. Only such moves count against the limit on
+ * concurrent moves and share the bandwidth limit.
  */
 export function isCopyingTo(
   image: Pick<ClusterImage, 'brokers'>,

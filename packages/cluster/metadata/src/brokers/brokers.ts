@@ -15,27 +15,27 @@ import { PartitionDecider, isActive } from '../partitions/partition-decider.ts'
 
 /** The oldest inter-node protocol that this release accepts. */
 export const OLDEST_PROTOCOL = 1
-/** The listener name under which a broker registers its address for other nodes. */
+/** The listener name under which a broker registers its inter-node address. */
 export const PEER_LISTENER = 'PEER'
 
 /**
- * The number of producer ids to skip after metadata loss. It far exceeds what a cluster allocates while a broker is
- * down.
+ * After metadata loss, producer id allocation resumes this far above the highest id that a broker has seen. The margin
+ * covers ids that were allocated while that broker was down, and is far more than any cluster would need.
  */
 const UNSEEN_PRODUCER_IDS = 1_000_000_000
 
 /**
- * Returns the endpoint that a broker offers to other nodes. It takes the last match, because a client listener with the
- * same name would come first.
+ * Returns a broker's inter-node endpoint. The search runs backwards, because a client listener may also be named
+ * `PEER`, and client listeners come first in the list.
  */
 export function findPeerEndpoint<E extends { readonly name: string }>(endpoints: readonly E[]): E | undefined {
   return endpoints.findLast(({ name }) => name === PEER_LISTENER)
 }
 
 /**
- * Registers a new incarnation of a broker, which starts fenced. Its broker epoch is the index of the decision's last
- * log entry. By that entry, the old incarnation has left all leaderships and ISRs, and any lost replicas have left the
- * ELR.
+ * Registers a new incarnation of a broker, which starts out fenced. The registration first removes the old incarnation
+ * from all leaderships and ISRs, and removes replicas that lost data from the ELR. This can take several log entries.
+ * The index of the last entry becomes the broker epoch.
  */
 export function* registerBroker(
   context: MachineContext,
@@ -64,9 +64,9 @@ export function* registerBroker(
 }
 
 /**
- * Fences a broker before a split decision marks its replicas as untrusted. Otherwise, if the decision were interrupted,
- * the next controller would elect the broker as the last known leader and discard records that only other replicas
- * have.
+ * Fences a broker in a separate log entry, before the rest of a split decision marks the broker's replicas as
+ * untrusted. This matters if the controller fails halfway. The next controller would otherwise see an unfenced broker
+ * and elect it as the last known leader, discarding records that only other replicas have.
  */
 function* fenceFirst(context: MachineContext, broker: BrokerImage): Generator<readonly MetadataRecord[], void, void> {
   if (!context.splitter.splits || broker.fenced) return
@@ -74,8 +74,8 @@ function* fenceFirst(context: MachineContext, broker: BrokerImage): Generator<re
 }
 
 /**
- * Skips ahead in the producer ids if a broker has seen ids that the metadata lacks. That means that allocations were
- * lost, for example in a restore from backup.
+ * Advances the next producer id if a registering broker has seen ids that the metadata does not show as allocated. This
+ * happens when metadata was lost, for example in a restore from backup. Skipping ahead prevents ids from being reused.
  */
 function skippedProducerIds({ state }: MachineContext, request: RegisterBroker): MetadataRecord[] {
   const nextProducerId = (request.nextProducerId ?? 0) + UNSEEN_PRODUCER_IDS
@@ -188,8 +188,8 @@ function directoryOf(partition: PartitionImage, brokerId: number): Uuid {
 }
 
 /**
- * Handles what a broker reports and requests in a heartbeat: offline and full directories, fencing and unfencing, a
- * controlled shutdown.
+ * Handles a broker's heartbeat. A heartbeat can report offline or full log directories, and can request fencing,
+ * unfencing or a controlled shutdown.
  */
 export function* heartbeat(
   context: MachineContext,
@@ -324,8 +324,9 @@ export function* fenceBrokers(context: MachineContext, { brokers }: RequestOf<'f
 }
 
 /**
- * Removes a broker that will not come back. Its replicas stay assigned, but are no longer trusted to be complete. If it
- * does return, it again leads the partitions where it was the last leader and no other replica could be elected.
+ * Unregisters a broker that is not expected to come back. Its replicas stay assigned, but are no longer trusted to be
+ * complete. If the broker does return, it regains leadership of any partition that it led last and that has found no
+ * other leader.
  */
 export function* unregisterBroker(
   context: MachineContext,

@@ -16,28 +16,31 @@ interface BrokerLeaving {
 }
 
 /**
- * If more brokers than this leave, each record lists only the brokers in its own partitions' ISRs. That keeps the list
- * short, because the leave rule searches it once per replica.
+ * If at most this many brokers leave together, every `brokersLeave` record lists all of them. If more leave, a record
+ * lists only those that are in the ISR of a partition that it covers. The list must stay short, because replaying the
+ * record searches it once per replica.
  */
 const FEW_BROKERS = 8
 /**
- * When brokers leave one range of topics at a time, each range spans this many parts of the split decision. Smaller
- * ranges would need more records.
+ * The size of a topic range in `leaveByRanges`, measured in parts of the split decision. Smaller ranges would need more
+ * records.
  */
 const RANGE_PARTS = 5
 
 /**
- * Removes brokers from leaderships and ISRs all at once, so that leadership never moves between two departing brokers.
- * `gone` holds their new states. In a split decision, each part is one `brokersLeave` record, plus explicit changes
- * where the leave rule gives the wrong result.
+ * Removes several brokers from leaderships and ISRs together, so that leadership never moves from one departing broker
+ * to another. `gone` holds the brokers' new states.
+ *
+ * A split decision writes compact `brokersLeave` records, from which every node derives the changes with
+ * `leaveByRule1`. A partition gets an explicit change only if that rule gives the wrong result.
  */
 export function* removeFromIsrs(context: MachineContext, gone: readonly BrokerImage[]): PartSteps {
   const { state, config, splitter } = context
   const decider = new PartitionDecider(state, config.properties, { brokers: gone })
   const minIsr = effectiveMinIsr(new Map(), state.configs({ kind: 'broker', name: '' }))
   const leaving = { gone: new Set(gone.map(({ id }) => id)), minIsr }
-  // Use ranges only if at most half the brokers leave. Otherwise most partitions would be covered by several records,
-  // and their exceptions would flood the log.
+  // Work range by range only if at most half the brokers leave. If more leave, most partitions would be covered by
+  // several `brokersLeave` records, and the lists of exceptions in those records would flood the log.
   if (splitter.splits && gone.length > FEW_BROKERS && 2 * gone.length <= state.brokers.size)
     return yield* leaveByRanges(context, leaving, decider)
   const done = new Set<number>()
@@ -74,8 +77,8 @@ function* leaveByRanges(
         run.add(partition, partition.replicas.some((id) => done.has(id)) ? null : decider.change(partition, {}))
         splitter.visited++
         if (!splitter.isFull) continue
-        // End the part before reading the next partition, because the part's records for another broker may change that
-        // partition.
+        // Write this part of the decision before reading the next partition. The part may hold records for another
+        // broker that change that partition.
         yield* splitter.endPart(partRecords(runs.splice(0)))
         run = null
       }
@@ -86,14 +89,18 @@ function* leaveByRanges(
 }
 
 /**
- * Returns a part's records with the explicit changes last. Such a change may complete a reassignment, which alters the
- * partitions that a rule record would cover.
+ * Returns the records of one part: first the `brokersLeave` records, then the explicit partition changes. An explicit
+ * change can complete a reassignment and so take a partition off a broker. If it came first, a `brokersLeave` record
+ * would cover the wrong partitions.
  */
 function partRecords(runs: readonly LeaveRun[]): MetadataRecord[] {
   return [...runs.flatMap((run) => run.ruleRecord() ?? []), ...runs.flatMap(({ explicit }) => explicit)]
 }
 
-/** Emits one part per run of a broker's consecutive partitions. It holds only one partition object at a time. */
+/**
+ * Removes one broker from its partitions, writing one part of the split decision for each run of consecutive
+ * partitions. Only one partition object is held in memory at a time.
+ */
 function* leaveInParts(
   { state, splitter }: MachineContext,
   leaving: BrokerLeaving,
@@ -149,7 +156,10 @@ class LeaveRun {
   }
 }
 
-/** Whether both changes lead to the same state. The type makes this fail to compile if the record gains a field. */
+/**
+ * Whether both changes lead to the same partition state. The type of `same` forces a compile error if a field is added
+ * to the record but not compared here.
+ */
 function isSameChange(old: PartitionImage, a: Change, b: Change): boolean {
   const same: Record<Exclude<keyof Change, 'topicId' | 'partition'>, boolean> = {
     leader: a.leader === b.leader,

@@ -5,9 +5,9 @@ import type { RegisterBroker } from '../requests.ts'
 type Registering = Pick<RegisterBroker, 'directories' | 'generations'>
 
 /**
- * Returns the log directories that were restored from older copies, as shown by a generation below the last reported
- * one. A directory without a generation is not outdated, because it may never have had one, or the broker could not
- * read it. A directory stays outdated across restarts until it gets a new generation.
+ * Returns the log directories that were restored from an older copy. Such a directory has a lower generation than the
+ * broker last reported for it, and stays outdated across restarts until it gets a new generation. A missing generation
+ * proves nothing, because it may never have been written or may be unreadable.
  */
 export function outdatedDirectories({ generations }: Registering, old: BrokerImage | undefined): readonly Uuid[] {
   if (old === undefined) return []
@@ -20,9 +20,9 @@ export function outdatedDirectories({ generations }: Registering, old: BrokerIma
 }
 
 /**
- * Returns the directory generations to store after a registration. If a directory reports no generation, an older
- * release may have used it, so its stored generation is dropped. An offline directory keeps its generation as long as a
- * replica is assigned to it (`used`).
+ * Returns the directory generations to store after a registration. If an online directory reports no generation, the
+ * stored value is dropped, because a release without generations may have used the directory since. An offline
+ * directory keeps its stored generation while it is in `used`, the set of directories with assigned replicas.
  */
 export function nextGenerations(
   { directories, generations }: Registering,

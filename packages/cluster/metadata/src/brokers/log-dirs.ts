@@ -1,4 +1,4 @@
-// What the metadata knows about log directories besides their IDs.
+// Metadata about the brokers' log directories: their paths, free space and cordons.
 import { getOrInsert, type Uuid } from '@millrace/base'
 import { CORDONED_LOG_DIRS, cordonsPath, parseList, unknownCordons } from '@millrace/settings'
 import type { ClusterImage, ConfigResource } from '../image/image.ts'
@@ -16,7 +16,10 @@ export interface LogDirReport {
   readonly isCordonedInFile: boolean
 }
 
-/** A broker's request to record the log directory of its replica. It is valid only in this leader epoch. */
+/**
+ * A broker's request to record which log directory holds one of its replicas. The request is valid only while the
+ * partition is in `leaderEpoch`.
+ */
 export interface DirectoryAssignment {
   readonly topicId: Uuid
   readonly partition: number
@@ -24,7 +27,7 @@ export interface DirectoryAssignment {
   readonly directoryId: Uuid
 }
 
-/** Free space is recorded again when it has changed by this fraction. */
+/** A log directory's free space is updated in the metadata only when it has changed by this fraction. */
 const FREE_SPACE_TOLERANCE = 0.1
 
 /**
@@ -40,7 +43,10 @@ export function reportedLogDirs(image: Configs, brokerId: number): readonly LogD
   return byBroker.get(brokerId)?.map(([, report]) => report) ?? []
 }
 
-/** Returns the records that store these reports, or none if the reports would not affect replica placement. */
+/**
+ * Returns the records that store a broker's log directory reports. Returns no records if nothing has changed enough to
+ * affect replica placement.
+ */
 export function logDirRecords(image: Configs, brokerId: number, reports: readonly LogDirReport[]): MetadataRecord[] {
   const known = new Map(reportedLogDirs(image, brokerId).map((report) => [report.path, report]))
   const isKnown = ({ path, directoryId, isCordonedInFile, freeBytes }: LogDirReport): boolean => {
@@ -49,13 +55,17 @@ export function logDirRecords(image: Configs, brokerId: number, reports: readonl
     return reports.length === 1 || Math.abs(freeBytes - old.freeBytes) <= old.freeBytes * FREE_SPACE_TOLERANCE
   }
   if (known.size === reports.length && reports.every(isKnown)) return []
-  // Write all of the broker's directories together, so that their free space is comparable.
+  // Rewrite the rows of all the broker's directories, so that their free space figures come from the same moment and
+  // can be compared.
   const values = new Map<string, LogDirReport | null>(Array.from(known.keys(), (path) => [path, null]))
   for (const report of reports) values.set(report.path, report)
   return Array.from(values, ([path, value]) => rowRecord('logDir', `${brokerId}:${path}`, value))
 }
 
-/** Whether a log directory takes no new replicas. The broker's dynamic setting replaces the one in its file. */
+/**
+ * Whether a log directory is cordoned, and so takes no new replicas. A dynamic `cordoned.log.dirs` setting overrides
+ * the value in the broker's properties file.
+ */
 export function isLogDirCordoned(
   image: Configs,
   brokerId: number,

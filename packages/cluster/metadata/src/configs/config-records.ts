@@ -16,9 +16,10 @@ export interface Altered {
 }
 
 /**
- * Builds the records for changed settings and their effects on partitions. Lowering `min.insync.replicas` can move the
- * high watermark past the ELR members' logs, so they leave the ELR first. Enabling unclean elections elects leaders for
- * leaderless partitions.
+ * Builds the records for changed settings, and for their effects on partitions.
+ *
+ * Lowering `min.insync.replicas` can let the high watermark advance beyond what the ELR members have, so those replicas
+ * are first removed from the ELR. Enabling unclean elections triggers elections for leaderless partitions.
  */
 export function* configChangeRecords(context: MachineContext, altered: ReadonlyMap<string, Altered>): PartSteps {
   const { state, config, splitter } = context

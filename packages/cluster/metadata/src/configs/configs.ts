@@ -41,8 +41,8 @@ const MIN_ISR = 'min.insync.replicas'
 const DEFAULT_POLICY = 'log.cleanup.policy'
 const BALANCER = 'auto.balance.'
 /**
- * The maximum value size in a record, as in Kafka. A replication throttle names every replica of a topic that is being
- * reassigned, so values can be long.
+ * The maximum size of a setting's value, as in Kafka. Values can be long, because a replication throttle lists every
+ * replica of a topic that is being reassigned.
  */
 const MAX_VALUE_BYTES = 0x7fff
 /** Strings up to this length always fit into `MAX_VALUE_BYTES`, so their bytes need not be counted. */
@@ -99,7 +99,10 @@ export function alterConfigs(
   })
 }
 
-/** The settings that survive a request to replace all settings, because the client may simply not know them. */
+/**
+ * Returns the settings that are kept when a request replaces all of a resource's settings. The client may have omitted
+ * them only because it does not know that they exist.
+ */
 function keptSettings(resource: ConfigResource, stored: Properties): Iterable<string> {
   if (resource.kind !== 'topic') return isClusterWide(resource) ? [MIN_ISR, 'producer.id.first'] : []
   const areInherited = authorizingTopic(resource.name) !== resource.name
@@ -144,8 +147,8 @@ function* alterEach<T extends ConfigTarget & (HasOperations | HasConfigs)>(
 }
 
 /**
- * Rejects turning an existing topic into a mirror topic. It would follow its source's deletions, and so delete the
- * local records at those offsets.
+ * Rejects turning an existing topic into a mirror topic. A mirror repeats the deletions of its source, which would
+ * delete the topic's own records at the same offsets.
  */
 function checkNotBecomingMirror(old: Properties, next: Properties): void {
   if (mirrorSource(old) === null && mirrorSource(next) !== null)
@@ -229,7 +232,8 @@ function applyOperation(
   if (value === null) throw new Rejected(ErrorCode.INVALID_REQUEST, `${name}: ${operation} needs a value`)
   const next = operation === 'set' ? value : editList(context, resource, settings, { name, operation, value })
   checkValue(context, resource, name, next)
-  // Delete an emptied list instead of storing it, which would override the cordons in the broker's properties file.
+  // When the last path is subtracted, delete the setting. An empty value would override the cordons in the broker's
+  // properties file.
   if (name === CORDONED_LOG_DIRS && operation === 'subtract' && next === '') settings.delete(name)
   else settings.set(name, storedValue(name, next))
 }
@@ -239,7 +243,7 @@ function storedValue(name: string, value: string): string {
   return name === 'cleanup.policy' || name === DEFAULT_POLICY ? parseList(value).join(',') : value
 }
 
-/** Appends values to a list setting, without duplicates, or subtracts them. */
+/** Appends values to a list setting, skipping duplicates, or removes values from the list. */
 function editList(
   context: MachineContext,
   resource: ConfigResource,
@@ -259,7 +263,8 @@ function editList(
 }
 
 function inheritedValue(context: MachineContext, resource: ConfigResource, key: ConfigKey): string {
-  // Do not inherit cordons from the controller's properties file, whose paths refer to its own disks.
+  // A broker must not inherit cordons from the controller's properties file, because those paths refer to the
+  // controller's disks.
   if (key.name === CORDONED_LOG_DIRS) return ''
   const broker = brokerProperties(context)
   if (resource.kind !== 'broker') return topicConfigValue(key, new Map(), broker).value
@@ -317,8 +322,8 @@ function valueProblem(
     case 'group':
       return groupConfigProblem(name, value, brokerProperties(context))
     case 'broker':
-      // Unknown keys are allowed for Kafka plugins, but a misspelled security or balancer setting must not appear to
-      // take effect.
+      // Unknown keys are generally accepted, because Kafka plugins use them. But reject an unknown key that looks like
+      // a security or balancer setting, so that a typo does not go unnoticed.
       if ((isMeantForSecurity(name) || name.startsWith(BALANCER)) && !isBrokerKey(name)) return unknownBrokerKey(name)
       return brokerConfigProblem(name, value)
     default:

@@ -13,9 +13,9 @@ const MIN_ISR = 'min.insync.replicas'
 const UNCLEAN = 'unclean.leader.election.enable'
 
 /**
- * The `min.insync.replicas` of a topic, before {@link neededInSync} limits it to the number of replicas. It comes only
- * from committed metadata (the topic's setting, else the cluster-wide one, else 1), never from a broker's file: the
- * eligible leader replicas are only correct if every leader uses the same number.
+ * Returns a topic's `min.insync.replicas`, before {@link neededInSync} caps it at the number of replicas. The value is
+ * the topic's setting, or else the cluster-wide setting, or else 1. A broker's properties file is never consulted,
+ * because the ELR is correct only if every leader uses the same value.
  */
 export function minInsyncReplicas(image: ClusterImage, topic: string): number {
   return effectiveMinIsr(image.configs({ kind: 'topic', name: topic }), image.configs({ kind: 'broker', name: '' }))

@@ -4,8 +4,8 @@ import { partitionIdKey } from './image.ts'
 import type { TableName } from '../records/table-records.ts'
 
 /**
- * Identifies a changed partition without its state. Holding thousands of states would move them out of V8's young
- * generation and cause frequent full garbage collections.
+ * Identifies a changed partition. The partition's state is left out on purpose: holding on to thousands of state
+ * objects would promote them to V8's old generation and cause frequent full garbage collections.
  */
 type Changed = Pick<PartitionImage, 'topicId' | 'partition'>
 

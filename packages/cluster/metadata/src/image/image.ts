@@ -7,8 +7,8 @@ import type { TierHead } from '../tiering/tier-head.ts'
 export const UNASSIGNED: Uuid = ZERO_UUID
 
 /**
- * The metadata of one partition. Each read from an image builds a new object, so compare partitions by
- * {@link partitionIdKey} and their states by `partitionEpoch`.
+ * The metadata of one partition. Each read from an image builds a new object, so `===` does not work. Use
+ * {@link partitionIdKey} to identify a partition, and `partitionEpoch` to detect that it has changed.
  */
 export interface PartitionImage {
   readonly topicId: Uuid
@@ -33,8 +33,8 @@ export interface PartitionImage {
   /** The partition is `recovering` from an unclean election until all replicas are in sync with the leader. */
   readonly leaderRecovery: 'recovered' | 'recovering'
   /**
-   * The epoch of the last leader that was elected from outside the ISR. All later leaders inherited its log, so if it
-   * lacked records of earlier epochs, the current leader may lack them too.
+   * The epoch of the last leader that was elected from outside the ISR. That leader may have lacked records from
+   * earlier epochs. All later leaders inherited its log, so the current leader may lack those records too.
    */
   readonly lastNonIsrElectionEpoch: number
   /** The leader epochs [`lostFromEpoch`, `lostToEpoch`), whose records an election has allowed to be lost. */
@@ -43,9 +43,9 @@ export interface PartitionImage {
   /** Exceptions to the lost epoch range: epochs between two lossy elections that neither election discarded. */
   readonly keptEpochs: readonly EpochRange[]
   /**
-   * The leader epoch in which a stale copy of the log became the leader. From then on, other replicas may have more
-   * records than the leader. While such a copy awaits election, this is the next epoch. It is 0 if there is no stale
-   * copy, or once all replicas are in sync again.
+   * The leader epoch in which a replica with a stale log (such as a restored backup) became the leader. From that epoch
+   * on, followers may have records that the leader lacks. If the stale replica has yet to be elected, the value is the
+   * next epoch. The value is 0 if there is no stale replica, or once all replicas are in sync again.
    */
   readonly staleLeaderEpoch: number
   /**
@@ -68,8 +68,8 @@ export function partitionIdKey({ topicId, partition }: Pick<PartitionImage, 'top
 export type PartitionCondition = 'leaderless' | 'displaced' | 'reassigning' | 'withElr'
 
 /**
- * Partitions from an index, ordered by topic creation and then by partition number. Iterators stay valid while entries
- * are applied: each step returns the next partition that is then in the set, in its current state.
+ * A set of partitions, ordered by topic creation and then by partition number. An iterator stays valid while the image
+ * changes. Each step reflects the set's membership and the partition's state at the time of that step.
  */
 export interface PartitionSet extends Iterable<PartitionImage> {
   readonly size: number
@@ -98,8 +98,8 @@ export interface EndpointImage {
 /** A log directory that a broker cannot use. It stays offline until the broker restarts and finds it intact. */
 export interface OfflineDirectory {
   /**
-   * The directory id, or {@link UNASSIGNED} if it was unreadable. In that case, this may be any of the broker's missing
-   * directories.
+   * The directory id, or {@link UNASSIGNED} if the broker could not read the id. An entry without an id may stand for
+   * any of the broker's missing directories.
    */
   readonly directoryId: Uuid
   /** The path in the broker's `log.dirs`; empty if an older broker did not send it. */
@@ -115,11 +115,14 @@ export interface BrokerImage {
   readonly endpoints: readonly EndpointImage[]
   /** The log directories that are online. A replica elsewhere cannot lead or be in sync. */
   readonly directories: readonly Uuid[]
-  /** The online directories whose disk is full. Replicas there lead, or are in sync, only if no other replica can. */
+  /**
+   * The online directories whose disk is full. A replica in such a directory is the leader or stays in the ISR only if
+   * no replica with free space can take its place.
+   */
   readonly fullDirectories: readonly Uuid[]
   /**
-   * The offline directories, whose replicas wait for them to return. A replica whose directory is neither online nor
-   * offline has lost its records.
+   * The directories that are offline. Their replicas are assumed to be intact, and wait for the directory to return. If
+   * a replica's directory is neither online nor listed here, its records are lost.
    */
   readonly offlineDirectories: readonly OfflineDirectory[]
   readonly flushMode: 'fsync' | 'pagecache'
@@ -155,7 +158,8 @@ export interface ImageChanges {
   readonly partitions: readonly Pick<PartitionImage, 'topicId' | 'partition'>[]
   readonly createdTopics: readonly TopicImage[]
   /**
-   * The deleted topics in their last state. A topic that is created and deleted by the same entry is in neither list.
+   * The deleted topics, as they were just before the deletion. A topic that one entry both creates and deletes appears
+   * neither here nor in `createdTopics`.
    */
   readonly deletedTopics: readonly TopicImage[]
   readonly brokers: readonly number[]
@@ -184,16 +188,19 @@ export interface ClusterImage extends ScramCredentials {
   readonly acls: Acls
   /** The SCRAM credentials of all users, by name. */
   readonly scramUsers: ReadonlyMap<string, ReadonlyMap<ScramMechanism, ScramCredential>>
-  /** The client quotas by `quotaKey`. Each change replaces the map, so comparing references is enough to notice it. */
+  /**
+   * The client quotas by `quotaKey`. The map is replaced on every change, so callers can detect a change by comparing
+   * references.
+   */
   readonly quotas: ReadonlyMap<string, ClientQuota>
   /**
-   * A random token that marks the bucket as this cluster's. Null until all nodes support tiered storage and all brokers
-   * have the same location.
+   * A random token that marks the tiered storage bucket as belonging to this cluster. Null until all nodes support
+   * tiered storage and all brokers are configured with the same bucket and prefix.
    */
   readonly tierOwner: Uuid | null
   /**
-   * The ID of the accepted claim on the bucket. The same location may resolve to different stores, and only the store
-   * that holds this claim belongs to the cluster.
+   * The ID of the claim on the bucket that the controller has accepted. The same configured location can lead different
+   * brokers to different stores. Only the store that contains this claim belongs to the cluster.
    */
   readonly tierClaim: Uuid | null
   /** The bucket and prefix on which all brokers last agreed; null without a `tierOwner`. */
@@ -209,8 +216,8 @@ export interface ClusterImage extends ScramCredentials {
    */
   readonly purgedTieredTopics: ReadonlySet<Uuid>
   /**
-   * Returns the state of a partition's remote tier, or null before its first commit. It is kept when tiered storage is
-   * disabled. Each change replaces the object.
+   * Returns the state of a partition's remote tier, or null if nothing has been committed to the tier yet. The state
+   * survives when tiered storage is disabled. Each change replaces the object.
    */
   tierHead(topicId: Uuid, partition: number): TierHead | null
   /**
@@ -232,8 +239,8 @@ export interface ClusterImage extends ScramCredentials {
 }
 
 /**
- * Loads a snapshot in steps. The image is unchanged until `finish` returns. After a `MetadataDecodeError` the loader is
- * useless.
+ * Loads a snapshot in steps. The image is unchanged until `finish` returns. After a `MetadataDecodeError`, the loader
+ * must be discarded.
  */
 export interface SnapshotLoader {
   /** Adds the next bytes, which may end anywhere and must not be modified afterwards. */
@@ -257,15 +264,15 @@ export interface FollowedImage extends ClusterImage {
    */
   apply(index: number, payload: Uint8Array): ImageChanges
   /**
-   * Replaces the whole state by a {@link snapshot} of the entry `index`. Throws `MetadataDecodeError` and changes
-   * nothing if the bytes are invalid.
+   * Replaces the whole state with a {@link snapshot} taken at log entry `index`. Throws `MetadataDecodeError` and
+   * changes nothing if the bytes are invalid.
    */
   load(index: number, snapshot: Uint8Array): ImageChanges
   /** The whole state as bytes, without the index. */
   snapshot(): Uint8Array
   /**
-   * The {@link snapshot} of the state at this call, in parts that are encoded on demand. The image may change
-   * meanwhile.
+   * Returns a {@link snapshot} of the current state, in parts that are encoded on demand. Later changes to the image do
+   * not affect the parts.
    */
   snapshotParts(recordsPerPart?: number): IterableIterator<Uint8Array>
   /** Like {@link load}, in steps. */

@@ -92,7 +92,8 @@ export class PartitionPacker {
   private intern(id: Uuid): Uuid {
     const known = this.ids.get(id)
     if (known !== undefined) return known
-    // Clear the table to drop directories that no longer exist. That costs one duplicate string per live directory.
+    // Clear the intern table when it is full, to forget the ids of directories that no longer exist. Ids that are still
+    // in use get interned again, at the cost of one duplicate string each.
     if (this.ids.size >= MAX_SHARED_IDS) this.ids.clear()
     this.ids.set(id, id)
     return id

@@ -4,8 +4,8 @@ import { isReassigning } from '../placement/reassignment.ts'
 import { SortedKeys } from './sorted-keys.ts'
 
 /**
- * A broker's role in a partition: `replica` hosts it, `preferred` is its preferred leader, and `displaced` is its
- * preferred leader while another broker leads.
+ * A broker's role in a partition. `replica`: the broker hosts a replica. `preferred`: the broker is the preferred
+ * leader. `displaced`: the broker is the preferred leader, but another broker leads.
  */
 export type BrokerRole = 'replica' | 'preferred' | 'displaced'
 

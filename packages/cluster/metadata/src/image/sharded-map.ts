@@ -5,7 +5,8 @@ interface Shard<Key, Value> {
 }
 
 /**
- * A map whose clones share its shards until they change. It iterates shard by shard, each in the order of insertion.
+ * A map that is cheap to clone, because clones share its shards by copy-on-write. Iteration goes shard by shard, in
+ * insertion order within each shard.
  */
 export class ShardedMap<Key, Value> {
   size = 0

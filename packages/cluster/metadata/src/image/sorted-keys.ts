@@ -8,7 +8,7 @@ interface Chunk {
   readonly keys: number[]
 }
 
-/** A sorted set of numbers, at about ten bytes each. A clone shares the chunks until they change. */
+/** A sorted set of numbers that uses about ten bytes per element. Clones share their chunks by copy-on-write. */
 export class SortedKeys {
   size = 0
   private chunks: Chunk[] = []

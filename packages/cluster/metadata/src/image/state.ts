@@ -35,8 +35,9 @@ const NO_CONFIGS: ReadonlyMap<string, string> = new Map()
 const RECORDS_PER_STEP = 2000
 
 /**
- * The state of the cluster. Only records change it: brokers replay committed ones, the active controller also those
- * that it has proposed. Objects in the maps are replaced and never modified, so a reference keeps its old content.
+ * The state of the cluster, which changes only by replaying records. Brokers replay committed records. The active
+ * controller also replays records that it has proposed but not yet committed. Objects in the maps are replaced and
+ * never modified, so an object that a caller holds does not change.
  */
 export class ImageState implements FollowedImage {
   index = 0
@@ -202,9 +203,7 @@ export class ImageState implements FollowedImage {
     return snapshotParts(this, recordsPerPart)
   }
 
-  /**
-   * Creates an independent image with the same state. The two share the memory of their partitions until these change.
-   */
+  /** Creates an independent image with the same state. The two images share their partitions by copy-on-write. */
   clone(): ImageState {
     const copy = new ImageState()
     copy.assign(this, new TopicTable(this.topicTable))

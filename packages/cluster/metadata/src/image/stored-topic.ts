@@ -8,8 +8,8 @@ const CHUNK = 64
 type Chunks = PackedPartition[][]
 
 /**
- * One version of a topic. Its owner modifies it in place until it is sealed. The next version shares all chunks of
- * partitions that it does not change.
+ * One version of a topic. The topic map that owns this version modifies it in place until it is sealed, which happens
+ * when a reader obtains it. Further changes go to a new version, which shares the unchanged chunks of partitions.
  */
 export class StoredTopic implements TopicImage {
   readonly id: Uuid
@@ -34,7 +34,10 @@ export class StoredTopic implements TopicImage {
     this.partitions = new Proxy(NO_PARTITIONS, new PartitionsView(this))
   }
 
-  /** The topic's position in creation order. The numbers may differ between images, but their order does not. */
+  /**
+   * A number that orders topics by creation. Two images may give a topic different numbers, but always order the topics
+   * in the same way.
+   */
   get serial(): number {
     return this.#serial
   }
@@ -73,8 +76,8 @@ export class StoredTopic implements TopicImage {
   }
 
   /**
-   * Reuses `other`'s copy of a partition that is equal in both topics. Readers cannot notice this, so it is allowed on
-   * sealed versions too.
+   * Saves memory by replacing a partition with the equal copy in `other`, if there is one. The content does not change,
+   * so this is allowed even on a sealed version.
    */
   share(number: number, other: StoredTopic): void {
     const own = this.#packed(number)

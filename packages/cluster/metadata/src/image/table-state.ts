@@ -6,8 +6,8 @@ const NO_ROWS: ReadonlyMap<string, unknown> = new Map()
 export class TableState {
   private tables = new Map<TableName, Map<string, unknown>>()
   /**
-   * The latest copy of a table, if no reader has seen it yet. Consecutive changes, as in a snapshot, can modify it in
-   * place.
+   * The most recently copied table, as long as no reader has seen it. Consecutive changes, such as those of a snapshot,
+   * modify this copy in place instead of copying the table again.
    */
   private unshared: Map<string, unknown> | null = null
 

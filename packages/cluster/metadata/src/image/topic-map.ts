@@ -9,9 +9,11 @@ const SERIALS_PER_SHARD = 256
  * The topics by id, in creation order, with indexes by name and serial number. Cloning the map does not visit the
  * topics.
  *
- * Reading a topic seals it, because the reader may keep it, and the next change then creates a new version. The `peek`
- * methods do not seal, so their result must not be kept. Unsealed topics are changed in place: in a large cluster most
- * changes touch only one partition per topic, and a new version would cost more than the change itself.
+ * A topic is modified in place where possible. In a large cluster, most changes touch only one partition per topic, and
+ * copying the topic would cost more than the change itself.
+ *
+ * A reader may keep the topic that it gets, so reading seals the topic, and the next change creates a new version. The
+ * `peek` methods do not seal, so their result must not be kept.
  */
 export class TopicMap implements ReadonlyMap<Uuid, StoredTopic> {
   private readonly byId: ShardedMap<Uuid, StoredTopic>

@@ -24,8 +24,8 @@ export interface TopicRange {
 }
 
 /**
- * A set of partitions whose order is the same on all nodes, even after loading a snapshot. Metadata records rely on
- * that order.
+ * A set of partitions whose order is the same on all nodes, even after loading a snapshot. `brokersLeave` records rely
+ * on this, because they identify partitions by position.
  */
 export interface IndexedPartitions extends PartitionSet {
   /** Iterates over the set, starting at this partition. The topic must exist. */

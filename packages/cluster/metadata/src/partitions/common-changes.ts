@@ -5,8 +5,8 @@ import { isReassigning } from '../placement/reassignment.ts'
 import type { ElectionContext, RequestedChange } from './requested-change.ts'
 
 /**
- * Whether a partition is still waiting for an ELR member, with no change to its replicas. This is the usual case for
- * every registration during a cold start.
+ * Whether a leaderless partition needs no change, because it is waiting for an ELR member and none of its replicas can
+ * lead yet. This is the usual case when brokers register after the whole cluster has restarted.
  */
 export function keepsWaiting(partition: PartitionImage, requested: RequestedChange, context: ElectionContext): boolean {
   const { leader, elr, replicas, directories } = partition
@@ -30,9 +30,9 @@ function isOrdinary(partition: PartitionImage): boolean {
 }
 
 /**
- * Returns the new ISR if the fast path applies, or else null. It applies if the partition has a leader before and
- * after, and no reassignment, stale replica, lost directory or full disk is involved. `buildFastPathChange` then gives
- * the same result as `buildGeneralChange` at a fraction of the cost.
+ * Returns the new ISR if the change qualifies for the fast path, or else null. A change qualifies if the partition has
+ * a leader both before and after it, and no reassignment, stale replica, lost directory or full disk is involved.
+ * `buildFastPathChange` then gives the same result as `buildGeneralChange` at a fraction of the cost.
  */
 export function fastPathIsr(
   partition: PartitionImage,

@@ -26,8 +26,8 @@ export function* electLeaders(
   const elect = (partition: PartitionImage): MetadataRecord | null =>
     answer(partition, electOne(decider, partition, election))
   if (partitions === null) {
-    // The second pass never revisits a partition from the first, because a preferred election cannot turn a leaderless
-    // partition into one with a non-preferred leader.
+    // Visit the leaderless partitions, and then those with a non-preferred leader. No partition is visited twice,
+    // because a preferred election never gives a leaderless partition a non-preferred leader.
     const open = yield* splitter.each(state.partitionsByCondition('leaderless'), elect)
     if (election === 'unclean') return { records: open, response }
     return { records: yield* splitter.each(state.partitionsByCondition('displaced'), elect, open), response }
@@ -95,8 +95,8 @@ export function* balanceLeaders(
 }
 
 /**
- * Updates partitions that still wait for a broker that is already active. An interrupted split decision can leave them
- * in that state.
+ * Updates partitions that are still waiting for a broker, although the broker is active again. This can happen if the
+ * previous controller failed in the middle of a split decision.
  */
 export function* settlePartitions({
   state,

@@ -10,16 +10,16 @@ export interface LeaderChange {
   readonly leader: number
   readonly leaderEpoch: number
   /**
-   * How the leader was chosen. A `suspect` leader is the best known replica but may be incomplete, so other replicas
-   * keep the records that it lacks.
+   * How the leader was chosen. A `suspect` leader is the best replica known, but may be incomplete. Its followers
+   * therefore do not truncate records that the leader lacks.
    */
   readonly source: 'isr' | 'elr' | 'suspect' | 'unclean'
   /** Whether the fallback leader, which leads if no complete replica returns, is a stale copy. */
   readonly hasOlderCopy: boolean
   readonly allInSync: boolean
   /**
-   * Set when an outdated leader is replaced. Records that it and its predecessors wrote from this epoch on are
-   * discarded.
+   * The first leader epoch whose records are discarded, or null. Set when a leader with a stale log is replaced. The
+   * discarded range can include the epochs of earlier leaders.
    */
   readonly lostFromEpoch: number | null
 }
@@ -30,8 +30,8 @@ type Lineage = Pick<
 >
 
 /**
- * Computes the epoch fields of a `partitionChange` that replicas use to decide whose records win when their logs
- * diverge.
+ * Computes the lineage fields of a `partitionChange`. When the logs of two replicas diverge, these epochs determine
+ * whose records are kept.
  */
 export function nextLineage(partition: PartitionImage, leaderChange: LeaderChange): Lineage {
   const { leader, leaderEpoch, source } = leaderChange

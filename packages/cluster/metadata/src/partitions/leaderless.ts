@@ -8,8 +8,8 @@ const ACCEPT_LOSS = 'to accept the loss of records run millrace topic elect TOPI
 /** The log message names this many partitions and counts the others. */
 const MAX_NAMES = 3
 /**
- * The maximum number of causes that get their own log message. A large cluster can have thousands, so the rest share
- * one message.
+ * Leaderless partitions are logged in groups, by the broker or directory that they wait for. A large cluster can have
+ * thousands of such groups, so only this many get their own message, and the rest share one.
  */
 const MAX_CAUSES = 50
 const OTHER_CAUSES = 'other nodes, log directories or an operator'
@@ -27,9 +27,9 @@ export function leaderlessPartitions(image: ClusterImage): readonly PartitionIma
 }
 
 /**
- * Builds log messages about leaderless partitions: one per broker or directory that they wait for, and another when the
- * wait ends. A partition is reported only if it was also leaderless at the previous check, which filters out normal
- * elections.
+ * Builds log messages about leaderless partitions. One message is logged for each broker or directory that partitions
+ * are waiting for, and a second when the wait ends. A partition is reported only if it is leaderless at two consecutive
+ * checks, so that normal elections are not logged.
  */
 export class LeaderlessReport {
   private before = new Map<Uuid, Set<number>>()

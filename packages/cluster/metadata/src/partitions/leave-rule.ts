@@ -5,12 +5,12 @@ import type { RecordValue } from '../records/records.ts'
 export type Leaving = Pick<RecordValue<'brokersLeave'>, 'brokers' | 'minIsr'>
 
 /**
- * Rule 1 computes a partition's new state when brokers leave, or null if none of them is in its ISR. Every node applies
- * it when it replays a `brokersLeave` record.
+ * Computes a partition's new state when brokers leave. Returns null if no departing broker is in the ISR. Every node
+ * applies this rule when it replays a `brokersLeave` record.
  *
  * This function is part of the log format and must never change, so it calls no other function. It need not be right
- * for every partition: the controller compares it with `buildPartitionChange` and writes the exceptions. A better rule
- * needs a new version of the record.
+ * for every partition: the controller compares its result with that of `buildPartitionChange`, and writes an explicit
+ * change where they differ. A better rule needs a new version of the record.
  */
 export function leaveByRule1(
   partition: PartitionImage,

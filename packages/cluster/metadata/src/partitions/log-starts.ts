@@ -13,7 +13,10 @@ export function logStartRecord(value: LogStart): MetadataRecord {
   return { name: 'logStart', value }
 }
 
-/** The log start offsets set by DeleteRecords in topics without tiered storage. Other topics take no memory here. */
+/**
+ * The log start offsets that DeleteRecords has set in topics without tiered storage. A topic without such an offset has
+ * no entry.
+ */
 export class LogStarts {
   /** The offsets, keyed by topic id and indexed by partition number. */
   private readonly offsets = new Map<Uuid, (number | undefined)[]>()

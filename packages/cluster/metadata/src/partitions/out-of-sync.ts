@@ -18,8 +18,8 @@ export interface OutOfSyncChange {
 }
 
 /**
- * Computes `uncompared` and `rebuilding` after a change. `partition` must have the new replica list and otherwise the
- * old state.
+ * Computes `uncompared` and `rebuilding` after a change. In `partition`, the replica list must already be updated,
+ * while all other fields still have their old values.
  */
 export function nextOutOfSync(partition: PartitionImage, change: OutOfSyncChange): OutOfSyncReplicas {
   const { isr, directories, older, becomesSuspect, isSuspect } = change

@@ -11,10 +11,12 @@ import { PartitionDecider } from './partition-decider.ts'
 import type { TierHead } from '../tiering/tier-head.ts'
 
 /**
- * Replaces leaders that lack acknowledged records, according to their followers. The leader's copy is then outdated,
- * for example because its directory was restored from a backup. It leaves the ISR and ELR, and the next leader is
- * elected by the usual rules. If that one lacks records as well it is also replaced. If no other replica is known to be
- * complete, the follower that reported the records becomes the leader.
+ * Replaces leaders that lack acknowledged records, as reported by a follower. Such a leader has a stale log, for
+ * example because its directory was restored from a backup.
+ *
+ * The leader is removed from the ISR and ELR, and a new leader is elected by the usual rules. If the new leader also
+ * lacks records, it is replaced in turn. Once no other replica is known to be complete, the reporting follower becomes
+ * the leader.
  */
 export function* replaceLeaders(
   { state, config, splitter }: MachineContext,
@@ -28,10 +30,11 @@ export function* replaceLeaders(
     const key = partitionIdKey(report)
     if (partition === null || replaced.has(key) || !isOutdated(partition, report, brokerId)) return null
     if (contradicts(report, state.tierHead(report.topicId, report.partition))) return null
-    // Ignore the report if its sender cannot lead yet. It will send the report again.
+    // Ignore the report if the reporting follower is not yet eligible to lead. The follower will repeat the report.
     if (!decider.eligible(brokerId, partition.directories[partition.replicas.indexOf(brokerId)] as string)) return null
-    // Find the first epoch that the outdated replica led. If its broker has restarted, that may be before the last
-    // non-ISR election. A follower with an empty log cannot report that epoch.
+    // Find the first epoch in which the stale replica was the leader. Normally that is the epoch of the last non-ISR
+    // election, but it can be earlier if the broker has restarted since. The follower's report supplies the earlier
+    // epoch, unless the follower's log is empty.
     const nextEpoch = report.writtenEpoch === -1 ? null : report.nextEpoch
     const firstEpoch = Math.min(partition.lastNonIsrElectionEpoch, nextEpoch ?? Infinity)
     const lostFromEpoch = Math.max(firstEpoch, report.writtenEpoch + 1)
@@ -47,8 +50,8 @@ export function* replaceLeaders(
 }
 
 /**
- * Whether the leader's copy is outdated, by the same rule as the follower's (`MissingRecords` in the replication
- * package) but with the latest metadata.
+ * Whether a follower's report shows that the leader's log is stale. This repeats the follower's own check
+ * (`MissingRecords` in the replication package) against the latest metadata.
  */
 function isOutdated(
   partition: PartitionImage,
@@ -63,8 +66,8 @@ function isOutdated(
 }
 
 /**
- * Whether the follower's records conflict with uploaded records. Uploads are final, so that follower would have to
- * discard its log even as the leader.
+ * Whether the records that a follower reports conflict with records already uploaded to tiered storage. If so, electing
+ * the follower is pointless: uploads are final, so it would have to discard its log anyway.
  */
 function contradicts({ from, writtenEpoch }: MissingRecords, head: TierHead | null): boolean {
   return head !== null && writtenEpoch >= 0 && (from < head.endOffset || writtenEpoch < head.lastEpoch)

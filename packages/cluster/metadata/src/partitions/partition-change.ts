@@ -15,19 +15,19 @@ import type { MetadataRecord } from '../records/records.ts'
 import type { RequestedChange, ElectionContext } from './requested-change.ts'
 
 /**
- * This file decides what a requested change of a partition means for the ISR, the eligible leader replicas (ELR) and
- * the leader; every decision about them is made here.
+ * This file works out how a requested partition change affects the ISR, the eligible leader replicas (ELR) and the
+ * leader. No other code makes these decisions.
  *
- * The ELR (KIP-966) has the replicas that left the ISR when it became, or already was, smaller than
- * min.insync.replicas. The high watermark does not move in this state, so these replicas have every acknowledged record
- * and may lead without loss. While the ISR has the minimum size the ELR is empty.
+ * A replica joins the ELR (KIP-966) if it leaves the ISR and fewer than min.insync.replicas members remain. The high
+ * watermark cannot advance with so small an ISR, so ELR members have every acknowledged record and can lead without
+ * data loss. The ELR is empty whenever the ISR has at least the minimum size.
  *
- * The ISR has only eligible replicas and may become empty. Then the partition has no leader, and only a member of the
- * ELR can become leader without loss. If all replicas are known to be blank, nothing was ever committed, and any of
- * them may lead.
+ * The ISR contains only eligible replicas and may become empty. The partition then has no leader, and only an ELR
+ * member can be elected without data loss. If no replica has ever had records, nothing was committed, and any replica
+ * may lead.
  *
- * A reassignment completes with the change that makes the whole target in sync, in the same record: the replicas to
- * remove leave, and if one of them was the leader another one is elected.
+ * A reassignment completes in the same record that adds the last target replica to the ISR. That record removes the
+ * outgoing replicas, and elects a new leader if the old leader is among them.
  */
 
 interface NextState {
@@ -36,7 +36,7 @@ interface NextState {
   lastKnownElr: readonly number[]
   directories: readonly Uuid[]
   leader: number
-  /** How the leader was elected if it is not known to have all records, or else null. */
+  /** The kind of election, if the new leader is not known to have all acknowledged records. Null otherwise. */
   fallback: 'suspect' | 'unclean' | null
 }
 
@@ -119,9 +119,10 @@ export function buildGeneralChange(
   }
   const moved = outcome.leader !== partition.leader
   const recovery = recovering !== (partition.leaderRecovery === 'recovering')
-  // Two cases start a new leader epoch even if the leader stays. After an unclean election, the leader's log may have
-  // been truncated. After a replica is removed, its old acknowledgements must not count if it is added again with an
-  // empty log.
+  // The leader epoch is bumped when the leader changes, and in three other cases:
+  // - The caller sets `revokesAcks`.
+  // - The election was unclean, so the leader's log may have been truncated.
+  // - A replica is removed. If it is added back with an empty log, its old acknowledgements must not count.
   const revokesAcks = requested.revokesAcks === true
   const anew = moved || unclean || revokesAcks || partition.replicas.some((broker) => !next.replicas.includes(broker))
   const leaderEpoch = partition.leaderEpoch + (anew ? 1 : 0)
@@ -186,9 +187,10 @@ function toLeaderChange(
 }
 
 /**
- * Applies the requested change, and completes a reassignment once its whole target is in sync. Completion is postponed
- * if it would remove what may be the best copy. It is also postponed when a possibly incomplete leader is elected,
- * because the outgoing replicas may have more records, unless those replicas are lost.
+ * Applies the requested change, and completes a reassignment once all target replicas are in sync.
+ *
+ * Completion removes the outgoing replicas, so it is postponed while one of them may hold the most complete log. That
+ * includes a change that elects a possibly incomplete leader, unless the outgoing replicas have lost their data.
  */
 function applyChange(
   partition: PartitionImage,
@@ -230,8 +232,8 @@ function decide(partition: PartitionImage, requested: RequestedChange, context: 
     const withFreeSpace = brokers.filter((broker) => context.hasSpace(broker, directoryOf(broker)))
     return withFreeSpace.length > 0 ? withFreeSpace : brokers
   }
-  // Drop replicas on full disks from the ISR, because they cannot append. Keep them if no others remain, so that
-  // clients can still read.
+  // Drop replicas on full disks from the ISR, because they cannot append. If that would empty the ISR, keep them, so
+  // that clients can still read.
   const isr = withSpace((requested.isr ?? partition.isr).filter(alive))
   const complete = completeReplicas(partition, requested)
   const ledBy = (leader: number, members: readonly number[]): NextState => {
@@ -276,7 +278,7 @@ function computeElr(
 interface Candidates {
   readonly complete: readonly number[]
   alive(broker: number): boolean
-  /** Returns the brokers that have free disk space, or all of them if none has. */
+  /** Filters `brokers` down to those with free disk space. Returns the whole list if all their disks are full. */
   withSpace(brokers: readonly number[]): readonly number[]
 }
 
@@ -309,8 +311,9 @@ function withoutCleanLeader(
   const isBackup = last !== undefined && last !== successor && isRestored(partition, last, context)
   const isOlderCopy = last !== undefined && (last === successor || isBackup || partition.staleLeaderEpoch > 0)
   const holders = partition.replicas.filter((broker, at) => context.hasDirectory(broker, directories[at] as Uuid))
-  // New writes are lost if another replica turns out to have more records than the leader. So after a restore, wait
-  // until all replicas are running, and prefer one that was not restored.
+  // If the last leader was restored from a backup, wait until all replicas are running, and prefer a replica that was
+  // not restored. Electing too early is risky: if a replica with a longer log turns up later, everything written in the
+  // meantime is lost.
   const isWaiting = isBackup && !mayLose && !holders.every(alive)
   const intact = running.find((broker) => holders.includes(broker) && isIntact(partition, broker, context))
   const newLeader =
@@ -332,8 +335,8 @@ function withoutCleanLeader(
 }
 
 /**
- * Whether a replica was restored from an older copy. Its directory is checked too, because earlier releases mark only
- * the directory as outdated.
+ * Whether a replica was restored from an older copy. This checks the replica's log directory as well as the partition,
+ * because earlier releases record a restore only for the directory.
  */
 function isRestored(partition: PartitionImage, broker: number, context: ElectionContext): boolean {
   const { staleLeaderEpoch, rebuilding, directories, replicas } = partition
@@ -385,8 +388,8 @@ function emptyReplica(
 }
 
 /**
- * Assigns new directories to replicas that lost theirs, if the partition has a leader. ISR and ELR members keep their
- * directory and wait for it.
+ * Assigns a new directory to each replica whose directory was lost. Used only if the partition has a leader. ISR and
+ * ELR members are exempt, and wait for their old directory to return.
  */
 function currentDirectories(partition: PartitionImage, outcome: NextState, context: ElectionContext): readonly Uuid[] {
   return outcome.directories.map((directory, at) => {

@@ -44,8 +44,8 @@ export function* alterPartitions(
 }
 
 /**
- * Returns the change that a proposal asks for, or null if there is none. An offer to resign is valid only in the
- * partition epoch in which it was made.
+ * Returns the change that a leader's ISR proposal requests, or null if it changes nothing. A leader's offer to resign
+ * is ignored if the partition epoch has changed since the offer was made.
  */
 function requestedBy(item: IsrProposal, partition: PartitionImage): RequestedChange | null {
   const { isr, resignsTo = [], partitionEpoch } = item
@@ -98,8 +98,8 @@ function proposalProblem(
   if (item.partitionEpoch < partition.partitionEpoch) return ErrorCode.INVALID_UPDATE_VERSION
   const directoryOf = (broker: number): Uuid => partition.directories[partition.replicas.indexOf(broker)] as Uuid
   const hasSpace = (broker: number): boolean => decider.hasSpace(broker, directoryOf(broker))
-  // Refuse to add a replica on a full disk, which would leave the ISR again at once, unless all members' disks are
-  // full.
+  // Refuse to add a replica whose disk is full, because it would be removed from the ISR again at once. The exception
+  // is when the disks of all ISR members are full.
   const someHaveSpace = [...members].some(hasSpace)
   const eligible = item.isr.every(({ brokerId, brokerEpoch }) => {
     if (someHaveSpace && !hasSpace(brokerId) && !partition.isr.includes(brokerId)) return false
@@ -109,12 +109,12 @@ function proposalProblem(
 }
 
 /**
- * Removes quarantined replicas from the ISR and ELR, even if they are the last members. They then recopy the records
- * from a leader, or wait for a replica that has them. A report with an old partition epoch is ignored, because the log
- * may have been replaced since.
+ * Removes quarantined replicas from the ISR and ELR, even if no other member remains. Such a replica then copies the
+ * log again from the leader, or waits until there is a leader. A report with an old partition epoch is ignored, because
+ * the replica's log may have been replaced since.
  *
- * If an unclean election chose a quarantined replica, the election moves on to the next replica, since its requester
- * has already accepted data loss.
+ * If the quarantined replica was just chosen in an unclean election, the next replica is elected in its place. Whoever
+ * requested that election has already accepted data loss.
  */
 export function* quarantine(
   { state, config, splitter }: MachineContext,
@@ -148,9 +148,11 @@ export function* quarantine(
 }
 
 /**
- * Records the state of a broker's log directories, and commits replica moves between them. Every valid assignment
- * starts a new leader epoch, even if it is refused because the directory is offline. The broker waits for that epoch,
- * which also keeps the request from applying twice.
+ * Records the state of a broker's log directories, and commits moves of replicas between those directories.
+ *
+ * Every valid assignment bumps the partition's leader epoch, even if the move is refused because the target directory
+ * is offline. The new epoch tells the waiting broker that its request has been decided. It also invalidates any
+ * duplicate of the request.
  */
 export function* reportDisks(
   { state, config, splitter }: MachineContext,

@@ -6,8 +6,8 @@ export interface RequestedChange {
   /** The requested ISR, from which ineligible replicas are removed; by default the current ISR. */
   readonly isr?: readonly number[]
   /**
-   * The requested replicas; by default the current ones. The caller checks that no replica with the only copy is
-   * removed.
+   * The new replica assignment. Defaults to the current assignment. The caller must make sure that it does not remove
+   * the only replica that has all records.
    */
   readonly assignment?: Assignment
   /** Brokers whose replicas may lack acknowledged records. They leave the ELR and cannot enter it. */
@@ -22,15 +22,15 @@ export interface RequestedChange {
   /** The untrusted brokers whose replicas were restored from older copies. */
   readonly restored?: ReadonlySet<number>
   /**
-   * Starts a new leader epoch even if the leader stays, which invalidates all earlier acknowledgements and ISR
-   * proposals.
+   * Bumps the leader epoch even if the leader does not change. The new epoch invalidates all earlier follower
+   * acknowledgements and ISR proposals.
    */
   readonly revokesAcks?: boolean
   /** Set if the leader is being replaced because it lacks acknowledged records. */
   readonly outdated?: OutdatedLeader
   /**
-   * The followers that the leader cannot reach, and to which it offers leadership. If they can form a large enough ISR
-   * without the leader, one that is in the ELR takes over.
+   * Set when the leader offers to resign because it cannot reach these followers. If the followers can form a large
+   * enough ISR on their own, leadership moves to one of them, which must be an ELR member.
    */
   readonly resignsTo?: readonly number[]
   /**
@@ -43,7 +43,10 @@ export interface RequestedChange {
 export interface OutdatedLeader {
   /** A broker that has the missing records. It becomes the leader if no replica is known to be complete. */
   readonly successor: number
-  /** Records from this leader epoch on are discarded, because they may conflict with the missing records. */
+  /**
+   * Records written in this leader epoch or later are discarded, because they may conflict with the acknowledged
+   * records that the stale leader lacked.
+   */
   readonly lostFromEpoch: number
 }
 

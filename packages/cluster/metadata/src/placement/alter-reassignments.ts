@@ -18,11 +18,11 @@ import { reassign } from './safe-reassignment.ts'
 import type { ImageState } from '../image/state.ts'
 
 /**
- * Reassigns partitions to other brokers, as an operator requests (KIP-455). New replicas begin empty and copy the
- * records from the leader. The reassignment completes later, with the ISR change that makes the whole target in sync.
+ * Reassigns partitions to other brokers at an operator's request (KIP-455). New replicas start empty and copy the
+ * records from the leader. The reassignment completes later, when the last target replica joins the ISR.
  *
- * A replica is removed only if another one with all acknowledged records stays, whether or not unclean elections are
- * enabled. Kafka would allow a cancellation that removes the only complete copy.
+ * A replica is removed only if a remaining replica has all acknowledged records, even if unclean elections are enabled.
+ * Kafka, by contrast, allows a cancellation that removes the only complete copy.
  */
 export function* alterReassignments(
   { state, config, splitter }: MachineContext,

@@ -15,16 +15,16 @@ export interface RankedBroker {
 const TIE_BREAKER_RANGE = 2 ** 30
 
 /**
- * Chooses brokers for the replicas of one topic after the other, by these rules in this order:
- * - Active brokers with space on their disks come first, then active ones with full disks, then inactive ones, which
- *   never lead.
- * - Replicas of a partition are in different racks if possible. A broker without a rack counts as a rack of its own.
- * - The topic's leaders, and then its replicas, are distributed evenly over the brokers.
- * - Then the broker with the fewest leaders or replicas in the whole cluster is chosen.
- * - Then the follower with the most leaders, because the others will get replicas by leading; and finally a random
- *   broker.
+ * Chooses the brokers for new replicas, one topic at a time. The criteria, in order of priority, are:
  *
- * The brokers are kept in heaps, so a replica costs the logarithm of their number.
+ * 1. Prefer active brokers with free disk space, then active brokers with full disks. Inactive brokers never lead.
+ * 2. Put a partition's replicas in different racks. A broker without a rack counts as a rack of its own.
+ * 3. Spread the topic's leaders, and then its replicas, evenly over the brokers.
+ * 4. Prefer the broker with the fewest leaders or replicas in the whole cluster.
+ * 5. For a follower, prefer the broker that leads the most partitions. The other brokers will get the next leaders.
+ * 6. Break ties at random.
+ *
+ * The brokers are kept in heaps, so placing a replica takes O(log n) time for n brokers.
  */
 export class BrokerRanking {
   /** The number of broker comparisons made so far. */

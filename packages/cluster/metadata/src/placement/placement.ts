@@ -77,7 +77,10 @@ function placementPriority(broker: BrokerImage): number {
   return takesReplicas(broker) ? 2 : 1
 }
 
-/** Checks the replicas that a client assigned. Throws `Rejected` if one partition cannot be created like this. */
+/**
+ * Validates a replica assignment supplied by a client. Throws `Rejected` if the replica list of any partition is
+ * invalid.
+ */
 export function validateAssignments(
   state: ImageState,
   assignments: readonly (readonly number[])[],
@@ -91,7 +94,7 @@ export function validateAssignments(
   return assignments
 }
 
-/** Why a client may not put new replicas on these brokers; null if it may. */
+/** Returns the reason why new replicas cannot be placed on these brokers, or null if they can. */
 export function newReplicasProblem(state: ImageState, brokers: readonly number[]): string | null {
   for (const id of brokers) {
     if (!state.brokers.has(id)) return `broker ${id} is not registered`

@@ -22,8 +22,8 @@ export function targetReplicas({ replicas, removingReplicas }: PartitionImage): 
 }
 
 /**
- * The replicas before the reassignment. Their order may differ from the original one, which Kafka's records do not
- * keep.
+ * Returns the replicas that the partition had before the reassignment. They may be in a different order, because
+ * Kafka's record format does not preserve the original order.
  */
 export function originalReplicas({ replicas, addingReplicas }: PartitionImage): readonly number[] {
   return without(replicas, addingReplicas)
@@ -60,9 +60,9 @@ export function withAssignment(partition: PartitionImage, assignment: Assignment
 }
 
 /**
- * How many replicas must be in sync before records are committed: min.insync.replicas, or all replicas if there are
- * fewer. Replicas that are being added do not count. Otherwise a partition with few replicas could not be written to
- * until the new ones have caught up.
+ * Returns how many replicas must be in sync for records to be committed: min.insync.replicas, capped at the replica
+ * count. The count excludes replicas that a reassignment is adding. Including them could raise the requirement, and
+ * block writes until the new replicas have caught up.
  */
 export function neededInSync(partition: PartitionImage, minInsyncReplicas: number): number {
   return Math.max(1, Math.min(minInsyncReplicas, partition.replicas.length - partition.addingReplicas.length))

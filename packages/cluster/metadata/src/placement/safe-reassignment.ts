@@ -6,7 +6,10 @@ import type { PartitionDecider } from '../partitions/partition-decider.ts'
 import { type Assignment, withAssignment, beginReassignment } from './reassignment.ts'
 import type { MetadataRecord, RecordValue } from '../records/records.ts'
 
-/** As {@link reassign}, but it may elect the new preferred leader, and returns null instead of throwing. */
+/**
+ * Like {@link reassign}, but returns null instead of throwing if the change is unsafe. If `elects` is true, it also
+ * elects the new preferred leader.
+ */
 export function reassignmentRecord(
   decider: PartitionDecider,
   partition: PartitionImage,
@@ -52,7 +55,8 @@ function checkSuccessor({ leader, isr, elr }: PartitionImage, successor: number)
 }
 
 /**
- * Rejects the removal of a replica that may be the last complete one. A replica without a directory never had records.
+ * Rejects an assignment that may remove the last replica with all acknowledged records. A replica without a directory
+ * can always be removed, because it never had records.
  */
 function checkDropped(partition: PartitionImage, assignment: Assignment): void {
   const next = withAssignment(partition, assignment)
@@ -68,8 +72,9 @@ function checkDropped(partition: PartitionImage, assignment: Assignment): void {
 }
 
 /**
- * Rejects an assignment that drops a replica which may have records that a restored leader lacks. Replicas added by an
- * earlier reassignment are dropped at once, so waiting for them is not an option.
+ * Rejects an assignment that drops a replica which may be more complete than the leader, as can happen after the leader
+ * was restored from a backup. The removal cannot be postponed instead, because replicas that an earlier reassignment
+ * added are dropped immediately.
  */
 function checkCompared(decider: PartitionDecider, partition: PartitionImage, { replicas }: Assignment): void {
   const best = partition.replicas.find(

@@ -20,7 +20,10 @@ export class BatchReader {
     this.isComplete = true
   }
 
-  /** The next record; null after the last one, or if it needs more bytes. Throws {@link MetadataDecodeError}. */
+  /**
+   * Returns the next record. Returns null at the end of the batch, or if more bytes must arrive first. Throws
+   * {@link MetadataDecodeError}.
+   */
   next(): MetadataRecord | null {
     while (this.left !== 0) {
       const start = this.reader.at
@@ -43,8 +46,8 @@ export class BatchReader {
   }
 
   /**
-   * Refills the reader with `rest` plus at least as many new bytes. Doubling the size limits how often an invalid
-   * record is parsed again.
+   * Refills the reader with the unparsed bytes (`rest`) plus at least as many new bytes. A record that fails to parse
+   * is retried after every refill, so doubling the size each time keeps the number of retries low.
    */
   private refill(rest: Uint8Array): boolean {
     const wanted = Math.max(1, rest.length)

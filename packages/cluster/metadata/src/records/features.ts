@@ -20,9 +20,10 @@ export const DEAD_LETTERS_LEVEL = 2
 export const DEAD_LETTER_TOPIC = 'errors.deadletterqueue.topic.name'
 
 /**
- * The features that ApiVersions returns to clients and to `kafka-features`. A cluster is at the lowest level of each
- * until that is changed. (A feature whose levels begin at 0 must not appear below version 4 of ApiVersions:
- * KAFKA-17011.)
+ * The features that ApiVersions returns to clients and to `kafka-features`. Each feature is at its `min` level until it
+ * is raised.
+ *
+ * If you add a feature whose `min` is 0, hide it from ApiVersions versions below 4 (KAFKA-17011).
  */
 export const FEATURES: readonly SupportedFeature[] = [
   { name: 'eligible.leader.replicas.version', min: 1, max: 1 },
@@ -100,8 +101,8 @@ function changeProblem(image: ClusterImage, update: FeatureUpdate, controllers: 
 }
 
 /**
- * Returns why the cluster cannot be finalized at `level`, or null. A node that is down may be in the middle of a
- * rollback, so the level that it last registered is not trusted.
+ * Returns the reason why the cluster cannot be finalized at `level`, or null if it can. A node that is down blocks
+ * finalization, whatever level it last registered, because it may be in the middle of a rollback.
  */
 function finalizationProblem(image: ClusterImage, level: number, controllers: ControllerLevels): string | null {
   const current = metadataLevel(image)

@@ -1,6 +1,8 @@
-// A metadata level is a set of features and record types. Each node announces the newest level that it supports as its
-// inter-node protocol version. A cluster's level is the lowest level that can read its metadata, and never decreases.
-// Any new record type, file format or bucket format needs a new row in the table.
+// A metadata level is a set of features and record types. Each node announces the newest level that it supports, and
+// that number also serves as its inter-node protocol version. A cluster's level is the minimum that a node must support
+// to read the cluster's metadata. It never decreases.
+//
+// Any new record type, file format or bucket format needs a new row in `TABLE`.
 import type { ClusterImage } from '../image/image.ts'
 import type { MetadataRecord, RecordName } from './records.ts'
 import { TABLE_NAMES } from './table-records.ts'
@@ -14,8 +16,9 @@ interface Level {
   /** The records that nodes of a lower level cannot read. */
   readonly records?: readonly RecordName[]
   /**
-   * Detects that a cluster uses this level without having been finalized. Only the levels of Millrace 0.1 need this:
-   * that version raises the level when a feature is first used, and scripts rely on it.
+   * Detects from the metadata that a cluster is at this level although it was never finalized. Only the levels of
+   * Millrace 0.1 need this check. That version raises the level implicitly when a feature is first used, and scripts
+   * rely on that behavior.
    */
   readonly isInUse?: (image: ClusterImage) => boolean
 }
@@ -68,7 +71,7 @@ const BY_RECORD = new Map(LEVELS.flatMap(({ level, records = [] }) => records.ma
 
 /** The metadata level of any feature or record that is not in the level table. */
 export const OLDEST_LEVEL = 1
-/** The level that this release supports, and to which it finalizes a cluster. */
+/** The highest metadata level that this release supports. Finalizing an upgrade raises the cluster to this level. */
 export const NEWEST_LEVEL = Math.max(...LEVELS.map(({ level }) => level))
 
 /** The lowest level that has this feature. */
@@ -91,7 +94,10 @@ export function brokersWithout({ brokers }: Pick<ClusterImage, 'brokers'>, featu
   return [...brokers.values()].filter(({ protocolVersion }) => !supports(protocolVersion, feature)).map(({ id }) => id)
 }
 
-/** The level of the cluster. A node of a lower level cannot read its metadata, and is refused. */
+/**
+ * Returns the cluster's metadata level. A node that supports only lower levels could not read the metadata, and is not
+ * allowed to join.
+ */
 export function metadataLevel(image: ClusterImage): number {
   return image.finalizedLevel ?? LEVELS.findLast(({ isInUse }) => isInUse?.(image))?.level ?? OLDEST_LEVEL
 }
@@ -108,8 +114,8 @@ export function describeOutdatedNodes(feature: LevelFeature, nodes: readonly num
   return `${BY_FEATURE.get(feature)?.features[feature]} require that all nodes run a release that supports them: upgrade ${nodes.join(', ')}, or unregister brokers that are gone`
 }
 
-// Millrace 0.1 marks the formats in use with a feature record, which is numbered separately from the metadata levels
-// and hidden from clients.
+// Millrace 0.1 writes a `metadata.version` feature record to mark which formats the log uses. The numbers in these
+// markers are not metadata levels, and clients never see them.
 type Mark = Extract<MetadataRecord, { readonly name: 'featureLevel' }>
 const mark = (level: number): Mark => ({ name: 'featureLevel', value: { name: 'metadata.version', level } })
 

@@ -1,6 +1,8 @@
-// Millrace 0.1 has no record types for tables and log starts. It stores them as settings of pseudo-brokers that no
-// client can name, and an upgraded cluster keeps doing so until it is finalized. Only this file knows that encoding. An
-// image reads both encodings into the same state, so one finalization record converts everything at once.
+// Millrace 0.1 has no record types for tables and log start offsets. It stores them as settings of pseudo-brokers that
+// clients cannot address, and an upgraded cluster keeps doing so until it is finalized. Only this file knows that
+// encoding.
+//
+// Both encodings are replayed into the same in-memory state, so finalization does not have to rewrite any data.
 import type { ClusterImage } from '../image/image.ts'
 import { hasMark, levelOfFeature, levelOfRecord, metadataLevel, SECURITY_RECORDS, supports } from './levels.ts'
 import { type MetadataRecord, rowRecord } from './records.ts'
@@ -88,7 +90,10 @@ export function typedForm(record: MetadataRecord): MetadataRecord {
   return rowRecord(table, path.slice(form.prefix.length), value === null ? null : form.parse(value))
 }
 
-/** The form of a record that nodes of every level accept. It is the reverse of {@link typedForm}. */
+/**
+ * Encodes a table or log start record as a pseudo-broker setting, which nodes of every metadata level can read. This is
+ * the reverse of {@link typedForm}.
+ */
 export function settingForm(record: MetadataRecord): MetadataRecord {
   if (record.name === 'logStart') {
     const { topicId, partition, offset } = record.value

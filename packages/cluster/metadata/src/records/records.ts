@@ -80,8 +80,8 @@ export const PartitionChangeRecord = record({
     lostFromEpoch: tagged(8, 0, int32, -1),
     lostToEpoch: tagged(9, 0, int32, -1),
     /**
-     * Every change record repeats these four fields. Controllers of earlier releases cannot maintain them and omit
-     * them, which clears them.
+     * The following four fields are written in every change record, even if unchanged. A controller of an earlier
+     * release cannot keep them up to date. Its records omit the fields, and so reset them to their defaults.
      */
     keptEpochs: tagged(10, 0, array(epochRange), []),
     staleLeaderEpoch: tagged(11, 0, int32, 0),
@@ -103,8 +103,8 @@ const offlineDirectories = array(struct({ directoryId: uuid, path: string }))
 const directoryGeneration = struct({ directoryId: uuid, generation: int64 })
 
 /**
- * A new incarnation of a broker. Its broker epoch is the index of the log entry, so only snapshots store the epoch in
- * the record.
+ * Registers a new incarnation of a broker. In the log, the broker epoch is implied by the entry's index. The record
+ * carries an explicit epoch only in snapshots.
  */
 export const RegisterBrokerRecord = record({
   type: 6,
@@ -144,7 +144,10 @@ export const BrokerChangeRecord = record({
     shuttingDown: tagged(1, 0, int8, -1),
     directories: tagged(2, 0, nullableArray(uuid), null),
     offlineDirectories: tagged(3, 0, nullableArray(struct({ directoryId: uuid, path: string })), null),
-    /** A new generation also clears the outdated state of its directory. */
+    /**
+     * New generations of the broker's log directories. A directory that gets a new generation no longer counts as
+     * outdated.
+     */
     generations: tagged(4, 0, nullableArray(directoryGeneration), null),
     fullDirectories: tagged(5, 0, nullableArray(uuid), null),
   },
@@ -242,8 +245,9 @@ export const ClientQuotaRecord = record({
 })
 
 /**
- * Removes brokers from the ISRs of `count` consecutive partitions of `brokerId`, in `partitionsOf` order. Every node
- * computes the changes itself, using rule 1 (`leave-rule.ts`) for version 0. Written only in logs with split decisions.
+ * Removes `brokers` from the ISRs of a range of partitions. The range is `count` consecutive partitions hosted by
+ * `brokerId`, in `partitionsOf` order. The record does not list the resulting changes. Every node computes them, using
+ * `leaveByRule1` for record version 0. Only clusters with split decisions write this record.
  */
 export const BrokersLeaveRecord = record({
   type: 16,
@@ -259,12 +263,15 @@ export const BrokersLeaveRecord = record({
     topicId: uuid,
     partition: int32,
     count: int32,
-    /** The indexes, within the covered partitions, of those to which the rule does not apply. */
+    /** The partitions to skip when applying the leave rule, given as positions within the record's range. */
     except: array(int32),
   },
 })
 
-/** Sets the cluster's metadata level. It precedes every record that requires the level, in snapshots too. */
+/**
+ * Sets the cluster's metadata level. In both the log and snapshots, this record comes before any record that requires
+ * the level.
+ */
 const FinalizedLevelRecord = record({
   type: 21,
   name: 'finalizedLevel',

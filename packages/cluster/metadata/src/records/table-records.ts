@@ -1,5 +1,6 @@
-// The small tables in which the cluster keeps its own state. Each table has a record type that sets or removes one row.
-// Unless its comment names a key, a table has a single row with an empty key.
+// The small key-value tables in which the cluster keeps its own state. Each table has a record type that sets or
+// removes one row. The comment on each record type says what the key is. If it names no key, the table has a single row
+// with an empty key.
 import { array, bool, float64, int32, int64, nullableString, nullableStruct, record } from '@millrace/codec'
 import { type FieldMap, type RecordSchema, string, struct, type StructOf, type TypeOf, uuid } from '@millrace/codec'
 

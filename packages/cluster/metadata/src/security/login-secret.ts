@@ -5,8 +5,8 @@ import { type MetadataRecord, rowRecord } from '../records/records.ts'
 import { ONLY_ROW } from '../records/table-records.ts'
 
 /**
- * Returns the secret from which all nodes derive salts for nonexistent SCRAM users, so that clients cannot tell them
- * from real users. Null until a controller of this release has been active.
+ * Returns the secret from which all nodes derive fake salts for nonexistent SCRAM users. The fake salts keep clients
+ * from finding out which users exist. Null if all active controllers so far ran a release without this secret.
  */
 export function loginSecret(image: Pick<ClusterImage, 'table'>): string | null {
   return image.table('loginSecret').get(ONLY_ROW)?.secret ?? null

@@ -72,8 +72,8 @@ function storedAddresses({ quotas }: ImageState): ReadonlyMap<string, QuotaEntit
 }
 
 /**
- * Returns the entity in its stored form. An existing quota keeps its spelling of the IP address, and a new quota uses
- * `canonicalAddress`.
+ * Returns the entity under which a quota is stored. An IP address can be written in several ways. If a quota for the
+ * address exists, its spelling is reused. Otherwise the address is normalized with `canonicalAddress`.
  */
 function storedEntity(
   entity: QuotaEntity,

@@ -28,8 +28,8 @@ export class SecurityState {
   readonly scramUsers = new Map<string, ReadonlyMap<ScramMechanism, ScramCredential>>()
   private quotaMap = new Map<string, ClientQuota>()
   /**
-   * True once the quota map has been handed out, so that the next change must copy it. Copying on demand keeps it cheap
-   * to load a snapshot with thousands of quotas.
+   * True once a caller holds a reference to the quota map, which means that the next change must copy the map first.
+   * Copying on every change would make it slow to load a snapshot with thousands of quotas.
    */
   private isQuotaMapShared = false
 
@@ -71,7 +71,10 @@ export class SecurityState {
     else this.quotaMap.delete(key)
   }
 
-  /** Replaces the content. The table of ACLs stays the same object, because authorizers keep it. */
+  /**
+   * Replaces this state with a copy of another. The ACL table is updated in place, because authorizers hold a reference
+   * to it.
+   */
   copyFrom({ acls, scramUsers, quotas }: SecurityState): void {
     this.acls.copyFrom(acls)
     this.scramUsers.clear()

@@ -6,7 +6,10 @@ import { ONLY_ROW } from '../records/table-records.ts'
 
 type Tables = Pick<ClusterImage, 'table'>
 
-/** A topic to restore under its original ID. `records` hold its settings, tier heads and holds. */
+/**
+ * A topic to restore under its original ID. `records` recreate the topic's settings, the state of its remote tier, and
+ * any {@link Hold} on its bucket objects.
+ */
 export interface RestoredTopic {
   readonly topicId: Uuid
   readonly name: string
@@ -31,8 +34,8 @@ export interface RestoreStep {
 }
 
 /**
- * Returns the latest attempt of an unfinished restore, or null. During a restore, the cluster serves no applications,
- * and does not upload to or sweep the bucket.
+ * Returns the ID of the latest attempt of an unfinished restore, or null if there is none. During a restore, the
+ * cluster serves no applications, uploads nothing to the bucket, and removes no unreferenced objects from it.
  */
 export function restoreAttempt(image: Tables): Uuid | null {
   return image.table('restoreAttempt').get(ONLY_ROW)?.attempt ?? null
@@ -76,21 +79,27 @@ export function topicSourceRecord(topicId: Uuid, source: TopicSource | null): Me
   return rowRecord('restoreTopicSource', topicId, source)
 }
 
-/** Removes the sources of topics that were deleted before their restore ended. */
+/**
+ * Returns the records that remove leftover `restoreTopicSource` rows. A row is left over if its topic was deleted
+ * before the restore finished.
+ */
 export function staleSourceRecords(image: ClusterImage): MetadataRecord[] {
   return [...image.table('restoreTopicSource').keys()]
     .filter((topicId) => !image.topics.has(topicId))
     .map((topicId) => topicSourceRecord(topicId, null))
 }
 
-/** Whether a restore is writing the logs of this topic. Nothing else may write, clean or coordinate them meanwhile. */
+/**
+ * Whether a restore is writing this topic's logs. Until it finishes, nothing else may write to or clean those logs, and
+ * no coordinator may use them.
+ */
 export function isLoading(image: ClusterImage, topic: string): boolean {
   if (clusterSource(image)?.isLoaded === false) return true
   const sources = image.table('restoreTopicSource')
   return sources.size > 0 && sources.has(image.topicByName(topic)?.id ?? '')
 }
 
-/** Whether a mirror or a restore writes the logs of this topic, so that they accept nothing from producers. */
+/** Whether this topic is being written by a mirror or a restore. Such a topic accepts no records from producers. */
 export function isBeingCopied(image: ClusterImage, topic: string): boolean {
   return isLoading(image, topic) || mirrorSource(image.configs({ kind: 'topic', name: topic })) !== null
 }
@@ -102,8 +111,8 @@ export function wasRestored(image: ClusterImage, name: string): boolean {
 }
 
 /**
- * Returns the first leader epoch after the topic's last undelete, or 0 if it was never undeleted. The value survives if
- * the topic is deleted again.
+ * Returns the leader epoch at which the topic's partitions restarted when it was last undeleted, or 0 if it was never
+ * undeleted. The value is kept even if the topic is deleted again.
  */
 export function topicIncarnation(image: Tables, topicId: Uuid): number {
   return image.table('undeletedTopic').get(topicId)?.incarnation ?? 0
@@ -127,8 +136,8 @@ export function topicClosure(image: ClusterImage, name: string): TopicClosure | 
 }
 
 /**
- * Protects a partition's bucket objects that a restore could not adopt. They may be the only copy of their records, so
- * they must not be swept.
+ * Protects objects that a restore found in the bucket but could not add to the partition's log. Unreferenced objects
+ * are normally deleted, but these may be the only copy of their records.
  */
 export interface Hold {
   readonly belowEpoch: number
@@ -136,8 +145,8 @@ export interface Hold {
 }
 
 /**
- * Returns the holds that protect a partition's bucket objects from sweeps, one for each restore that left objects
- * behind.
+ * Returns the holds that keep a partition's unreferenced bucket objects from being deleted. There is one hold for each
+ * restore that left objects behind.
  */
 export function readHolds(image: Tables, topicId: Uuid, partition: number): readonly Hold[] {
   return image.table('tierHolds').get(`${topicId}/${partition}`)?.holds ?? []

@@ -23,8 +23,8 @@ import { deletionStep, incarnationRecords, openingRecords } from './undelete.ts'
 
 const CLUSTER_WIDE = { kind: 'broker', name: '' } as const
 /**
- * The number of producer IDs that a restore skips. It exceeds what a cluster can have allocated since its oldest
- * retained snapshot or restore point.
+ * The number of producer IDs that a restore skips, so that no ID is reused. It is more than the lost cluster can have
+ * allocated since its oldest retained snapshot or restore point.
  */
 const PRODUCER_ID_GAP = 1_000_000_000
 
@@ -53,8 +53,10 @@ export function restoreBlocker(image: ClusterImage): string | null {
 
 /**
  * Yields the cluster-wide metadata that a restore copies from the `lost` cluster, excluding topics and per-broker
- * state. Users of the `present` cluster keep their passwords, so that the operator is not locked out. `laterOwners` is
- * the number of clusters that owned the bucket after the lost one, each of which may have used a range of producer IDs.
+ * state. Users of the `present` cluster keep their passwords, so that the operator is not locked out.
+ *
+ * `laterOwners` is the number of clusters that owned the bucket after the lost cluster. Each may have allocated
+ * producer IDs, so one range of IDs is skipped for each.
  */
 export function* restoredClusterRecords(
   lost: ClusterImage,
@@ -75,7 +77,8 @@ export function* restoredClusterRecords(
     lost.clusterId === null
       ? Math.floor(nowMs)
       : Math.max(lost.nextProducerId, firstProducerId(lost.configs(CLUSTER_WIDE)))
-  // Use this setting and not an allocation record, because it also makes brokers drop the ID blocks that they hold.
+  // Skip the IDs by setting `producer.id.first`. Unlike an allocation record, the setting also makes brokers discard
+  // the ID blocks that they already hold.
   yield configRecord(CLUSTER_WIDE, 'producer.id.first', String(used + laterOwners * PRODUCER_ID_GAP))
   for (const [user, credentials] of lost.scramUsers)
     for (const [mechanism, credential] of credentials)
@@ -116,7 +119,10 @@ function stepRecords(
   return [...records, ...creationRecords(context, created)]
 }
 
-/** Whether to keep this cluster's own internal topic. It is replaced only if the restored topic has records. */
+/**
+ * Whether to keep an internal topic that already exists in this cluster, instead of restoring it. The existing topic is
+ * kept if the backup has no records for it.
+ */
 function keepsLocalTopic(image: ClusterImage, { name, records }: RestoredTopic): boolean {
   const hasRecords = clusterSource(image) !== null || records.some((record) => record.name === 'tierHead')
   return isInternalTopic(name) && image.topicByName(name) !== null && !hasRecords

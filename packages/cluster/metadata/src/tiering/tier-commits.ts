@@ -13,9 +13,12 @@ const MAX_NAME_LENGTH = 1024
 const MAX_SEGMENTS = 0x7fff_ffff
 
 /**
- * Handles a broker's remote tier updates. It accepts the first bucket claim and the next tier generation, decides each
- * commit independently and in order, and forgets purged topics. A partition without tiered storage commits only its log
- * start.
+ * Handles a broker's updates to the tiered storage state:
+ *
+ * - `claim` is accepted if the bucket has not been claimed yet.
+ * - `generation` is accepted if it is the next tier generation.
+ * - `commits` are decided independently and in order. For an untiered partition, only the log start is committed.
+ * - `purged` topics are removed from the list of deleted topics that await cleanup.
  */
 export function commitTiers(
   { state, splitter }: MachineContext,
@@ -54,8 +57,8 @@ export function commitTiers(
 }
 
 /**
- * Whether the leader may upload segments. Uploads are final, so they are not allowed while the leader might be a stale
- * copy that a more complete replica will replace.
+ * Whether the leader may upload segments. It may not while another replica could still turn out to have a more complete
+ * log and take over, because an upload cannot be undone.
  */
 export function mayUpload({ staleLeaderEpoch, uncompared }: PartitionImage): boolean {
   return staleLeaderEpoch === 0 || uncompared.length === 0

@@ -3,9 +3,10 @@ import { type MetadataRecord, rowRecord } from '../records/records.ts'
 import { ONLY_ROW } from '../records/table-records.ts'
 
 /**
- * A counter that brokers increment after changing the bucket, and then write to the bucket. If the metadata's
- * generation is lower than the bucket's, the metadata has lost changes. The log index could not show this, because it
- * keeps growing while such a cluster runs.
+ * Returns the tier generation, a counter that detects lost metadata. After changing the bucket, a broker increments the
+ * counter in the metadata and then writes it to the bucket. So if the bucket has the higher value, the metadata has
+ * lost changes. The metadata log index could not serve this purpose, because it keeps growing after the loss and would
+ * catch up.
  */
 export function tierGeneration(image: Pick<ClusterImage, 'table'>): number {
   return image.table('tierGeneration').get(ONLY_ROW)?.generation ?? 0

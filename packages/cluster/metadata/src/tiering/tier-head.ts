@@ -29,8 +29,8 @@ export interface TierCommit {
   /** Raises the head's `startOffset`; a lower value has no effect. */
   readonly startOffset: number
   /**
-   * The new manifest, accepted only if its `version` is one above the tier head's. Null keeps the current manifest and
-   * version.
+   * The new manifest, or null to keep the current one. It is accepted only if its `version` is the tier head's version
+   * plus one.
    */
   readonly next: (TierExtent & { readonly version: number }) | null
 }
@@ -47,7 +47,8 @@ export const NO_TIER_HEAD: TierHead = Object.freeze({
 })
 
 /**
- * Returns the log start offset that clients see: the remote tier's start if it has records, or else the local log's.
+ * Returns the log start offset that clients see. That is the start of the remote tier, or the start of the local log if
+ * the remote tier is empty.
  */
 export function effectiveLogStart(head: TierHead | null, localLogStart: number): number {
   if (head === null) return localLogStart

@@ -24,14 +24,18 @@ export function locateTier(
   if (isAgreed && location !== '' && location !== state.tierLocation && outdatedNodes.length === 0) {
     // Fork the generator, so that drawing the owner token does not affect replica placement.
     const owner = state.tierOwner ?? randomUuid(config.random.fork('tier owner'))
-    // Keep the claim if segments have been uploaded, so that the cluster can move only to a copy of its bucket.
+    // Once segments have been uploaded, keep the existing claim when the location changes. The new bucket must then
+    // contain that claim, which it does only if it is a copy of the old bucket.
     const claim = state.tiers.hasManifests ? state.tierClaim : null
     records.push({ name: 'tierOwner', value: { owner, location, claim } })
   }
   return { records, response: succeeded }
 }
 
-/** Returns the records that accept a claim, which makes the store that holds it the cluster's bucket. */
+/**
+ * Returns the records that accept a broker's claim on the bucket. From then on, only the object store that contains
+ * this claim counts as the cluster's bucket.
+ */
 export function claimRecords(
   { tierOwner: owner, tierLocation: location }: ClusterImage,
   claim: Uuid,

@@ -29,8 +29,8 @@ const TierHeadRecord = record({
 })
 
 /**
- * Drops the manifests of all of a topic's partitions, and increments their tier head versions. It is a single record,
- * so that it is atomic with the setting that disables tiering.
+ * Drops the manifests of all of a topic's partitions, and increments their tier head versions. One record covers the
+ * whole topic, so that it can be written atomically with the config change that disables tiering.
  */
 const DropTierRecord = record({
   type: 19,

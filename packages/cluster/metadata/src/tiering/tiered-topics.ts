@@ -24,7 +24,8 @@ export function checkTiering(image: ClusterImage, topic: string, next: Propertie
 }
 
 function enabledProblem(image: ClusterImage, topic: string, next: Properties): string | null {
-  // Allow an internal topic that is already tiered, because earlier releases permitted that for the audit log.
+  // Internal topics cannot be tiered. Make an exception if the topic already is, because earlier releases allowed
+  // tiering the audit log.
   if (isInternalTopic(topic) && !isTiered(image, topic)) return `the internal topic ${topic} cannot use tiered storage`
   if (mirrorSource(next) !== null) return 'a mirror topic cannot use tiered storage; enable it after the promotion'
   return isTiered(image, topic) ? null : tierLocationProblem(image)
@@ -35,7 +36,7 @@ function disabledProblem(image: ClusterImage, topic: string, next: Properties): 
   return 'disabling tiered storage deletes the records in remote storage; to do so, also set remote.log.delete.on.disable=true; to keep them and stop uploading, set remote.log.copy.disable=true instead'
 }
 
-/** Why brokers cannot change their default cleanup policy to this one; null if they can. */
+/** Returns the reason why the brokers' default cleanup policy cannot be set to `policy`, or null if it can. */
 export function defaultPolicyProblem(image: ClusterImage, policy: string): string | null {
   if (image.tierOwner === null || !parseList(policy).includes('compact')) return null
   for (const [topic, settings] of image.configured('topic'))

@@ -20,7 +20,10 @@ import {
 } from './restore-state.ts'
 import { deletionOutcome, removalRecords } from '../topics/topics.ts'
 
-/** Decides `close`, `reopen` or `delete`. The first record of the step is the topic's row of `topicDeletion`. */
+/**
+ * Handles the `close`, `reopen` and `delete` steps. The step's first record is a row of the `topicDeletion` table,
+ * whose key identifies the topic.
+ */
 export function deletionStep(
   context: MachineContext,
   { step, attempt, records }: RestoreStep,
@@ -46,15 +49,18 @@ export function incarnationRecords(context: MachineContext, topics: readonly Res
   checkFinalized(context)
   return topics.flatMap(({ topicId, name, leaderEpoch: incarnation }) => {
     if (incarnation <= topicIncarnation(state, topicId)) throw refused(`${name} was deleted again`)
-    // If another client deleted the topic while it was closed, its pending deletion row is left over and must be
-    // removed.
+    // If another client deleted the topic between the `close` and `delete` steps, the `topicDeletion` row written by
+    // `close` still exists. Remove that row.
     const wasClosed = state.table('topicDeletion').get(topicId)?.point === null
     const record = rowRecord('undeletedTopic', topicId, { incarnation })
     return wasClosed ? [record, rowRecord('topicDeletion', topicId, null)] : [record]
   })
 }
 
-/** Decides the `open` step. Each topic's `leaderEpoch` identifies the incarnation that this attempt has restored. */
+/**
+ * Handles the `open` step of an undelete. Each topic's `leaderEpoch` identifies the incarnation that this attempt
+ * restored, so the step fails if the topic has been deleted again in the meantime.
+ */
 export function openingRecords({ state }: MachineContext, topics: readonly RestoredTopic[]): MetadataRecord[] {
   return topics.flatMap(({ topicId, name, leaderEpoch }) => {
     if (!state.topics.has(topicId) || topicIncarnation(state, topicId) !== leaderEpoch)

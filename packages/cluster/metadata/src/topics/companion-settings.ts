@@ -7,8 +7,9 @@ import { Rejected } from '../outcome.ts'
 const MAX_MESSAGE_BYTES = TOPIC_KEYS.get('max.message.bytes') as ConfigKey
 
 /**
- * Enforces the fixed settings of a companion topic, such as a schedule topic. It restores removed settings, and throws
- * `Rejected` for changed ones. A wrong value that is already stored does not block other changes.
+ * Enforces the fixed settings of a companion topic, such as a schedule topic. If a request removes a fixed setting, the
+ * setting is put back. If it sets a different value, `Rejected` is thrown. A wrong value that is already stored is
+ * tolerated, so that it does not block other changes.
  */
 export function keepFixedConfigs(topic: string, before: Properties, next: Map<string, string>): void {
   for (const [name, fixed] of Object.entries(fixedConfigs(topic))) {

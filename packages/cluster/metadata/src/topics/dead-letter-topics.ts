@@ -7,8 +7,8 @@ const AUTO_CREATE = 'errors.deadletterqueue.auto.create.topics.enable'
 const ENABLED = 'errors.deadletterqueue.group.enable'
 
 /**
- * Explains why share groups cannot write dead letters to a topic. Returns null if they can, or if the broker may create
- * the topic. Brokers bypass ACLs, so the topic itself must opt in.
+ * Returns the reason why share groups cannot write dead letters to a topic. Returns null if the topic is usable or can
+ * be auto-created. A topic must opt in to receiving dead letters, because brokers write them without checking ACLs.
  */
 export function deadLetterTopicProblem(
   image: ClusterImage,

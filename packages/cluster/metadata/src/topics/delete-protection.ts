@@ -4,8 +4,8 @@ import type { ClusterImage } from '../image/image.ts'
 import { topicSource } from '../tiering/restore-state.ts'
 
 /**
- * Whether a topic has `delete.protection=true`. The setting is ignored while the topic is being restored, so that the
- * restore can be abandoned.
+ * Whether a topic has `delete.protection=true`. The setting is ignored while the topic is being restored, so that an
+ * operator can abandon the restore by deleting the topic.
  */
 export function isDeleteProtected(image: ClusterImage, name: string): boolean {
   const isSet = parseBoolean(image.configs({ kind: 'topic', name }).get(DELETE_PROTECTION) ?? '')

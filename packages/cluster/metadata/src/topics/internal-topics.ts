@@ -12,8 +12,8 @@ function describeContent(topic: string): string {
 }
 
 /**
- * Throws `Rejected` if the topic's partition count is fixed. Coordinators locate groups and transactional ids by that
- * count, and would not find them if it changed.
+ * Throws `Rejected` if partitions must not be added to the topic. For a coordinator's topic, the partition count
+ * determines where each group or transactional id is stored, so existing state would not be found after a change.
  */
 export function checkMayGrow(topic: string): void {
   if (hasOnePartition(topic))
@@ -29,8 +29,9 @@ export function checkMayGrow(topic: string): void {
 }
 
 /**
- * Forces compaction on internal topics, because retention would delete live state. Throws `Rejected` if a request sets
- * another policy. `before` holds the stored settings, in which earlier releases may have left any policy.
+ * Forces `cleanup.policy=compact` on internal topics, because retention would delete live state. Throws `Rejected` if a
+ * request sets another policy. If the stored settings (`before`) already have a wrong policy from an earlier release,
+ * that policy is corrected without an error.
  */
 export function withCompaction(topic: string, settings: Properties, before?: Properties): Properties {
   if (!INTERNAL_TOPICS.has(topic)) return settings

@@ -28,7 +28,10 @@ import { restoreAttempt, topicIncarnation } from '../tiering/restore-state.ts'
 import { configRecord, partitionRecord } from '../image/snapshot.ts'
 import { checkTiering, deletedTier } from '../tiering/tiered-topics.ts'
 
-/** The partition limit without split decisions, when all changes after a failure must fit into one log entry. */
+/**
+ * The maximum number of partitions in a cluster without split decisions. In such a cluster, all partition changes
+ * caused by a broker failure must fit into one log entry.
+ */
 export const MAX_UNSPLIT_PARTITIONS = 100_000
 
 /** Validates each topic independently, and creates all valid topics. */
@@ -56,8 +59,8 @@ export function* createTopics(
 }
 
 /**
- * Decides a request topic by topic. Parts end only between topics, so each topic changes atomically. `decide` appends
- * its records and counts its partitions as visited.
+ * Decides a request topic by topic. The decision is split only between topics, so each topic changes atomically.
+ * `decide` must append the topic's records to `records`, and add the topic's partitions to `splitter.visited`.
  */
 function* eachTopic<T, R>(
   { splitter }: MachineContext,
@@ -70,7 +73,8 @@ function* eachTopic<T, R>(
     if (splitter.isFull) records = yield* splitter.endPart(records)
     splitter.visited++
     response.push(decide(topic, records))
-    // A large topic cannot be split across parts, so at least yield between planning it and writing it.
+    // A large topic cannot be split across parts. Yield an empty part, so that building its records and writing them at
+    // least happen in separate event loop turns.
     if (records.length > 2 * splitter.size) yield []
   }
   return { records, response }
@@ -226,8 +230,8 @@ export function newPartitions(
     const withFreeSpace = active.filter((id) => hasSpace(state.brokers.get(id) as BrokerImage))
     const isr = withFreeSpace.length > 0 ? withFreeSpace : active
     const partition = topic.partitions.length + at
-    // Give an inactive broker's replica no directory, which marks it as never having had records. If the other replicas
-    // turn out to be empty too, an election need not wait for that broker.
+    // Assign no directory to a replica on an inactive broker. This marks the replica as never having had records, so if
+    // the other replicas turn out to be empty too, an election need not wait for that broker.
     const directories = replicas.map((id) =>
       active.includes(id) ? placement.assign(state.brokers.get(id) as BrokerImage) : UNASSIGNED,
     )
@@ -320,7 +324,10 @@ export function deletionOutcome(
   return message === null ? succeeded : { error: ErrorCode.POLICY_VIOLATION, message }
 }
 
-/** Adds partitions to topics. Existing records do not move, so keys may be written to other partitions from now on. */
+/**
+ * Adds partitions to topics. Existing records are not moved, so new records may land in a different partition than
+ * older records with the same key.
+ */
 export function* createPartitions(
   context: MachineContext,
   { topics, validateOnly }: RequestOf<'createPartitions'>,

@@ -88,8 +88,8 @@ class Scene {
     }
     const changed = cluster.all.filter((entry) => entry.partitionEpoch !== before.get(nameOf(entry))?.partitionEpoch)
     this.expect(changed.map(nameOf).toSorted()).toEqual(changes.map(nameOf).toSorted())
-    // Check the move limit only when a move starts. An idle move may resume without a free slot when its leader
-    // returns.
+    // Check the limit on concurrent moves only when a move starts. At other times the limit may be exceeded, because an
+    // idle move resumes as soon as its partition's leader returns.
     const hasStarted = changes.some(
       ({ from, to, reason }) => !isCancellation(reason) && to.some((id) => !from.includes(id)),
     )

@@ -61,7 +61,10 @@ class Outages {
     this.cluster.ask({ kind: 'reportGenerations', brokerId, brokerEpoch: this.cluster.epoch(brokerId), generations })
   }
 
-  /** Makes a broker follow the leader, and report it if the leader has fewer records. */
+  /**
+   * Simulates a follower comparing its log with the leader's. If the leader has fewer records, the follower reports
+   * that to the controller.
+   */
   private follow(brokerId: number, writtenEpoch: number): void {
     const { topicId, leader, leaderEpoch } = this.cluster.partition('t')
     if (leader === -1) return

@@ -12,7 +12,8 @@ interface Released {
 }
 
 const RECORDED = readFileSync(new URL('released-snapshots.json', import.meta.url), 'utf8')
-// Past releases used another name for this field. Snapshots store only its tag, so they are unaffected.
+// The recorded JSON calls `lastNonIsrElectionEpoch` by its former name. The snapshots need no such fix, because they
+// identify the field by its tag.
 const RELEASED = JSON.parse(RECORDED.replaceAll('"lineEpoch"', '"lastNonIsrElectionEpoch"')) as Released[]
 
 test.each(RELEASED)('a snapshot of release $release loads, and is written again with the same bytes', (released) => {

@@ -3,8 +3,8 @@ import { createImage, type PartitionImage, UNASSIGNED } from '../../src/index.ts
 import { directory, Harness, plain } from '../harness.ts'
 
 /**
- * Creates a topic with these replicas, then restarts all brokers; they stay fenced. The first one to stop is no longer
- * in the ELR.
+ * Creates a topic with these replicas, and then restarts all brokers and leaves them fenced. Broker 1 stops first, so
+ * only brokers 2 and 3 end up in the ELR.
  */
 function restarted(replicas: readonly number[] = [1, 2, 3]): Harness {
   const cluster = new Harness({ 'min.insync.replicas': '2' }).start(1, 2, 3)

@@ -637,7 +637,8 @@ describe('an election requested by an operator', () => {
     // When no replica is left the partition waits for the operator again.
     expect([1, 2, 3].map((id) => report(id, true))).toEqual([2, 3, -1])
     expect(elect(cluster, 'unclean')).toBe(ErrorCode.NONE)
-    // A leader that may have acknowledged records must not be replaced by a replica that lacks them.
+    // This time the quarantined leader has already led, and may have acknowledged records. The other replicas lack
+    // those records, so none of them is elected.
     expect(report(1, false)).toBe(-1)
   })
 

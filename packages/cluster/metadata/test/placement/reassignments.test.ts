@@ -388,7 +388,8 @@ describe('a reassignment with random events', () => {
           if (before.leader !== -1 && cluster.propose('t', isr) === ErrorCode.NONE) joined = isr
         } else {
           const election = action.do === 'elect' ? 'preferred' : 'unclean'
-          // An unclean election may lose acknowledged records. It was requested, so this is correct.
+          // An unclean election may lose acknowledged records. That is not a failure here, because the test requested
+          // the election.
           cluster.ask({ kind: 'electLeaders', election, partitions: null })
         }
         const now = cluster.partition('t')

@@ -23,8 +23,8 @@ const SETTINGS = [
 ] as const
 
 /**
- * Requests that change each setting of the owning topic through both APIs, and the cleanup policy of its schedule
- * topic.
+ * The config changes to test, each sent through both AlterConfigs and IncrementalAlterConfigs. Every setting is changed
+ * on the topic `mail`, and the cleanup policy also on its schedule topic.
  */
 const REQUESTS = SETTINGS.flatMap(([name, value]) =>
   (name === 'cleanup.policy' ? ['mail', SCHEDULE] : ['mail']).flatMap((topic) => {

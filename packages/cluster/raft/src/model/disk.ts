@@ -63,8 +63,8 @@ export class LogImage {
   }
 
   /**
-   * What a node reads from this disk when it starts. If the log does not reach the snapshot, it restarts after the
-   * snapshot.
+   * Returns the state that a node loads from this disk at startup. A log that ends before the snapshot or conflicts
+   * with it is discarded, and restarts after the snapshot.
    */
   start(mayVote: boolean): RaftStart {
     const { snapshot } = this

@@ -106,8 +106,8 @@ export class Group {
   }
 
   /**
-   * Delivers one message. It is lost if the link is partitioned, the receiver is down, or the receiver lost its disk
-   * and is another voter now.
+   * Delivers one message. The message is lost if the link is partitioned or the receiver is down. It is also lost if
+   * the receiver has a new disk, which gives it a different voter identity.
    */
   deliver(envelope: Envelope): boolean {
     const receiver = this.members.get(envelope.to.id)

@@ -32,14 +32,14 @@ interface Written {
 const TERMS = 2 ** 20
 
 /**
- * Checks the invariants of Raft after every event. They have the names of etcd's TLA+ specification. The checks are
- * incremental: an entry is compared when it is written, and a commit when it happens.
+ * Checks Raft's invariants after every event. The invariants are named as in etcd's TLA+ specification. The checks are
+ * incremental: each entry is checked when it is written, and again when it is committed.
  */
 export class Invariants {
   readonly #leaders = new Map<number, string>()
   /**
-   * The entry written for each index and term. Together with the term of the entry before it, this proves LogMatching
-   * by induction.
+   * For each index and term, the entry that was written there and the term of its predecessor. If all members agree on
+   * both, LogMatching follows by induction.
    */
   readonly #written = new Map<number, Written>()
   readonly #committed: Committed[] = []
@@ -164,8 +164,8 @@ export class Invariants {
   }
 
   /**
-   * Checks that a leader has the committed entries. A leader of an old term, elected by late votes, may lack entries
-   * that newer leaders committed, but it cannot commit anything itself.
+   * Checks that a new leader has every entry that was committed in an earlier term. Entries committed in later terms
+   * are skipped. A leader elected by delayed votes may lack them, which is harmless because it cannot commit anything.
    */
   #checkLeaderCompleteness(member: Member, term: number): void {
     for (let index = this.#committed.length; index > (member.memory.snapshot?.index ?? 0); index--) {
@@ -214,9 +214,11 @@ export class Invariants {
   }
 
   /**
-   * Checks that every node that could win an election now has all committed entries. A node could win if its log is at
-   * least as up to date as a majority's. Comparing pairs of nodes would be too strict: a follower can learn that old
-   * entries are committed before it has the newer entry that committed them.
+   * Checks that every node that could currently win an election has all committed entries. A node could win if its log
+   * is at least as up to date as the logs of a majority.
+   *
+   * It would be too strict to require this of any node whose log is more up to date than one other node's. A follower
+   * can learn that old entries are committed before it receives the newer entry that committed them.
    */
   #moreUpToDate(member: Member, all: readonly Member[]): void {
     const { snapshot } = member.memory

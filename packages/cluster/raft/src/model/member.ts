@@ -23,8 +23,8 @@ export interface MemberHooks {
 }
 
 /**
- * A simulated node: the machine, a disk that loses unsynced writes in a crash, a state machine that keeps the texts it
- * applied, and the messages that wait for a sync.
+ * A simulated node. It consists of the Raft machine, a disk that loses unsynced writes in a crash, the list of applied
+ * entries, and the outgoing messages that are waiting for a sync.
  */
 export class Member {
   readonly voter: VoterId
@@ -127,7 +127,10 @@ export class Member {
     this.step({ kind: 'entries', request: read.request, entries })
   }
 
-  /** Takes a snapshot of the state machine, which is on disk at once. The log keeps `keep` entries below it. */
+  /**
+   * Takes a snapshot of the applied state. The snapshot is durable immediately. The log retains the last `keep` entries
+   * that the snapshot covers.
+   */
   takeSnapshot(keep: number): Snapshot | null {
     const term = this.memory.term(this.appliedIndex)
     if (this.machine === null || term === null || this.appliedIndex <= (this.disk.snapshot?.index ?? 0)) return null

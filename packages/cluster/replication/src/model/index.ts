@@ -1,6 +1,6 @@
 /**
- * A model of a log with unsynced changes, and of a node with one replica: for the scenarios of this package and for the
- * simulator.
+ * In-memory models for this package's scenarios and for the simulator: a log that can lose unsynced changes, and a node
+ * with one replica.
  */
 export * from './model-log.ts'
 export * from './node.ts'

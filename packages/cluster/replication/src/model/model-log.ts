@@ -10,8 +10,8 @@ export interface Content {
   readonly logStart: number
   readonly endOffset: number
   /**
-   * The records from `logStart` on. Later versions share this array until a truncation, so it may extend past
-   * `endOffset`.
+   * The records from `logStart` on. Later versions of the content append to this same array, so it may hold records
+   * beyond this version's `endOffset`. A truncation starts a new array.
    */
   readonly records: ModelRecord[]
   readonly epochs: readonly { readonly epoch: number; readonly start: number }[]
@@ -23,8 +23,9 @@ function emptyAt(offset: number): Content {
 }
 
 /**
- * A log that can simulate a power failure. It keeps its content as of the last sync and after every later change.
- * Contents are immutable, so keeping one needs no copy.
+ * An in-memory log that can simulate a power failure. It keeps a version of its content for the last sync, and one for
+ * each change since, so that it can be rolled back to any of them. Versions are immutable, so keeping them requires no
+ * copying.
  */
 export class ModelLog implements EpochHistory {
   generation = 0

@@ -5,8 +5,8 @@ import type { DirEntry, Done } from '@millrace/base'
 import { ioError } from '../io-error.ts'
 
 /**
- * The maximum number of concurrent `stat` calls per listing. Each can block a thread of the pool, which all disks
- * share.
+ * The maximum number of concurrent `stat` calls per listing. Each call can block a thread of the pool that all disks
+ * share, so one slow disk could otherwise hold up the others.
  */
 const MAX_CONCURRENT_STATS = 4
 /**
@@ -18,9 +18,11 @@ const THREAD_ENTRIES = 4096
 /** The size that the thread reports for a directory. */
 const DIRECTORY = -1
 /**
- * The worker thread's program. It reports each entry's size and time, often enough that a slow disk does not appear to
- * hang. It is a string so that every bundle includes it. Node runs it as a module or a script, depending on the process
- * options.
+ * The source code of the worker thread, which reads each entry's size and modification time. The thread posts partial
+ * results regularly, so that a slow disk does not appear to hang.
+ *
+ * The code is a string so that every bundle includes it. It must work both as a module and as a script, because the
+ * process options determine how Node runs it.
  */
 const THREAD_PROGRAM = `
 const { statSync } = process.getBuiltinModule('node:fs')
@@ -41,8 +43,8 @@ send()
 `
 
 /**
- * The number of worker threads that may still be started, limited because each takes about 10 MB. Further listings use
- * the pool instead of queuing behind a disk that may hang.
+ * How many more worker threads may be started. Threads are limited because each takes about 10 MB. If none is free, a
+ * listing uses the thread pool instead of waiting, since the busy threads may be stuck on a hung disk.
  */
 let freeThreads = 4
 
@@ -96,7 +98,8 @@ export class Listing {
       this.progressed?.()
     })
     thread.on('error', () => undefined)
-    // No result can arrive after this, because Node delivers all of a thread's messages before its exit event.
+    // Read any remaining entries through the pool. The thread cannot report more results at this point, because Node
+    // delivers all of a thread's messages before its exit event.
     thread.on('exit', () => {
       freeThreads++
       this.statInPool()

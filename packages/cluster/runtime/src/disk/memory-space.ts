@@ -2,7 +2,10 @@ import type { Clock } from '@millrace/base'
 import type { Turns } from '../turns.ts'
 import type { MemoryBytes } from './memory-bytes.ts'
 
-/** A file's content and modification time. Open files keep it after the file was deleted, as on a real disk. */
+/**
+ * A file's content and modification time. As on a real disk, open handles can still use the content after the file is
+ * deleted.
+ */
 export interface MemoryNode {
   readonly bytes: MemoryBytes
   modifiedMs: number

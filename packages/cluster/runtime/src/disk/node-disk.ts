@@ -26,14 +26,17 @@ function noFile(path: string): IoError {
 }
 
 /**
- * Whether a read-mode open failed only because it also requested write access. The file can then be opened read-only,
- * but cannot be synced.
+ * Whether opening a file in `read` mode failed for lack of write access, which some systems require in order to sync
+ * the file. The file can then be opened read-only, but cannot be synced.
  */
 function isReadOnly(error: NodeJS.ErrnoException | null, mode: OpenMode, flags: number): boolean {
   return mode === 'read' && flags !== O_RDONLY && ['EPERM', 'EACCES', 'EROFS', 'EBUSY'].includes(error?.code ?? '')
 }
 
-/** The machine's file system. It provides the guarantees of `Disk` with the semantics of its {@link System}. */
+/**
+ * Implements `Disk` on the machine's file system. Differences between operating systems are described by
+ * {@link System}.
+ */
 export class NodeDisk implements Disk {
   private readonly calls: FileCalls
   private readonly system: System

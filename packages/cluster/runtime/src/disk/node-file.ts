@@ -7,8 +7,9 @@ import type { System } from '../system.ts'
 import type { FileCalls } from './file-calls.ts'
 
 /**
- * An open file. Appends and truncations are synchronous system calls, because they only change the page cache, which is
- * faster than the thread pool. Reads, syncs and durable writes may wait for the device, so they run on the thread pool.
+ * An open file. Appends and truncations only change the page cache, so they are made as synchronous system calls, which
+ * is faster than going through the thread pool. Reads, syncs and durable writes may wait for the device, so they run on
+ * the thread pool.
  */
 export class NodeFile implements File {
   readonly path: string
@@ -158,7 +159,10 @@ export class NodeFile implements File {
     if (this.poison !== null) throw this.poison
   }
 
-  /** Writes all parts, continuing after a short write. If an error caused the short write, the next call reports it. */
+  /**
+   * Writes all parts, continuing after a short write. If an error caused the short write, the attempt to write the
+   * remainder throws that error.
+   */
   private writeAll(parts: readonly Uint8Array[], total: number): void {
     let written = this.calls.writevSync(this.fd, parts, this.length)
     while (written < total) {
@@ -168,7 +172,7 @@ export class NodeFile implements File {
     }
   }
 
-  /** Removes what a failed append has written, because the next append would otherwise come after it. */
+  /** Truncates the partial data of a failed append, so that it does not end up in front of the next append. */
   private undoAppend(): void {
     try {
       this.calls.ftruncateSync(this.fd, this.length)
@@ -206,7 +210,10 @@ export class NodeFile implements File {
     if (this.closing !== null && this.inFlight === 0) this.release()
   }
 
-  /** Closes the descriptor. No other call may still be using it, because the system can reuse its number at once. */
+  /**
+   * Closes the file descriptor. All other calls on this file must have finished, because the operating system can
+   * immediately reuse the descriptor for another file.
+   */
   private release(): void {
     const done = this.closing as Done<void>
     this.calls.close(this.fd, (error) => done(error === null || error === undefined ? null : ioError(this.path, error)))

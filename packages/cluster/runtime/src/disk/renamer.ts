@@ -38,8 +38,8 @@ export class Renamer {
     } catch (cause) {
       const error = this.toIoError(from, to, cause as NodeJS.ErrnoException)
       const pauseMs = SHORT_PAUSES_MS[attempt]
-      // Do not retry for a directory: its files are closed only in later event loop turns, so a blocking wait cannot
-      // help.
+      // Do not retry the rename of a directory. The open files inside it can be closed only in a later event loop turn,
+      // so blocking this turn cannot help.
       if (error.code !== 'EBUSY' || pauseMs === undefined || isDirectory(from)) throw error
       Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, pauseMs)
       this.renameNow(from, to, attempt + 1)

@@ -46,7 +46,7 @@ class AcceptedHandler implements ByteHandler {
   }
 
   data(chunk: Uint8Array): void {
-    // Copy the chunk if its delivery is delayed, because it is valid only during this call.
+    // The chunk is valid only during this call, so copy it if its delivery will be delayed.
     const bytes = this.gate.isOpen ? chunk : new Uint8Array(chunk)
     this.gate.run(() => this.handler?.data(bytes))()
   }
@@ -60,7 +60,10 @@ class AcceptedHandler implements ByteHandler {
   }
 }
 
-/** Wraps a stream so that its callbacks pass through the gate, like every other callback of the process. */
+/**
+ * Wraps a stream so that its write callbacks pass through the gate, and so do not run while the process is paused or
+ * after it has exited.
+ */
 function gateStream(stream: ByteStream, gate: CallbackGate): ByteStream {
   return {
     remote: stream.remote,

@@ -26,8 +26,8 @@ export interface LatencyPaths {
 }
 
 /**
- * Wraps every source of callbacks, so that a killed or paused node runs no code. Breaking its connections to other
- * nodes is left to the network.
+ * Wraps every source of callbacks in a world, so that a killed or paused node runs no code. Killing the world does not
+ * break the node's peer connections. The network must do that.
  */
 export function killableWorld(
   inner: World,

@@ -131,7 +131,10 @@ export class LatencyPath {
   }
 }
 
-/** The entry point for callbacks into a process. They pass through a {@link LatencyPath} first. */
+/**
+ * The gate through which external callbacks enter a simulated process. Each callback is first delayed by a
+ * {@link LatencyPath}.
+ */
 export class CallbackGate {
   private readonly path: LatencyPath
   private readonly lifecycle: Lifecycle

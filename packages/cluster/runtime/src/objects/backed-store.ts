@@ -124,8 +124,8 @@ export function beyondEnd(path: string, { at, bytes }: ByteRange): IoError {
 }
 
 /**
- * Converts a backend failure to an `IoError`. An EIO from a system call becomes EAGAIN, because a network file system
- * uses EIO for timeouts too, and callers would treat the object as damaged.
+ * Converts a backend failure to an `IoError`. An EIO from a system call is reported as EAGAIN. Callers take EIO to mean
+ * a damaged object, but a network file system also returns EIO for a mere timeout.
  */
 function storeError(path: string, cause: unknown): IoError {
   const error = ioError(path, cause)
@@ -145,8 +145,8 @@ function validPrefix(prefix: string): string {
 }
 
 /**
- * Removes invalid keys, which other programs may have written, from a listing. Every call on such a key fails, so a
- * sweep would get stuck on it.
+ * Removes invalid keys from a listing. Other programs may have written such keys. Every operation on an invalid key
+ * fails, so the cleanup of unreferenced objects would get stuck on it.
  */
 function validEntries({ objects, commonPrefixes, cursor }: ObjectPage): ObjectPage {
   return {

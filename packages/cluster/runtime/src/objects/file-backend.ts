@@ -11,7 +11,8 @@ import { PAGE_ENTRIES, beyondEnd, buildPage } from './backed-store.ts'
 import type { ObjectBackend } from './backed-store.ts'
 
 /**
- * An empty directory in the root. It distinguishes the store from the bare mount point that remains after an unmount.
+ * The name of an empty directory that marks the store's root. If the marker disappears, the file system has been
+ * unmounted and the root is only the bare mount point.
  */
 const MARKER = '.millrace'
 /** Matches the temporary file of an unfinished upload, and captures the upload's start time. */
@@ -19,8 +20,8 @@ const TEMPORARY = /^\.upload-(\d+)-[\da-f-]{36}$/
 /** Matches the placeholder that an NFS client creates when an open file is deleted. */
 const NFS_REMNANT = /^\.nfs[\da-f]+$/
 /**
- * The number of bytes between syncs of an upload. Regular syncs keep the final one short enough for the caller's
- * deadline.
+ * An upload syncs its file each time it has written this many bytes. That keeps the final sync short enough to meet the
+ * caller's deadline.
  */
 const SYNC_BYTES = 32 * 2 ** 20
 const READ_BYTES = 64 * 2 ** 20
@@ -39,7 +40,8 @@ class ThreadLimiter {
   }
 
   /**
-   * Runs `work`, which must use one thread at a time. If `signal` is aborted first, it leaves the queue and never runs.
+   * Runs `work` once a thread is free. `work` must use only one thread at a time. If `signal` is aborted during the
+   * wait, `work` never runs.
    */
   async run<T>(work: () => Promise<T>, signal?: AbortSignal): Promise<T> {
     signal?.throwIfAborted()
@@ -139,7 +141,8 @@ export class FileBackend implements ObjectBackend {
   }
 
   /**
-   * Runs `work`, and checks before and after that the store is still mounted. Otherwise its result cannot be trusted.
+   * Runs `work`, and checks both before and afterwards that the store is still mounted. A result from an unmounted
+   * directory would be wrong.
    */
   private inRoot<T>(work: () => Promise<T>, signal: AbortSignal): Promise<T> {
     return threads.run(async () => {
@@ -162,8 +165,8 @@ export class FileBackend implements ObjectBackend {
   }
 
   /**
-   * Creates the file and its parent directories, but never the root. It retries, because a concurrent delete can remove
-   * a parent while it is still empty.
+   * Creates the file and its parent directories, but never the store's root. Retries if a parent disappears, because a
+   * concurrent delete removes directories that are empty.
    */
   private async create(key: string, temporary: string): Promise<FileHandle> {
     for (let attempt = 1; ; attempt++) {
@@ -179,8 +182,8 @@ export class FileBackend implements ObjectBackend {
   }
 
   /**
-   * Renames an upload to its final name and syncs all parent directories. Another writer may have created one of them
-   * without syncing it yet.
+   * Renames an upload to its final name, and syncs all parent directories. Even directories that already existed are
+   * synced, because another writer may have just created them without syncing yet.
    */
   private async publish(key: string, temporary: string): Promise<void> {
     await rename(temporary, join(this.root, key))
@@ -219,8 +222,9 @@ export class FileBackend implements ObjectBackend {
   }
 
   /**
-   * Returns the size of a listed entry, or null for a directory without objects. A file that was just deleted stays
-   * listed with size 0, because the listing may have missed the file that replaced it.
+   * Returns the size of a listed entry, or null for a directory without objects. A file that was deleted after the
+   * directory was read is still listed, with size 0. The read may have missed a newer file that replaced it, and the
+   * listing would otherwise show neither file.
    */
   private async readSize(key: string, signal: AbortSignal): Promise<number | null> {
     if (key.endsWith('/')) return (await this.entries({ prefix: key }, signal).next()).done === true ? null : 0

@@ -72,8 +72,8 @@ function parseParameters(query: string): URLSearchParams {
 
 function clientConfig(parameters: URLSearchParams, environment: Environment): S3Location['client'] {
   const endpoint = parameters.get('endpoint') ?? endpointFromEnv(environment)
-  // Most S3-compatible services have no regions, but request signing needs one. AWS gets no fallback, so that the SDK
-  // can read the region from the profile.
+  // Default to us-east-1 for a custom endpoint. Most S3-compatible services have no regions, but request signing needs
+  // one. For AWS itself there is no default, so that the SDK can read the region from the profile.
   const fallback = endpoint && 'us-east-1'
   const region =
     parameters.get('region') ?? (environment['AWS_REGION'] || environment['AWS_DEFAULT_REGION'] || fallback)

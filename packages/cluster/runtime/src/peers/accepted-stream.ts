@@ -89,8 +89,8 @@ export class AcceptedStream implements PeerStream {
   }
 
   /**
-   * Handles the end of the stream's input, which may be a clean close or a broken connection. The two can be told apart
-   * only after the connection's other events have fired.
+   * Handles the end of the stream's input, which may be a clean close or a broken connection. Call this only after the
+   * connection's other pending events have fired, because the two cases look the same until then.
    */
   private halfClosed(): void {
     if (this.call.cancelled) this.closed('broken', 'the connection to the peer broke')

@@ -11,7 +11,7 @@ export interface DirectLink {
   acceptor(): { readonly node: string; readonly accept: AcceptPeer } | undefined
   /** Returns how the link to `other` is interrupted, or undefined if it works. */
   cut(other: string): 'broken' | 'silent' | undefined
-  /** Whether this node is paused, so that nothing can be delivered to it. */
+  /** Whether the node `receiver` is paused. Nothing is delivered to a paused node. */
   paused(receiver: string): boolean
   /** Called when both ends are closed. */
   over(): void
@@ -57,7 +57,10 @@ export class DirectConnection implements EndTurns {
     this.endBoth({ why: 'broken', detail })
   }
 
-  /** Called when a node died: its handler is not called any more, the other node sees a broken stream. */
+  /**
+   * Called when a node has died. The dead node's handler receives no more events, and the node at the other end sees a
+   * broken stream.
+   */
   killed(node: string): void {
     if (this.link.opener === node) this.near.kill()
     if (this.acceptor === node) this.far.kill()

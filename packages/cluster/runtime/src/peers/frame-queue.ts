@@ -4,8 +4,9 @@ import { encodeMessage, PREFIX_BYTES } from './grpc-messages.ts'
 import { MAX_FRAME_BYTES } from './peer-service.ts'
 
 /**
- * `send` returns false once this many bytes are queued. The limit is low, so that frames are built only when they can
- * be sent. Queued frames are expensive to garbage-collect, and waiting lets new records join the next frame.
+ * `send` returns false once this many bytes are queued. The limit is low, so that senders build frames only when they
+ * can be sent soon. This has two benefits: fewer queued frames for the garbage collector to handle, and more records
+ * batched into each frame.
  */
 export const HIGH_WATER_BYTES = 256 * 1024
 /** `drained` is called when the queue shrinks to this many bytes or fewer. */
@@ -63,13 +64,14 @@ export class FrameQueue {
   }
 
   private writeDirectly(stream: Writable, parts: readonly Uint8Array[]): boolean {
-    // Drop the frame if grpc-js has closed the stream. It is about to report the end of the call.
+    // Drop the frame if grpc-js has closed the stream. No error is needed, because grpc-js is about to report that the
+    // call has ended.
     if (!stream.writable) return false
     const message = encodeMessage(parts)
     this.count(message.length - PREFIX_BYTES)
     stream.write(message, (error) => {
-      // Do not reuse the buffer if the stream broke: the write is cancelled, but the socket may still be sending from
-      // it.
+      // Recycle the buffer only after a successful write. If the stream broke, the write is reported as cancelled, but
+      // the socket may still be reading from the buffer.
       if (!error && !stream.destroyed) recycle(message)
       this.written()
     })

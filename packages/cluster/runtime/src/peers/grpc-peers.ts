@@ -23,10 +23,10 @@ const PROBE_TIMEOUT_MS = 500
  * Streams between nodes over gRPC, using the service in proto/millrace/peer.proto.
  *
  * When a process exits, its sockets close, so its peers see broken streams at once. When a host disappears, keepalive
- * detects it within 8 s. `open` makes one connection attempt and waits up to 5 s.
+ * detects the failure within 8 s. `open` makes one connection attempt and waits up to 5 s.
  *
- * `queuedBytes` counts the bytes not yet written to the network. `send` returns false once it reaches 256 KiB, and
- * `drained` is called when it falls to 32 KiB.
+ * `queuedBytes` counts the bytes not yet written to the network. `send` returns false once that count reaches 256 KiB,
+ * and `drained` is called when the count falls to 32 KiB.
  */
 export class GrpcPeers implements Peers {
   private readonly service = peerService()

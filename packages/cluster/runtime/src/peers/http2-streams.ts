@@ -1,10 +1,11 @@
-// Finds the HTTP/2 stream of a call, so that its messages need not pass the streams, filters and promises of grpc-js.
-// Connections, TLS, keepalive, headers and the status stay with grpc-js. It does not expose its HTTP/2 streams, but
-// Node reports them on diagnostics channels. If Node does not, or grpc-js uses a stream in another way than expected,
-// all messages go through grpc-js.
+// Finds the HTTP/2 stream behind a gRPC call, so that messages can bypass the streams, filters and promises of grpc-js.
+// Connections, TLS, keepalive, headers and the call status are still handled by grpc-js.
 //
-// Bypassing grpc-js saves up to 15% of the CPU time per GB. Writing the HTTP/2 frames ourselves would also save a copy
-// per follower and about a tenth of a record's round trip, but it would be a third transport to maintain and secure.
+// grpc-js does not expose its HTTP/2 streams, so we get them from Node's diagnostics channels. If that fails, or if
+// grpc-js uses a stream in an unexpected way, all messages go through grpc-js as usual.
+//
+// The bypass saves up to 15% of the CPU time per GB. Writing the HTTP/2 frames ourselves would also save one copy per
+// follower and about a tenth of a record's round-trip time, but would add a third transport to maintain and secure.
 import { subscribe } from 'node:diagnostics_channel'
 import type { Http2Session, Http2Stream, IncomingHttpHeaders } from 'node:http2'
 import { Metadata } from '@grpc/grpc-js'
@@ -60,8 +61,8 @@ export function arrivingStream(): Http2Stream | null {
 }
 
 /**
- * Takes over reading the stream's messages from grpc-js. This works only while grpc-js is waiting for the first `data`
- * event. Otherwise it changes nothing and returns false.
+ * Reads the stream's messages directly from now on, bypassing grpc-js. The switch is possible only while grpc-js is
+ * still waiting for its first `data` event. Returns false, without changing anything, if the switch is not possible.
  */
 export function takeMessages(stream: Http2Stream, lane: Lane, receiver: MessageReceiver): boolean {
   if (stream.readableDidRead || stream.listenerCount('data') !== 1 || stream.listenerCount('readable') > 0) return false
@@ -81,8 +82,8 @@ export function takeMessages(stream: Http2Stream, lane: Lane, receiver: MessageR
 }
 
 /**
- * Wraps a receiver so that it gets copies. A message is a view that keeps its whole read buffer alive, which is
- * acceptable only for the short-lived replication messages.
+ * Wraps a receiver so that it gets a copy of each message. An uncopied message is a view that keeps the whole read
+ * buffer alive. That is acceptable only for replication messages, which are short-lived.
  */
 function copyingReceiver({ message, invalid }: MessageReceiver): MessageReceiver {
   const deliverCopy = (bytes: Uint8Array): void => {

@@ -9,7 +9,7 @@ import { CHANNEL_OPTIONS } from './peer-service.ts'
 import type { FrameMethod } from './peer-service.ts'
 import { runCallback } from './run-callback.ts'
 
-/** How long to wait for the peer's hello. It also limits the wait for the peer to close its side after `close`. */
+/** How long to wait for the peer's hello, and how long to wait for the peer to close its side after `close`. */
 const OPEN_TIMEOUT_MS = 5000
 const CLOSE_TIMEOUT_MS = 1000
 
@@ -22,8 +22,9 @@ export interface StreamTarget {
 }
 
 /**
- * The opening node's end of a stream. Each stream has its own gRPC channel, which connects once and is closed
- * with the stream. A shared channel would delay the next attempt by its own backoff.
+ * The end of a stream on the node that opened it. Each stream has its own gRPC channel, which connects once and is
+ * closed with the stream. With a shared channel, gRPC's reconnect backoff would delay the next attempt to open a
+ * stream.
  */
 export class OpenedStream implements PeerStream {
   private readonly client: Client

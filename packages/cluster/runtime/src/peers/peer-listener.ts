@@ -95,8 +95,8 @@ export class PeerListener {
   }
 
   /**
-   * Closes a connection that does not speak HTTP/2, and logs the address that clients should use. It sends no response,
-   * because a Kafka client could misread one.
+   * Closes a connection that does not speak HTTP/2, such as a Kafka client on the wrong port, and logs which address to
+   * use. Nothing is sent to the client, because it could misread the bytes as a Kafka response.
    */
   private checkFirstByte(socket: Socket, asNode: () => void): void {
     const listen = (): void => {

@@ -10,15 +10,16 @@ import type { Lane } from '@millrace/base'
 export const MAX_FRAME_BYTES = 16 * 1024 * 1024
 /**
  * The HTTP/2 flow control window for data sent from the accepting node to the opening node. The other direction keeps
- * the default of 64 KB. Both sizes matter, because Node's HTTP/2 stops reading from a connection while a write to it is
- * blocked:
+ * the default of 64 KB.
  *
- * - If both sides could overfill the kernel's buffers, they could deadlock. So one window must always fit into them.
- * - The accepting node reads no acks while its write is blocked. A window that fits into the kernel's buffers keeps
- *   acks fast (under full load: 0.5 ms at 512 KB, 10 ms at 8 MB), and costs no throughput at round trips of up to 1 ms.
+ * Node's HTTP/2 stops reading from a connection while a write to it is blocked, which happens when the kernel's socket
+ * buffers are full. That limits both windows:
  *
- * Bulk data must therefore flow from the accepting node to the opening node. Followers open streams to their leader,
- * and a learner opens one to the node that has the snapshot.
+ * - If both sides were blocked at once, they would deadlock. So one window must always fit into the socket buffers.
+ * - A blocked leader reads no acks. Under full load, an ack takes 0.5 ms with a 512 KB window, and 10 ms with 8 MB.
+ *
+ * At 512 KB, the window does not limit throughput for round trips of up to 1 ms. Bulk data must flow in this direction,
+ * so followers open streams to their leader, and a learner opens a stream to the node that has the snapshot.
  */
 const OPENER_WINDOW_BYTES = 512 * 1024
 
@@ -40,7 +41,8 @@ export const CHANNEL_OPTIONS: ChannelOptions = {
   'grpc.initial_reconnect_backoff_ms': 50,
   'grpc.max_reconnect_backoff_ms': 1000,
   'grpc.enable_retries': 0,
-  // Disable the retry buffer. A frame in it would count as written at once, which would defeat backpressure.
+  // Disable gRPC's retry buffer. A frame is reported as written as soon as it enters that buffer, which would defeat
+  // backpressure.
   'grpc.per_rpc_retry_buffer_size': 0,
   'grpc.service_config_disable_resolution': 1,
   'grpc.enable_http_proxy': 0,

@@ -11,7 +11,7 @@ import type { StoredState } from './stored-state.ts'
 /** One operation of a LevelDB batch. */
 export type LevelStep = { type: 'put'; key: Buffer; value: Buffer } | { type: 'del'; key: Buffer }
 
-/** The key of the state. It sorts after the keys of all entries. */
+/** The LevelDB key under which the `StoredState` is kept. It sorts after the keys of all log entries. */
 export const STATE_KEY = Buffer.from('s')
 
 const ENCODINGS = { keyEncoding: 'buffer', valueEncoding: 'buffer' } as const
@@ -22,7 +22,10 @@ const READ_AHEAD_BYTES = 1024 * 1024
 /** The number of trimmed entries to delete at a time, so that a write never waits long. */
 const CLEAR_BATCH_ENTRIES = 2000
 
-/** The last index that a read must find. A truncation during the read lowers it. */
+/**
+ * The last log index that a read in progress expects to find. It is mutable, so that a concurrent truncation can lower
+ * it.
+ */
 export interface ReadEnd {
   last: number
 }
@@ -43,8 +46,8 @@ export class LevelLog {
   }
 
   /**
-   * Opens the database, or creates it if `create` is set. Rejects with `LogDamaged` if LevelDB cannot read it, else
-   * with `IoError`.
+   * Opens the database, or creates it if `create` is set. Rejects with `LogDamaged` if the database is corrupt, and
+   * with `IoError` on any other failure.
    */
   static async open(path: string, create: boolean): Promise<LevelLog> {
     const level = new Level<Buffer, Buffer>(path, {
@@ -178,8 +181,10 @@ function addChecked(extent: LogExtent, index: number, value: Buffer): void {
 
 /**
  * Classifies a LevelDB error by its message. Environment errors become an `IoError`: a held lock, a missing permission,
- * a full disk, too many open files, or no memory. Anything else counts as log corruption, unless the message could be a
- * localized environment error.
+ * a full disk, too many open files, or no memory. Other errors count as log corruption.
+ *
+ * Some operating systems translate their error messages. There, an unrecognized I/O error is not treated as corruption,
+ * because it could be an environment error in another language.
  */
 function levelFailure(path: string, error: unknown): Error {
   const { cause } = error as Error

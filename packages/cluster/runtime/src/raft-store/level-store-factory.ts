@@ -25,10 +25,10 @@ export interface LevelStoreOptions {
  * `log-<generation>`. Damaged files are kept for inspection as `damaged-<generation>` and
  * `quorum-state.damaged-<generation>`.
  *
- * `open` reads the whole log and compares it with `quorum-state`. If the log is damaged, it replaces `quorum-state` to
- * start an empty log with the next generation number. The new state keeps the highest known term and vote. It also
- * records the damage until the node writes `healed`. An operator can go back to the damaged log by creating the file
- * {@link ACCEPT_DAMAGED_LOG}.
+ * `open` reads the whole log and compares it with `quorum-state`. If the log is damaged, `open` starts an empty log
+ * with the next generation number and writes a new `quorum-state`. The new state keeps the highest known term and vote,
+ * and marks the store as damaged until the node writes `healed`. An operator can go back to the damaged log by creating
+ * the file {@link ACCEPT_DAMAGED_LOG}.
  *
  * On an environment error (no permission, full disk, locked by another process), `open` fails and changes nothing.
  */
@@ -67,8 +67,8 @@ class StoreOpener {
   }
 
   /**
-   * Reinstates the last log that was in use, if it is self-consistent. The operator's marker file is then deleted, so
-   * it takes effect only once.
+   * Goes back to the damaged log at the operator's request, provided that the log is consistent with its own stored
+   * state. The operator's marker file is then deleted, so that the request applies only once.
    */
   private async acceptDamaged(): Promise<void> {
     const { path, options } = this
@@ -88,7 +88,7 @@ class StoreOpener {
 
   /**
    * Makes the log of this generation current again, keeping the highest known term and vote. Returns false if that log
-   * is itself only the replacement for a damaged log.
+   * was only created to replace a damaged log, in which case the caller tries the previous generation.
    */
   private async reinstate(generation: number): Promise<boolean> {
     const isRenamed = !(await this.generations()).includes(generation)
@@ -159,8 +159,8 @@ class StoreOpener {
   }
 
   /**
-   * Begins an empty log of the next generation. The damaged `quorum-state` is replaced last, so
-   * that the next startup after a crash finds the damage again.
+   * Replaces a damaged log with an empty log of the next generation. `quorum-state` is rewritten last, so that if the
+   * node crashes midway, the next startup detects the damage again.
    */
   private async replaceDamaged(reason: string, hardState: HardState | null): Promise<RaftStore> {
     const generation = (await this.numbered(/^(?:log|damaged|quorum-state\.damaged)-(\d+)$/)).at(-1) ?? 0
@@ -226,8 +226,8 @@ class StoreOpener {
 }
 
 /**
- * Checks the log's state against `quorum-state`. A crash between their two syncs leaves the log one write ahead. Any
- * other difference means that data was lost.
+ * Checks the state stored in the log against the `quorum-state` file. The log is synced first, so a crash can leave it
+ * one write ahead of the file. Any other difference means that data was lost.
  */
 function checkAgainst(recorded: StoredState, state: StoredState): void {
   const ahead = state.sequence - recorded.sequence

@@ -45,21 +45,22 @@ const IN_USE: ShortageEvents = [
 const SHORTAGES: Partial<Record<IoErrorCode, ShortageEvents>> = { ENOSPC: NO_SPACE, EMFILE: NO_HANDLES, EBUSY: IN_USE }
 
 /**
- * Raft's log and hard state in LevelDB. The file `quorum-state` shows whether the log has lost entries.
+ * Stores Raft's log and hard state in LevelDB. A separate file, `quorum-state`, reveals whether LevelDB has lost
+ * writes.
  *
- * Writes are made in rounds. A round collects all writes called so far and writes them as one synced batch, together
- * with the new state, whose sequence number is one higher. Then it writes the same state to `quorum-state`, synced, and
- * reports the writes as done. So after a crash the log has the sequence number of the file, or the next one. If it has
- * a lower one, acknowledged writes were lost, for example by a disk that ignored a sync. This check costs a second,
- * cheap sync per round. Without it:
+ * Writes are made in rounds, each with the next sequence number. A round stores all pending writes and the new state in
+ * LevelDB as one synced batch. It then writes the same state to `quorum-state`, syncs that file, and acknowledges the
+ * writes. After a crash, LevelDB's sequence number must therefore equal the file's or exceed it by one. If LevelDB is
+ * behind the file, acknowledged writes were lost, for example by a disk that ignored a sync. This check costs a second,
+ * cheap sync per round. Without the check, a committed entry could be overwritten:
  *
  * 1. Leader A and this node B store entry 10, so it is committed. C does not have it.
- * 2. B loses power, and LevelDB drops the damaged end of its log without an error. B starts with entries up to 9.
- * 3. A is down. B votes for C, whose log is as long as its own, and C writes another entry 10.
+ * 2. B loses power, and LevelDB silently drops the damaged end of its log. B starts with entries up to 9.
+ * 3. A is down. B votes for C, whose log is as long as B's, and C writes another entry 10.
  *
- * Without disk space, file descriptors or memory a round is retried until it succeeds. LevelDB's own log may then end
- * with an incomplete record, and everything written after it would be lost, so the database is closed and opened again
- * before the next attempt.
+ * A round that fails for lack of disk space, file descriptors or memory is retried until it succeeds. The database is
+ * reopened before each retry. The failed attempt may have left an incomplete record in LevelDB's write-ahead log, and
+ * everything written after that record would be lost.
  */
 export class LevelStore implements RaftStore {
   private readonly path: string
@@ -227,13 +228,16 @@ export class LevelStore implements RaftStore {
     } catch (error) {
       const failure = writeFailure(this.path, error)
       if (this.shouldRetry(failure)) return false
-      // What is on disk now is unknown, so nothing more may be written. The next startup checks it.
+      // The failed write has left the store in an unknown state on disk, so reject all further writes. The next startup
+      // verifies the store.
       this.failed = failure
       return true
     }
   }
 
-  /** Whether the call must be retried, because it failed from a resource shortage. */
+  /**
+   * Whether a failed call should be retried. Only failures from a resource shortage, such as a full disk, are retried.
+   */
   private shouldRetry({ code, message }: IoError): boolean {
     if (!isResourceShortage({ code }) || this.closing !== null) return false
     const events = SHORTAGES[code] ?? NO_MEMORY

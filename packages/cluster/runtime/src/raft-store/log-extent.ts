@@ -1,7 +1,7 @@
 import { assert } from '@millrace/base'
 import type { RaftWrite } from '@millrace/base'
 
-/** The entries [from, to] that a change deletes; none if `to` is below `from`. */
+/** The inclusive range of entries that a change deletes. The range is empty if `to` is less than `from`. */
 export interface Removed {
   readonly from: number
   readonly to: number
@@ -32,7 +32,7 @@ export class LogExtent {
     return this.lastIndex < this.firstIndex ? 0 : (this.runs.at(-1)?.term ?? 0)
   }
 
-  /** Adds the next entry. Its index must be the next one, and its term must not be lower than the last. */
+  /** Appends an entry. Indexes must be consecutive, and terms must never decrease. */
   add(index: number, term: number): void {
     assert(index === this.lastIndex + 1, `entry ${index} does not follow ${this.lastIndex}`)
     assert(term >= this.lastTerm, `entry ${index} has term ${term}, lower than ${this.lastTerm} before it`)

@@ -46,8 +46,8 @@ export class QuorumStateFile {
 
   /** Writes the state into the older slot. It is on disk when the promise is fulfilled. */
   async write(state: StoredState): Promise<void> {
-    // The log must be on disk before this file records its state. Where LevelDB does not flush the drive's cache, flush
-    // it by syncing this file first.
+    // The Raft log must reach the disk before this file does. On some systems, LevelDB's sync leaves the log in the
+    // drive's cache. An extra sync of this file flushes that cache before the new state is written.
     if (!currentSystem().levelFlushesDrive) await this.handle.datasync()
     await writeSlot(this.handle, slot(state), slotAt(state.sequence))
     await this.handle.datasync()

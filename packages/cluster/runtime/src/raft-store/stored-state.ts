@@ -11,7 +11,10 @@ export interface StoredState {
   readonly firstIndex: number
   readonly lastIndex: number
   readonly lastTerm: number
-  /** Why the log was replaced by an empty one. Null if it never was, or once the node has written `healed`. */
+  /**
+   * The damage that caused the log to be replaced with an empty log, or null if there is no damage. A write with the
+   * `healed` flag clears this field.
+   */
   readonly damage: string | null
 }
 

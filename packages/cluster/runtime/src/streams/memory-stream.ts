@@ -5,8 +5,8 @@ import type { DeferredTurns } from '../turns.ts'
 const HIGH_WATER_BYTES = 1024 * 1024
 
 /**
- * The byte that fills a chunk after the `data` callback returns. This imitates a real socket, whose next read reuses
- * the buffer.
+ * The filler byte with which a chunk is overwritten after the `data` callback returns. This imitates a real socket,
+ * whose next read reuses the buffer.
  */
 const OVERWRITTEN = 0xdd
 
@@ -17,7 +17,7 @@ interface Sent {
   readonly written: (() => void) | undefined
 }
 
-/** One end of a stream in memory. It stores what the other end wrote until its handler receives it. */
+/** One end of an in-memory stream. It buffers incoming data until the data is delivered to the handler. */
 export class MemoryStream implements ByteStream {
   readonly remote: string
   handler: ByteHandler | null = null

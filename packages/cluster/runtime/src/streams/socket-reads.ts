@@ -48,8 +48,7 @@ export function readInto(socket: Socket, receiver: ChunkReceiver): void {
     receiver.receive(chunk)
     return true
   }
-  // Read directly into the receiver's buffer only if the socket has no queued bytes, because those must be delivered
-  // first.
+  // Read directly into the receiver's buffer, unless the socket has queued bytes that must be delivered first.
   const nextBuffer = (): Uint8Array => (socket.readableLength > 0 ? usual : (receiver.readTarget() ?? usual))
   Object.assign(socket, { [buffer]: usual, [callback]: onRead, [next]: nextBuffer })
   handle.useUserBuffer(usual)

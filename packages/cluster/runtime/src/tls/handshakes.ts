@@ -13,8 +13,8 @@ export interface HandshakeLimits {
    */
   readonly handshakeTimeoutMs: number
   /**
-   * The maximum number of pending handshakes. At the limit, a new connection evicts the oldest handshake if that is
-   * slow. Otherwise the new connection is closed.
+   * The maximum number of pending handshakes. When a connection arrives at the limit, the oldest handshake is evicted
+   * if it has taken at least `slowHandshakeMs`. If no handshake is that slow, the new connection is closed.
    */
   readonly maxHandshakes: number
   readonly slowHandshakeMs: number

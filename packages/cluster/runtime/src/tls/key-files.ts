@@ -186,8 +186,8 @@ function cipherList({ key, value }: NamedValue): string {
 }
 
 /**
- * Returns the setting that supplies a keystore's or truststore's content. Unless it is a file location, its value is
- * secret.
+ * Returns the setting that supplies the content of a keystore or truststore. The setting holds either a file path or
+ * the content itself, which must be kept secret.
  */
 function contentSetting({ location, certificates, key }: TlsStore): NamedValue {
   return location ?? certificates ?? (key as NamedValue)
@@ -199,8 +199,8 @@ function invalid({ key, value }: NamedValue, problem: string, fix: string): Mill
 }
 
 /**
- * The OpenSSL name of a cipher suite, given its IANA name as in Kafka's settings; null if there is none. TLS 1.3 suites
- * have the same name in both.
+ * Translates a cipher suite's IANA name, which Kafka's settings use, to its OpenSSL name. Returns null for an
+ * unsupported suite. The names of TLS 1.3 suites need no translation.
  */
 function openSslCipher(name: string): string | null {
   const plain = name

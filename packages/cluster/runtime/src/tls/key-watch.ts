@@ -5,7 +5,10 @@ import { type Logger, MillraceError, type NodeCertificates, type TlsSettings } f
 import { type KeyMaterial, readKeyMaterial, watchedFiles } from './key-files.ts'
 import { renewalProblem } from './renewal.ts'
 
-/** Files are polled by mtime and size: file system notifications miss the symlinks that Kubernetes uses for secrets. */
+/**
+ * How often the mtime and size of the key files are polled. File system notifications would miss changes to the
+ * symlinks that Kubernetes uses for secrets.
+ */
 const INTERVAL_MS = 5000
 /**
  * The number of checks after which rejected files are tried again. The cause may be temporary: a certificate that was

@@ -25,8 +25,9 @@ export interface ChannelSecurity {
 }
 
 /**
- * TLS between nodes. Both sides must have a valid certificate whose subject is that of a node: a client's certificate,
- * which may come from the same CA, is not enough. This is checked before gRPC receives the connection.
+ * TLS between nodes. Each side must present a valid certificate whose subject identifies a node. The subject matters
+ * because the same CA may also issue client certificates. The certificate is checked before gRPC receives the
+ * connection.
  */
 export class PeerSecurity {
   private readonly deps: PeerSecurityDeps

@@ -26,8 +26,8 @@ export async function renewalProblem(
 }
 
 /**
- * Checks the validity dates of the certificate and its issuer. The rest of the chain is not checked, because a peer may
- * be able to build a chain without it.
+ * Checks the validity dates of the certificate and its issuer. The remaining certificates are not checked, because a
+ * peer may be able to build a chain of trust without them.
  */
 function datesProblem([certificate, ...others]: readonly X509Certificate[]): string | null {
   const problem = dateProblem(certificate as X509Certificate)
@@ -43,7 +43,10 @@ function dateProblem({ validFrom, validTo, subject }: X509Certificate): string |
   return null
 }
 
-/** Reports a new chain that omits an intermediate CA that the current chain includes. Peers may not know that CA. */
+/**
+ * Reports a problem if the new chain lacks an intermediate CA from the current chain. Peers that do not know that CA
+ * could not verify the new certificate.
+ */
 function issuerProblem(current: readonly X509Certificate[], next: readonly X509Certificate[]): string | null {
   const last = next.at(-1) as X509Certificate
   if (last.checkIssued(last)) return null
@@ -54,8 +57,8 @@ function issuerProblem(current: readonly X509Certificate[], next: readonly X509C
 }
 
 /**
- * Reports a new certificate that covers none of the current hosts, because it must be for another machine. Dropping
- * only some hosts from the SANs is allowed.
+ * Reports a problem if the new certificate covers none of the current certificate's hosts, which means that it was
+ * issued for another machine. Dropping only some hosts from the SANs is allowed.
  */
 function hostProblem(current: X509Certificate, next: X509Certificate, nodes: NodeCertificates | null): string | null {
   if (nodes?.checkHost === false) return null
@@ -92,8 +95,8 @@ function loopbackHandshakeProblem(options: KeyMaterial['options']): Promise<stri
     })
     client.on('error', failed)
     server.on('tlsClientError', failed)
-    // Wait for both sides, because each has verified the other only when it finishes. The client finishes first with
-    // TLS 1.3, and the server with TLS 1.2.
+    // Wait until both sides have finished the handshake, because only then has each verified the other's certificate.
+    // Either can finish first: the client with TLS 1.3, the server with TLS 1.2.
     const verdicts: (string | null)[] = []
     const done = (socket: TLSSocket): void => {
       if (verdicts.push(verdict(socket)) === 2) resolve(verdicts.find((problem) => problem !== null) ?? null)

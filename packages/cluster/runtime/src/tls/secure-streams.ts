@@ -66,7 +66,8 @@ export class SecureStreams implements Pick<ByteStreams, 'listen'> {
 
   private encrypted(stream: SecureStream, socket: TLSSocket): void {
     const { settings, log } = this.options
-    // Allow half-open connections only now, so that a client that half-closes during the handshake is disconnected.
+    // Allow a half-open connection now that the handshake is complete. Until this point, a client that half-closes is
+    // disconnected.
     socket.allowHalfOpen = true
     const certificate = settings.clientAuth === 'none' ? undefined : socket.getPeerX509Certificate()
     if (certificate !== undefined && !socket.authorized)

@@ -3,7 +3,7 @@ import type { DirEntry, Disk, File, IoError, OpenMode, Volume } from '@millrace/
 import { awaitCall, contractCases, withCode } from './contract-case.ts'
 import type { ContractCase, ContractEnv } from './contract-case.ts'
 
-/** A disk under test, and a directory on it that exists and is empty. */
+/** The disk under test, and an empty directory on that disk. */
 export interface DiskEnv extends ContractEnv {
   readonly disk: Disk
   readonly root: string

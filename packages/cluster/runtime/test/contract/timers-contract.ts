@@ -3,7 +3,6 @@ import type { Clock, Timers } from '@millrace/base'
 import { contractCases } from './contract-case.ts'
 import type { ContractCase, ContractEnv } from './contract-case.ts'
 
-/** The implementation under test: a clock and timers that use it. */
 export interface TimersEnv extends ContractEnv {
   readonly clock: Clock
   readonly timers: Timers

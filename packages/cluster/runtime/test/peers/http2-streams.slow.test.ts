@@ -175,7 +175,8 @@ test('a control lane frame does not retain the read buffer that it arrived in', 
   await untilReal(() => near.isOpen, 'the hello')
   for (let count = 0; count < 200; count++) stream.send(Buffer.alloc(1000, count))
   await untilReal(() => near.frames.length === 200, 'the frames')
-  // A copied frame comes from Node's buffer pool, so it is 8-byte aligned and its backing buffer is small.
+  // Check that the frames were copied. A copy comes from Node's buffer pool, so it is 8-byte aligned and its backing
+  // buffer is small.
   for (const { byteOffset, buffer } of [...near.frames, ...far.frames])
     expect([byteOffset % 8, buffer.byteLength <= Buffer.poolSize + 64]).toEqual([0, true])
 })

@@ -54,8 +54,8 @@ const connector = {
 } as ByteStreams
 
 /**
- * Matches the one contract case that does not hold for TLS. A TLS socket reports a full buffer before the kernel's
- * buffer is full, so it drains even though the other side reads nothing.
+ * Matches the one contract test that does not apply to TLS. A TLS socket signals backpressure while the kernel's buffer
+ * still has room, so the socket can drain even though the peer reads nothing.
  */
 const DRAINS_LATER = /^a paused side receives nothing/
 

@@ -65,8 +65,8 @@ export class DeliveryMachine {
   /** No lock expires before this time. */
   dueMs = Infinity
   /**
-   * The records most recently dropped at the delivery limit without a dead letter. The caller reports them and resets
-   * this field.
+   * The most recent range of records that reached the delivery limit and were dropped without a dead letter. The caller
+   * reports the range and clears this field.
    */
   discarded: OffsetRange | null = null
   private readonly runs: Runs
@@ -182,7 +182,8 @@ export class DeliveryMachine {
   }
 
   /**
-   * Expires overdue locks. Locks expire nowhere else, so any acknowledgement that arrives before this call is on time.
+   * Expires overdue locks. A lock stays valid until this method runs, so a late acknowledgement is still accepted until
+   * then.
    */
   expire(nowMs: number): void {
     this.dueMs = Infinity

@@ -1,8 +1,8 @@
 import { assert, firstIndex } from '@millrace/base'
 
 /**
- * The state of a record. `acknowledged` and `archived` are final. `rejected` and `exhausted` records are waiting for
- * their dead letters, which Kafka calls "archiving".
+ * The state of a record. `acknowledged` and `archived` are final. A `rejected` or `exhausted` record is waiting for its
+ * dead letter to be written. Kafka calls both of these waiting states "archiving".
  */
 export type RecordState = 'available' | 'acquired' | 'rejected' | 'exhausted' | 'acknowledged' | 'archived'
 
@@ -39,11 +39,12 @@ export const isFinished = ({ state }: Run): boolean => state === 'acknowledged' 
 export const isArchiving = ({ state }: Run): boolean => state === 'rejected' || state === 'exhausted'
 
 /**
- * The in-flight records of a share partition, as runs that cover `[startOffset, endOffset)` without holes. Records from
- * `endOffset` on are available and were never delivered.
+ * The in-flight records of a share partition, stored as runs: ranges of consecutive offsets with the same state. The
+ * runs cover `[startOffset, endOffset)` without holes. Records from `endOffset` on are available and were never
+ * delivered.
  *
- * The first run is never finished, and adjacent finished runs always merge. So there are at most twice as many runs as
- * unfinished records, however wide the range is.
+ * Finished (acknowledged or archived) runs are dropped from the front, and merged when adjacent. So there are at most
+ * twice as many runs as unfinished records, however wide the offset range is.
  */
 export class Runs {
   startOffset: number
@@ -199,8 +200,8 @@ export class Runs {
 }
 
 /**
- * Merges `next` into `run` if they differ in nothing that matters. A mix of acknowledged and archived records becomes
- * archived.
+ * Merges `next` into `run` if their states are equivalent, and returns whether it did. Merging an acknowledged run with
+ * an archived run gives an archived run.
  */
 function tryMerge(run: Run, next: Run): boolean {
   if (isFinished(run) && isFinished(next)) {

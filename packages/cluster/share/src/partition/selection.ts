@@ -3,8 +3,9 @@ import type { AcquiredRange } from '../types.ts'
 import type { OffsetRange, Run, Runs } from './runs.ts'
 
 /**
- * The hard limit on unfinished records, which holds even when a fetch exceeds the lock limit to complete a batch. Their
- * state must fit into one record of `__share_group_state`, whatever a client acknowledges.
+ * The hard limit on a share partition's unfinished records. A fetch may exceed the lock limit to deliver a whole batch,
+ * but never this limit. It ensures that the partition's state fits into one `__share_group_state` record under any
+ * pattern of acknowledgements.
  */
 const MAX_UNFINISHED_RECORDS = 20_000
 
@@ -31,7 +32,10 @@ export interface SelectionOptions {
 
 type MutableRange = { -readonly [Key in keyof AcquiredRange]: AcquiredRange[Key] }
 
-/** Chooses the records of one delivery from consecutive batches, lowest offsets first. It changes nothing. */
+/**
+ * Chooses the records for one delivery from consecutive batches, lowest offsets first. It does not modify the share
+ * partition.
+ */
 export class Selection<Batch extends LogBatch> {
   /** The records to deliver, with the delivery count that they will have. */
   readonly ranges: MutableRange[] = []
@@ -42,7 +46,10 @@ export class Selection<Batch extends LogBatch> {
   records = 0
   private bytes = 0
   private newRecords = 0
-  /** The selected records' delivery count if they are near the delivery limit and must be isolated, or else 0. */
+  /**
+   * The delivery count of the selected records if they are suspected poison records, or 0 for a normal delivery.
+   * Suspects are near the delivery limit, and are delivered separately from other records.
+   */
   private suspectCount = 0
   private readonly runs: Runs
   private readonly options: SelectionOptions
@@ -111,9 +118,9 @@ export class Selection<Batch extends LogBatch> {
   }
 
   /**
-   * Returns how many records of this run the delivery may include. A poison record uses up the attempts of every record
-   * delivered with it. So records near the delivery limit are isolated: each attempt delivers half as many, and the
-   * last delivers them one at a time.
+   * Returns how many records of this run may be added to the delivery. A poison record also wastes the delivery
+   * attempts of the records delivered with it. Records near the delivery limit are therefore isolated: each retry
+   * delivers half as many records as the previous attempt, and the final attempt delivers them one at a time.
    */
   private redeliveryCapacity(run: Run): number {
     if (!this.isSuspect(run)) return this.suspectCount > 0 ? 0 : Infinity

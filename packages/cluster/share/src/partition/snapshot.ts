@@ -34,8 +34,8 @@ export function toSnapshot(runs: Runs): DeliverySnapshot {
 }
 
 /**
- * Rebuilds the runs from a snapshot. Snapshots do not distinguish rejected from exhausted records, so that is inferred
- * from the delivery count.
+ * Rebuilds the runs from a snapshot. A snapshot stores rejected and exhausted records under the same state code, so the
+ * delivery count is used to tell them apart.
  */
 export function restoreRuns({ startOffset, batches }: DeliverySnapshot, deliveryCountLimit: number): Runs {
   const runs = new Runs(startOffset)

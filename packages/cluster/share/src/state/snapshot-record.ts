@@ -41,7 +41,10 @@ const VALUE = message({
     /** A counter of the snapshots written for this key. */
     snapshotEpoch: int32,
     stateEpoch: int32,
-    /** The latest leader epoch in which the partition leader read or wrote the state, or -1 if none has. */
+    /**
+     * The latest leader epoch in which the partition leader read or wrote the state, or -1 if no leader has accessed
+     * the state yet.
+     */
     leaderEpoch: int32,
     startOffset: int64,
     createTimestamp: int64,

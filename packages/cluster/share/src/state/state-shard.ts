@@ -40,8 +40,8 @@ const NOTHING: Decision = { records: [], responses: [] }
 type Records = DecisionBuilder<SnapshotRecord>
 
 /**
- * The states of the share partitions in one partition of `__share_group_state`. Every record is a whole state, so
- * compaction keeps the log short.
+ * The share partition states that are stored in one partition of `__share_group_state`. Each record holds a complete
+ * state, not a delta, so compaction keeps the log short.
  */
 export class StateShard implements CoordinatorMachine<StateRequest> {
   readonly nextDueMs = Infinity
@@ -130,7 +130,8 @@ export class StateShard implements CoordinatorMachine<StateRequest> {
    * overwrite the new one.
    */
   private createSnapshot({ topicId, startOffset }: StateOperation, wallMs: number): ShareSnapshot | ErrorCode {
-    // The topic may be too new for this broker, which would then remove the state as orphaned. Make the caller retry.
+    // Make the caller retry if this broker does not know the topic. The topic may be newer than the broker's metadata,
+    // and state created now would be removed as orphaned.
     if (!this.host.hasTopic(topicId)) return ErrorCode.COORDINATOR_NOT_AVAILABLE
     const stateEpoch = this.host.randomBelow(EPOCHS)
     return { ...NO_STATE, stateEpoch, startOffset, snapshotEpoch: 0, createTimestamp: wallMs, writeTimestamp: wallMs }
@@ -138,8 +139,8 @@ export class StateShard implements CoordinatorMachine<StateRequest> {
 
   private restored(operation: StateOperation, wallMs: number): ShareSnapshot | ErrorCode {
     const { leaderEpoch, deliveryCompleteCount, batches } = operation
-    // Make the caller retry until this broker has seen the undelete. Otherwise it could see the earlier deletion
-    // afterwards, and remove the restored state.
+    // Make the caller retry until this broker's metadata includes the topic's undelete. A lagging broker might not even
+    // have applied the topic's deletion yet, and applying it later would remove the restored state.
     if (this.host.incarnation(operation.topicId) <= leaderEpoch) return ErrorCode.COORDINATOR_NOT_AVAILABLE
     const created = this.createSnapshot(operation, wallMs)
     return typeof created === 'number' ? created : { ...created, leaderEpoch, deliveryCompleteCount, batches }
@@ -166,8 +167,8 @@ function reset(before: ShareSnapshot, { startOffset }: StateOperation, wallMs: n
 }
 
 /**
- * Applies a leader's read or write. Even a read in the same leader epoch appends a record, because its commit proves
- * that no other coordinator has a newer state.
+ * Applies a partition leader's read or write. Every read appends a record too, even if the leader epoch is unchanged.
+ * Committing that record proves that no other coordinator has a newer state.
  */
 function applyLeaderOperation(
   before: ShareSnapshot,

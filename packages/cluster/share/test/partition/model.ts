@@ -42,7 +42,7 @@ export class Model {
     return this.inState('acquired').filter(({ holder }) => holder === member)
   }
 
-  /** Locks the first `count` available records in the range, and archives the undeliverable offsets that it passes. */
+  /** Locks the first `count` available records in the range. Undeliverable offsets along the way are archived. */
   acquire(member: string, { count, ...range }: OffsetRange & { count: number }, nowMs: number): ModelRecord[] {
     const taken: ModelRecord[] = []
     for (const record of this.records.slice(range.firstOffset, range.lastOffset + 1)) {

@@ -21,7 +21,10 @@ export class Trial {
   private readonly random: SeededRandom
   private readonly counters = deliveryCounters()
   private readonly log: LogBatch[] = []
-  /** What a broker would have stored: it writes only when the revision has changed. */
+  /**
+   * The snapshot that a broker would have persisted. As in a broker, it is updated only when the machine's revision
+   * changes.
+   */
   private stored: DeliverySnapshot = { startOffset: 0, deliveryCompleteCount: 0, batches: [] }
   private storedRevision = 0
   private nowMs = 0
@@ -98,7 +101,8 @@ export class Trial {
   private checkLimits(limits: AcquireLimits, taken: readonly ModelRecord[], batches: readonly LogBatch[]): void {
     const { deliveryCountLimit } = this.model.options
     const bytes = batches.reduce((sum, batch) => sum + batch.bytes, 0)
-    // Acquire mode 0 may exceed the record limits, but only to complete its last batch.
+    // Unless `isRecordLimit` is set, a fetch may exceed the record limit to complete its last batch. So count only up
+    // to the start of that batch.
     const limited = taken.filter(({ offset }) => limits.isRecordLimit || offset <= (batches.at(-1)?.firstOffset ?? 0))
     const isLastAttempt = taken.some(({ deliveries }) => deliveries > 2 && deliveries === deliveryCountLimit)
     assert.ok(limited.length <= limits.maxRecords)

@@ -214,7 +214,10 @@ export class RecordCleaner {
   private readonly batch: Uint8Array
   private readonly filter: RecordFilter
   private readonly dropsTombstones: boolean
-  /** The delete horizon to set on a batch that has none yet, or null if its tombstones must not get one. */
+  /**
+   * The delete horizon to set on the batch. It is null if the batch already has a horizon, or if its tombstones must
+   * not be scheduled for removal.
+   */
   private readonly horizon: number | null
   private tombstones = 0
 
@@ -292,7 +295,7 @@ function withoutRecords(batch: Uint8Array): Uint8Array {
   return assembleBatch(encoded, nothing, { ...readBatchOptions(batch), deleteHorizon: false })
 }
 
-/** Returns the result of `run`, or null if it finds invalid records. Such a batch is kept unchanged. */
+/** Returns the result of `run`, or null if `run` throws `InvalidBatch`. The caller then keeps the batch unchanged. */
 function unlessInvalid(run: () => boolean): boolean | null {
   try {
     return run()

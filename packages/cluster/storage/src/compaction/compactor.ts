@@ -19,8 +19,9 @@ export class Compactor {
   /** The logs that have already been compacted in this round. */
   private served = new WeakSet<SegmentedLog>()
   /**
-   * Whether overdue segments may be rolled. This is allowed once per `run` call and not after every pass, because
-   * records with old timestamps are overdue immediately and would cause constant rolls.
+   * Whether the compactor may roll active segments that are overdue for compaction. It rolls only once per call of
+   * `run`. Records with old timestamps are overdue as soon as they arrive, so checking after every pass would cause
+   * constant rolls.
    */
   private mayRoll = false
   private readonly pauses = new Set<{ readonly log: SegmentedLog }>()

@@ -20,14 +20,14 @@ export interface PassStats {
 }
 
 /**
- * One compaction pass over a log. It first builds the offset map from the dirty part. Then it rewrites the segments
- * from the log start to the end of the map, one group at a time. Each group is swapped in before the next starts, so
- * that a key's old records leave the disk before its tombstone does. The pass stops at once if the log is truncated,
- * closed or quarantined.
+ * One compaction pass over a log. The pass first builds the offset map from the dirty part of the log. It then rewrites
+ * the segments from the log start up to the last offset in the map, in groups. Each group is swapped in before the next
+ * starts, so that a key's old records leave the disk before its tombstone does. The pass stops at once if the log is
+ * truncated, closed or quarantined.
  *
- * Retention can delete the oldest segments at any time. The current group then restarts with its remaining segments.
- * Skipping them would leave their records uncleaned, while the pass went on to remove their tombstones and transaction
- * markers.
+ * If retention deletes some segments of the current group, the rest of the group is rewritten from scratch. Skipping
+ * the group would be unsafe: its obsolete records would survive, while the pass removed the corresponding tombstones
+ * and transaction markers from later groups.
  */
 export class CompactionPass {
   private readonly plan: CompactionPlan
@@ -110,7 +110,8 @@ export class CompactionPass {
         alive,
       },
       (error) =>
-        // If the segment was removed, treat the error as a cancellation: its name may belong to another file by now.
+        // If the segment was removed, report the error as a cancellation, because the read may have hit a different
+        // file that has reused the segment's name.
         done(error !== null && segment.removed ? cancelledError(segment.logPath) : error),
     )
   }
@@ -232,8 +233,9 @@ export class CompactionPass {
       keepsProducer: (producer, last) => {
         if (events.lastBatchOf === undefined) return true
         const latest = events.lastBatchOf(producer) ?? -1
-        // Keep the header of the producer's latest batch. If that batch is uncommitted, a truncation may still remove
-        // it, so also keep the producer's last batch in the compacted range.
+        // Keep the header of the producer's latest batch. If that batch is above the high watermark, a truncation may
+        // still remove it and make an earlier batch the latest. In that case, also keep the producer's last batch in
+        // the compacted range.
         return latest === last || (latest >= log.highWatermark && this.transactions.isLastBatch(producer, last))
       },
       kept: (batch, changed) => output.retain(batch, changed),

@@ -34,7 +34,10 @@ export function hasMaxLag({ config }: SegmentedLog): boolean {
   return config.maxCompactionLagMs < LONG_MAX && config.cleanupPolicy.includes('compact')
 }
 
-/** Whether the active segment, which is never compacted, has a record that is older than `max.compaction.lag.ms`. */
+/**
+ * Whether the active segment must be rolled because it has a record older than `max.compaction.lag.ms`. A segment can
+ * be compacted only after it is rolled.
+ */
 export function isRollDue(log: SegmentedLog, nowMs: number): boolean {
   return log.isUsable && log.active.size > 0 && !log.hasUnsyncedTruncation && isOverdue(log, log.active, nowMs)
 }
@@ -95,7 +98,10 @@ function isOverdue(log: SegmentedLog, segment: Segment, nowMs: number): boolean 
   return nowMs - writtenMs > log.config.maxCompactionLagMs
 }
 
-/** Groups adjacent segments for merging. The size of each group before compaction fits into `segment.bytes`. */
+/**
+ * Groups adjacent segments that will be merged into one. A group's total size before compaction must fit within
+ * `segment.bytes`.
+ */
 export function groupSegmentsBySize(plan: CompactionPlan, below: number): Segment[][] {
   const { segmentBytes } = plan.log.config
   const groups: Segment[][] = []

@@ -13,7 +13,8 @@ export function sipHash(secret: Int32Array, bytes: Uint8Array, digest: Int32Arra
   let high2 = (secret[1] as number) ^ 0x6c796765
   let low3 = (secret[2] as number) ^ 0x79746573
   let high3 = (secret[3] as number) ^ 0x74656462
-  // Each block of eight bytes takes one round, and the last block ends with the length. The final rounds have no input.
+  // SipHash runs one round per eight-byte block. The last byte of the last block holds the input length. The
+  // finalization rounds that follow take no input.
   const blocks = (bytes.length >>> 3) + 1
   for (let round = 0; round < blocks + 2 * FINAL_ROUNDS; round++) {
     const low = word(bytes, round * 8)
@@ -22,7 +23,8 @@ export function sipHash(secret: Int32Array, bytes: Uint8Array, digest: Int32Arra
     high3 ^= high
     if (round === blocks) low2 ^= 0xee
     if (round === blocks + FINAL_ROUNDS) low1 ^= 0xdd
-    // The two halves of a round are the same, except for the rotation amounts and that words 0 and 2 are swapped.
+    // Both halves of a round run the same code. They use different rotation amounts, and state words 0 and 2 swap
+    // roles.
     for (let half = 0; half < 2; half++) {
       const bits1 = 13 + 4 * half
       const bits3 = 16 + 5 * half

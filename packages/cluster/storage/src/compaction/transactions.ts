@@ -11,12 +11,12 @@ import {
 import type { BatchObserver } from '../types.ts'
 
 /**
- * Decides what compaction keeps of a log's transactions. All of them are complete, because compaction stops before the
- * oldest open one.
+ * Decides which transactional records and markers compaction keeps. It sees only completed transactions, because
+ * compaction stops before the oldest open transaction.
  *
  * - Records of aborted transactions are removed.
  * - A commit marker stays as long as its records do. A group coordinator needs both to load `__consumer_offsets`.
- * - A producer's last marker stays, because it has the producer epoch.
+ * - A producer's last marker stays, because it holds the producer epoch.
  * - Abort markers always stay, because consumers skip a producer's records until they see the marker.
  */
 export class CompactedTransactions {
@@ -25,7 +25,7 @@ export class CompactedTransactions {
   private readonly lastMarkers: Map<number, number>
   /** The last offset of each producer's last data batch in the dirty part. */
   private readonly lastBatches: Map<number, number>
-  /** The producers with remaining records since their last marker. */
+  /** The IDs of the producers whose current transaction has records that survive compaction. */
   private readonly withRecords: Set<number>
 
   constructor(observer: BatchObserver | null, before?: CompactedTransactions) {
@@ -71,7 +71,7 @@ export class CompactedTransactions {
       this.withRecords.add(producerId(batch, 0))
   }
 
-  /** Whether a marker is retained. Call it in log order, after all batches before it. */
+  /** Whether compaction keeps this transaction marker. All earlier batches must have been processed already. */
   keepsMarker(batch: Uint8Array): boolean {
     const producer = producerId(batch, 0)
     const hasRecords = this.withRecords.delete(producer)

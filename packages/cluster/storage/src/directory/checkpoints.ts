@@ -15,8 +15,8 @@ import { encodeEpochs, encodeOffsets, parseOffsets } from './checkpoint-text.ts'
 const PARALLEL_FILES = 4
 
 /**
- * The checkpoints written by the previous process, by partition directory name. A missing or damaged file yields an
- * empty map, or null in the case of the log start offsets.
+ * The checkpointed offsets from the previous run, keyed by partition directory name. If a checkpoint file is missing or
+ * damaged, its map is empty, except that `logStarts` is null.
  */
 export interface Checkpoints {
   readonly recoveryPoints: ReadonlyMap<string, number>
@@ -70,7 +70,8 @@ export class DirectoryCheckpoints {
       })
     eachLimited(names, names.length, readOne, (error) => {
       this.mentioned = new Set([...found.values()].flatMap((offsets) => [...(offsets?.keys() ?? [])]))
-      // Treat a missing file as empty, so that it is never created in directories without compacted logs.
+      // Treat a missing compaction checkpoint as if an empty one had been written. This avoids creating the file in
+      // directories that have no compacted logs.
       this.written.set(CLEANED_ENDS, found.get(CLEANED_ENDS) ?? new Map())
       done(error, {
         recoveryPoints: found.get(RECOVERY_POINTS) ?? new Map(),
@@ -124,11 +125,11 @@ export class DirectoryCheckpoints {
       [
         // Write the log start offsets before the epoch files, which omit the epochs below those offsets.
         this.writeStep(LOG_STARTS, logStarts),
-        // Write the epochs before the recovery points, because recovery does not read the batches below a recovery
-        // point.
+        // Write the epoch files before the recovery points. Recovery skips the batches below a recovery point, so it
+        // could not rebuild their epochs.
         (ended) => eachLimited(epochs, PARALLEL_FILES, (entry, written) => this.writeEpochs(entry, written), ended),
-        // Write the quarantine markers before the recovery points. With neither on disk, startup would mistake a
-        // corrupt log for a torn tail.
+        // Write the quarantine markers first, because the next step drops the recovery points of quarantined logs. If a
+        // corrupt log had neither a marker nor a recovery point, startup would mistake the corruption for a torn tail.
         (ended) => writeQuarantineMarkers(logs, ended),
         this.writeStep(RECOVERY_POINTS, recoveryPoints),
         this.writeStep(HIGH_WATERMARKS, highWatermarks),
@@ -143,9 +144,9 @@ export class DirectoryCheckpoints {
   }
 
   /**
-   * Returns the recovery point to checkpoint. While a truncation is delayed, a crash restores the old records, so the
-   * epoch file is left unchanged. The recovery point must then stay within what that file covers, because startup
-   * trusts it for all records below.
+   * Returns the recovery point to checkpoint. It must not advance while a truncation has yet to reach the log's files.
+   * The leader epoch file is not updated during that time, because a crash would bring the truncated records back.
+   * Startup relies on the epoch file to cover every record below the recovery point.
    */
   private recoveryPointOf({ name, truncation, recoveryPoint }: SegmentedLog): number {
     if (!truncation.isDelayed) return recoveryPoint

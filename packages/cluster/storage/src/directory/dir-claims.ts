@@ -10,7 +10,10 @@ import { hasNoData } from '../segment/dir-listing.ts'
 export class PartitionDirClaims {
   private readonly world: World
   private readonly path: string
-  /** The paths in use, keyed by their lowercase form. Older releases created some that differ only in case. */
+  /**
+   * The partition directory paths in use, keyed by their lowercase form. A key can have several paths, because older
+   * releases allowed names that differ only in case.
+   */
   private readonly reserved = new Map<string, Set<string>>()
   /** Directories left by failed log creations, by log name. They stay reserved until they are removed. */
   private readonly abandoned = new Map<string, string>()
@@ -33,8 +36,8 @@ export class PartitionDirClaims {
   }
 
   /**
-   * Removes the directory of a failed log creation. If removal fails, the next claim for this log retries it, because
-   * startup could otherwise pick the leftover over the new directory.
+   * Removes the directory of a failed log creation. If the removal fails, the next `claim` for the same log tries
+   * again. The leftover must go, because startup could open it instead of the log's real directory.
    */
   abandon(name: string, dir: string, done: Done<void>): void {
     this.abandoned.set(name, dir)

@@ -14,8 +14,8 @@ import type { Checkpoints } from './checkpoints.ts'
 /** The entries of a log directory, classified by name. */
 export interface DirScan {
   /**
-   * The directories that may hold logs, grouped into rounds that are opened in order. A directory is skipped if an
-   * earlier round had the same partition or topic ID.
+   * The directories that may hold logs, grouped by priority into rounds. The rounds are opened in order, and a
+   * directory is skipped if its partition or topic ID conflicts with a log from an earlier round.
    *
    * Directories listed in the checkpoints come first. Names with a suffix precede plain names, because a log gets a
    * suffix only when its plain name cannot be used.
@@ -34,7 +34,8 @@ export function scanEntries(entries: readonly DirEntry[], checkpoints: Checkpoin
     const isPlain = isDir && parseDirName(name) !== null
     if (isDir && isDeletedDir(name)) deleted.push(name)
     else if (suffixed !== null) {
-      // A shortened name cannot be looked up in the checkpoints, so assume that it is known.
+      // A shortened directory name lacks the full topic name, so it cannot be looked up in the checkpoints. Assume that
+      // it is listed there.
       const isKnown = suffixed.isShortened || isCheckpointed(checkpoints, dirName(suffixed.topic, suffixed.partition))
       if (isKnown) known.push(name)
       else unknown.push(name)

@@ -65,8 +65,8 @@ export class DirectoryLoader {
   private journal: RecoveredJournal | null = null
   private readonly logs: SegmentedLog[] = []
   /**
-   * Topic names by topic ID, from the logs opened in earlier rounds. Only checkpointed logs count, because other
-   * directories may be copies.
+   * Maps topic IDs to names for the logs opened in earlier rounds. Only logs listed in the checkpoints are included,
+   * because an unlisted directory may be a stray copy.
    */
   private readonly topics = new Map<Uuid, string>()
   private readonly damaged: DamagedLog[] = []
@@ -74,8 +74,8 @@ export class DirectoryLoader {
   private readonly unreadable: string[] = []
   private isSettledEmptied = false
   /**
-   * Clears the on-disk list of fully synced logs, at most once. The file is kept, because it also records where journal
-   * replay starts.
+   * Empties the on-disk list of fully synced logs, at most once per startup. The file is rewritten rather than deleted,
+   * because it also records where journal replay starts.
    */
   private readonly emptySettled = coalesce((done) => {
     if (this.isSettledEmptied || this.journal === null) return done(null)
@@ -99,8 +99,8 @@ export class DirectoryLoader {
     inOrder(
       [
         directory.retryOnExhaustion((ended) => directory.world.disk.mkdir(this.options.path, ended)),
-        // Sync the parent, to make the log directory's name durable. Ignore errors: if this process cannot access the
-        // parent, it did not create the directory.
+        // Sync the parent directory, in case the log directory was just created. Errors can be ignored, because a
+        // process without access to the parent cannot have created the log directory.
         (ended) => directory.world.disk.syncDir(parentPath(this.options.path), () => ended(null)),
         directory.retryOnExhaustion((ended) => this.readCheckpoints(ended)),
         directory.retryOnExhaustion((ended) => this.readJournal(ended)),
@@ -128,9 +128,10 @@ export class DirectoryLoader {
     const writeSettled = directory.retryOnExhaustion((ended) => directory.writeSettled(ended))
     // After a crash, replace the old journal only once the segments and the checkpoints are on disk.
     if (!this.clean) return [(ended) => this.syncReplayed(ended), checkpoint, beginJournal, writeSettled]
-    // Replace the journal before removing the clean shutdown marker, or a crash would replay the old journal. Write the
-    // checkpoints after removing the marker: they lower the recovery points, which startup takes as the log ends while
-    // the marker exists.
+    // The order matters if the process crashes between these steps. The journal is replaced while the clean shutdown
+    // marker still exists, because a startup without the marker would replay the old journal. The checkpoints are
+    // written after the marker is gone, because they lower the recovery points. A startup that finds the marker treats
+    // each recovery point as the log end offset.
     return [
       beginJournal,
       directory.retryOnExhaustion((ended) => this.removeCleanShutdownMarker(ended)),
@@ -215,8 +216,9 @@ export class DirectoryLoader {
   }
 
   /**
-   * Whether the previous process had synced everything below the high watermark, because it shut down cleanly or used a
-   * journal. The current `flush.mode` does not tell, because it may have changed.
+   * Whether everything below the high watermark is known to be on disk. That is the case if the previous process shut
+   * down cleanly or used a journal. The current `flush.mode` is not consulted, because the previous process may have
+   * used another mode.
    */
   private get wasSynced(): boolean {
     return this.clean || this.journal !== null
@@ -233,8 +235,8 @@ export class DirectoryLoader {
     this.directory.retryOnExhaustion(read)((error) => {
       if (error !== null) return done(error)
       if (!dirs.has(dirName(named.topic, named.partition))) return this.openAs(entry, named, done)
-      // A power loss can bring back the directory of a deleted log. Move it aside, or a later startup could pick it
-      // over the new one.
+      // This duplicate may be a deleted log's directory that reappeared after a power loss. Move it aside, so that a
+      // later startup cannot open it instead of the current log.
       if (parseSuffixedDirName(entry) !== null) return dirs.moveToStray({ ...named, dir: `${path}/${entry}` }, done)
       reportForeign(world.log, path, [entry], 'another directory has the log of this partition')
       done(null)
@@ -253,8 +255,9 @@ export class DirectoryLoader {
     const topicOf = (topicId: Uuid): string | undefined => this.topics.get(topicId)
     const request = { world, files, remover, ...modes, dir, name, topic, partition, known, topicOf, changes }
     let settled = this.journal?.settled.get(name) ?? null
-    // Clear the list of fully synced logs before recovery, which can shrink the files back to their listed sizes.
-    // Otherwise, after a crash before recovery's sync, the next startup would wrongly skip the log.
+    // Empty the list of fully synced logs before recovering a listed log. Recovery can shrink the log's files back to
+    // the sizes in the list. If the process then crashed before syncing them, the next startup would see matching sizes
+    // and wrongly skip recovery.
     const beforeRecovery: Step = (ended) => {
       if (settled === null || changes(settled.topicId, partition) !== null) return ended(null)
       this.emptySettled((error) => {
@@ -290,8 +293,8 @@ export class DirectoryLoader {
 
   private adopt(opened: OpenedLog, done: Done<void>): void {
     const log = new SegmentedLog(this.directory, opened.state, DEFAULT_LOG_CONFIG)
-    // Only part of a damaged log was read. Keep its epoch checkpoint from being overwritten, because a repair needs all
-    // epochs.
+    // A quarantined log was read only in part, so its epoch cache may be incomplete. Mark the cache as checkpointed, so
+    // that it does not overwrite the epoch file, which a repair needs.
     if (log.quarantined !== null) log.epochs.markCheckpointed(log.epochs.withRecords(log.endOffset))
     this.directory.dirs.adopt(log)
     this.logs.push(log)
@@ -313,8 +316,8 @@ export class DirectoryLoader {
   }
 
   /**
-   * Saves a quarantined log's journal entries in its own directory, because the journal is replaced at the end of
-   * startup.
+   * Copies a quarantined log's journal entries to its partition directory. They would otherwise be lost when the
+   * journal is replaced at the end of startup.
    */
   private rescue({ quarantined, dir }: SegmentedLog, { changes }: ExpectedLog, done: Done<void>): void {
     if (quarantined === null || changes === null) return done(null)
@@ -379,8 +382,8 @@ export class DirectoryLoader {
       (ended) =>
         // Ignore a missing file, because an earlier attempt may have removed it.
         disk.remove(`${this.options.path}/${name}`, (error) => ended(error?.code === 'ENOENT' ? null : error))
-    // Remove the log sizes too. If an older release runs next, it will not update them, and they would later be
-    // mistaken for the sizes at its shutdown.
+    // Also remove the file of log sizes, which older releases do not maintain. If an older release ran in between, a
+    // later startup would mistake the stale sizes for those of the last shutdown.
     inOrder([remove(CLEAN_SHUTDOWN), remove(LOG_SIZES), (ended) => disk.syncDir(this.options.path, ended)], done)
   }
 }

@@ -8,8 +8,8 @@ const UNCHANGED = new LogChanges()
 export class ExpectedLog {
   readonly recoveryPoint: number
   /**
-   * The offset up to which the segments were synced. Their indexes and epochs are known to be synced only up to the
-   * recovery point.
+   * The offset up to which the segment data is known to be synced. Indexes and leader epochs may lag behind: they are
+   * known to be synced only up to the recovery point.
    */
   readonly syncedEnd: number
   readonly highWatermark: number
@@ -59,9 +59,10 @@ export class ExpectedLog {
   }
 
   /**
-   * Returns a reason if the log's first segment is missing. Segments are deleted only after the new log start is on
-   * disk, so the first segment must begin at or below it. The exception is a log that was restarted above its former
-   * end, and had not persisted its new start yet.
+   * Returns an error message if the log's first segment is missing, or null otherwise. Segments are deleted only after
+   * the new log start offset is on disk, so a first segment that begins above that offset indicates a lost file. A
+   * first segment beyond the known log end is accepted: the log was emptied and restarted there, but had not persisted
+   * its new start offset yet.
    */
   checkFirstSegment(baseOffset: number): string | null {
     const { changes, logStart } = this
@@ -72,7 +73,7 @@ export class ExpectedLog {
 
   /**
    * The log's first offset if the journal alone can rebuild the whole log, or null if the segment files are needed.
-   * This matters when a power loss drops a new segment's directory entry but keeps a later one.
+   * Such a log can be recovered even if a power loss has dropped one new segment file but kept a later one.
    */
   get journaledFrom(): number | null {
     const first = this.changes?.extents[0]
@@ -82,7 +83,8 @@ export class ExpectedLog {
   }
 
   /**
-   * The first offset whose records may not be on disk. The journal drops records only after their segments are synced.
+   * The first offset whose records may not have been synced to the segments. Everything before the journal's first
+   * record is synced, because the journal drops records only after that sync.
    */
   get unsyncedFrom(): number {
     const piece = this.changes?.extents.find(({ end }) => end > this.recoveryPoint)

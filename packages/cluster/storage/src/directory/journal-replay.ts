@@ -13,11 +13,12 @@ export interface ReplayStats {
 }
 
 /**
- * Replays the journaled changes to a log. Batches that are already in the segments are compared and kept. If only the
- * process died, the segments have all of them.
+ * Replays a log's journal entries. Batches that the segments already contain are compared with the journal, and kept if
+ * they match. If only the process crashed, the segments still have every batch that was written to them.
  *
- * Some truncations reach the segments before the journal. After a crash in between, the log ends before the journal's
- * batches or has a later epoch there, and the replay stops. The caller then checks that no synced record is missing.
+ * A crash can occur after a truncation has changed the segments but before the journal has recorded it. The log then
+ * ends before the next journaled batch, or ends with a newer leader epoch than that batch has. The replay stops there,
+ * and the caller checks that no synced record is missing.
  *
  * A log that contradicts the journal below `recoveryPoint` is quarantined. Only disk errors make the call fail.
  */
@@ -65,8 +66,8 @@ class LogReplay {
       })
     deps.retryOnExhaustion(read)((error) => {
       if (error !== null) return this.done(error, this.replayed)
-      // Skip batches below the first segment, which were deleted, and below `recoveryPoint`, which may have been
-      // compacted.
+      // Skip batches below the log start, because they were deleted. Also skip batches below `recoveryPoint`, because
+      // compaction may have changed them.
       const batches = splitBatches(bytes).filter(
         (batch) =>
           nextOffset(batch, 0) <= extent.end && nextOffset(batch, 0) > Math.max(this.log.logStart, this.recoveryPoint),
@@ -127,9 +128,9 @@ class LogReplay {
   private finish(): void {
     const { log, changes } = this
     const { end, truncated, removedEpoch } = changes
-    // The log may extend past the journal's end. Records of an old leader epoch there are leftovers of a truncation, so
-    // remove them. Keep records of a newer epoch, which are unbuffered appends (`writeThrough`) that were not journaled
-    // yet.
+    // After a truncation, the segments may hold records beyond the last journaled offset. If their leader epoch is at
+    // most `removedEpoch`, the truncation should have removed them, so remove them now. Records with a higher epoch
+    // stay: they were appended directly to the segment (`writeThrough`), and had not been journaled yet.
     if (truncated && end !== null && end < log.endOffset && log.epochs.epochAt(end) <= removedEpoch)
       this.truncate(Math.max(end, log.logStart), () => this.end(null))
     else this.end(null)
@@ -179,9 +180,9 @@ function readExtent(disk: Disk, extent: JournalExtent, done: Done<Uint8Array>): 
 }
 
 /**
- * Saves the journaled changes of a quarantined log to a file in its directory, for a later repair. They cannot be
- * replayed, and the journal may hold the only copy of acknowledged records. The file contains plain batches, and its
- * name records what a truncation removed.
+ * Saves a quarantined log's journaled batches to a file in its partition directory, for a later repair. The batches
+ * cannot be replayed into a quarantined log, but may be the only copy of acknowledged records. The file name includes a
+ * leader epoch, from which the repair can tell which records in the segments were truncated.
  */
 export function rescueChanges(disk: Disk, dir: string, changes: LogChanges, done: Done<void>): void {
   const baseOffset = changes.extents[0]?.from ?? changes.end

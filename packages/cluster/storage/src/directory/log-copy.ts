@@ -21,7 +21,7 @@ import type { PartitionDirs, PartitionDirDeps } from './partition-dirs.ts'
 
 const TRUNCATION_POLL_US = 10_000
 
-/** The state of a source file, or of the part of it that has been copied. */
+/** Describes either a source file or its copy, which may still be partial. */
 interface FileState {
   /**
    * The segment that this file belongs to. The name alone does not identify it, because compaction replaces a segment
@@ -139,8 +139,8 @@ export class FileLogCopy implements LogCopy<PartitionLog> {
     const steps: readonly Step[] = [
       (ended) => disk.mkdir(dir, ended),
       replaceSmallFile(disk, dir, PARTITION_METADATA, encodePartitionMetadata(source.topicId, source.incarnation)),
-      // The target directory may have held this partition before. Checkpoint it, so that old journal entries are not
-      // replayed into the copy.
+      // The target log directory may have held this partition before. Run a checkpoint there, so that the old log's
+      // journal entries are never replayed into the copy.
       (ended) => (target.journal === null ? target.checkpoint(ended) : target.journal.checkpoint(ended)),
     ]
     inOrder(steps, (error) => {
@@ -150,8 +150,8 @@ export class FileLogCopy implements LogCopy<PartitionLog> {
   }
 
   /**
-   * Runs one copy pass. Segments are copied first, so that the purge mark copied afterwards covers everything that was
-   * purged from them.
+   * Runs one copy pass. The purge mark, which records how far tombstones and markers have been removed, is copied after
+   * the segments. This ensures that the mark is at least as recent as the copied segments.
    */
   private pass(done: Done<void>): void {
     const { source, target } = this
@@ -309,7 +309,7 @@ interface Transfer {
   readonly to: File
   readonly copy: FileState
   readonly end: number
-  /** The segment, if the file being copied is its log file. Null for any other file. */
+  /** The segment whose `.log` file is being copied, or null when another kind of file is being copied. */
   readonly records: Segment | null
 }
 

@@ -18,7 +18,7 @@ export interface CreationDeps extends LogDeps {
   readonly path: string
   /** Set when the log directory has failed or is closed. */
   readonly stopped: IoError | null
-  /** Creates the observer of a log's batches; null if there is none. */
+  /** Creates the batch observer for a new log. Null if logs have no observers. */
   readonly observe: (() => BatchObserver) | null
 }
 
@@ -74,8 +74,8 @@ class LogCreation {
   }
 
   /**
-   * Records the creation in the journal. This comes first, or a replay could add records from an earlier log of the
-   * same partition.
+   * Records the log's creation in the journal. This must happen before any file is created, or crash recovery could
+   * replay records of a deleted log of the same partition into the new log.
    */
   record(next: () => void): void {
     const { topicId, partition, startOffset } = this.pending.request
@@ -86,7 +86,8 @@ class LogCreation {
 
   /** Writes the log's files. `otherSyncs` run in parallel with the sync of the partition directory. */
   writeFiles(otherSyncs: readonly Step[], next: () => void): void {
-    // A queued creation may get here after shutdown, when another node may own the directory, so check before writing.
+    // Check for shutdown before writing. The directory may have been closed while this creation was queued, and another
+    // node may own it by now.
     this.error ??= this.deps.stopped
     if (this.error !== null) return next()
     const { topic, partition } = this.pending.request
@@ -138,8 +139,9 @@ class LogCreation {
 }
 
 /**
- * Like `replaceSmallFile`, but only the sync is asynchronous. Each asynchronous call costs an event loop turn and few
- * run at once, so a busy node would otherwise need minutes to create a hundred logs.
+ * Writes `partition.metadata` like `replaceSmallFile`, but uses blocking calls for everything except the sync. Each
+ * asynchronous call costs an event loop turn, and only a few run concurrently. With asynchronous calls, a busy node
+ * would need minutes to create a hundred logs.
  */
 function writeMetadata(disk: Disk, dir: string, content: Uint8Array, done: Done<void>): void {
   const path = `${dir}/${PARTITION_METADATA}`

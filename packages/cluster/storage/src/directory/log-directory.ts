@@ -228,11 +228,11 @@ class FileLogDirectory implements LogDirectory, PartitionDirDeps, StartupDeps, S
   }
 
   /**
-   * Syncs all segments before the journal drops its copy of their changes.
+   * Syncs all segments, so that the journal can drop its copy of their changes.
    *
-   * If a truncation has not reached the files yet, this waits for it and syncs again. A full disk or a later
-   * unjournaled truncation can cause that delay. Until then, the journal must keep the truncation, and syncs skip the
-   * truncated segments although a crash would restore them.
+   * If a truncation has not reached the files yet, this method waits for it and then syncs again. Until then, a crash
+   * would bring back the truncated segments, which syncs skip, so the journal must keep its record of the truncation. A
+   * truncation can be held up by a full disk, or by a later truncation that is not journaled yet.
    */
   private syncRemaining(done: Done<void>, schedule?: () => number): void {
     const again = (): void => {
@@ -290,7 +290,8 @@ class FileLogDirectory implements LogDirectory, PartitionDirDeps, StartupDeps, S
 
   forgetStep(name: string): Step | null {
     if (this.settled?.mentions(name) === true) return (ended) => this.writeSettled(ended)
-    // Stale checkpoint entries matter only without a journal, because a journal records where the new log begins.
+    // Without a journal, rewrite the checkpoints, so that the old log's offsets are not applied to the new log. With a
+    // journal, stale offsets are harmless, because the journal records where the new log begins.
     if (this.journal === null && this.checkpoints.mentions(name)) return (ended) => this.checkpoint(ended)
     return null
   }
@@ -346,8 +347,8 @@ class FileLogDirectory implements LogDirectory, PartitionDirDeps, StartupDeps, S
   }
 
   /**
-   * Takes the directory offline. The watchdog keeps running, because a failed disk may also hang, and callers give up
-   * only once it is reported as stalled.
+   * Takes the directory offline. The watchdog keeps running, because calls to a failed disk may hang, and their callers
+   * stop waiting only when the watchdog reports a stall.
    */
   fail(error: IoError): void {
     if (this.failed !== null) return

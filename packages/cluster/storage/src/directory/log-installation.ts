@@ -24,8 +24,8 @@ export function installCopy(deps: CreationDeps, copy: CopiedLog, dir: string, do
     // Make the copy's name durable first, or a power loss could undo its rename.
     syncCopies,
     (ended) => disk.remove(dir, ended),
-    // Sync the removal of `dir` before renaming the copy to that name. Otherwise another move's sync of
-    // `future-replicas/` could make the two reach the disk in the wrong order.
+    // Sync the removal of `dir` before renaming the copy to that name. Otherwise, a concurrent move that syncs
+    // `future-replicas/` could make the rename durable before the removal.
     (ended) => disk.syncDir(deps.path, ended),
     (ended) => disk.rename(copy.dir, dir, ended),
     (ended) => disk.syncDir(deps.path, ended),

@@ -206,8 +206,8 @@ class LogLoader {
     const empty = segments.every(({ size }) => size === 0)
     const last = segments.at(-1) as Segment
     const { clean } = this.request
-    // Skipping recovery requires a checkpoint entry, which a log that was copied into the directory lacks. It also
-    // requires an epoch history, unless the log is empty.
+    // Recovery can be skipped only if the log has a checkpointed recovery point, and either has a leader epoch file or
+    // is empty. A log that was copied into the directory has no recovery point, so it is recovered.
     const isCleanlyClosed =
       clean && expected.recoveryPoint >= last.baseOffset && (epochs !== null || empty) && expected.hasRecoveryPoint
     const isChanged = clean && !expected.hasSameSize(listing.segments)
@@ -233,9 +233,9 @@ class LogLoader {
   }
 
   /**
-   * Finishes the previous process's deletion of the segments below the log start, and calls `next` with the remaining
-   * segments. Some files may already be gone. It syncs the directory first, because a power loss could still revert the
-   * names of the remaining segments.
+   * Deletes the segments below the log start that the previous process left behind, and passes the remaining segments
+   * to `next`. Some files may already be gone. The directory is synced before the deletion, because the file names of
+   * the remaining segments may not be durable yet.
    */
   private dropBelow(logStart: number, next: (segments: Segment[]) => void): void {
     const { world, remover, background } = this.request
@@ -262,8 +262,8 @@ class LogLoader {
   }
 
   /**
-   * Opens a log that an earlier process quarantined. It stays quarantined without another check until it is replaced. A
-   * repaired log is read in full instead.
+   * Opens a log that an earlier process quarantined. If the log has been repaired since, it is validated in full.
+   * Otherwise it is not checked again, and stays quarantined until it is replaced.
    */
   private openQuarantined(epochs: LeaderEpochCache | null): void {
     readSmallFile(this.request.world.disk, `${this.dir}/${QUARANTINED}`, (error, bytes) => {
@@ -278,12 +278,13 @@ class LogLoader {
   }
 
   /**
-   * Opens a directory without segments. Either its records were lost, or the log was empty and its first file is
-   * recreated.
+   * Opens a partition directory that has no segment files. If the log should contain records, it is quarantined. If the
+   * log was empty, its first segment is recreated.
    */
   private openWithoutSegments(): void {
     const { syncedEnd, highWatermark, logStart, changes, journaledFrom } = this.expected
-    // Records in the journal are not lost; the replay restores them.
+    // If the journal has entries for this log, the replay restores the records above `syncedEnd`, so they do not count
+    // as lost.
     const offset = changes === null ? Math.max(syncedEnd, highWatermark) : syncedEnd
     this.openEmpty(
       journaledFrom ?? logStart,
@@ -292,9 +293,10 @@ class LogLoader {
   }
 
   /**
-   * Opens a log that was emptied and restarted at a new offset. The journal has every record since then, except
-   * unbuffered appends (`writeThrough`). To preserve these appends, it keeps the segments if they belong to the new log
-   * and contain a new leader epoch.
+   * Opens a log that was emptied and restarted at a new offset. The segments are normally discarded, because the
+   * journal can rebuild the log. However, `writeThrough` appends reach the segments before the journal. To preserve
+   * them, the segments are kept if they begin within the restarted log and end with a higher leader epoch than any
+   * removed record.
    */
   private openEmptied(segments: Segment[], { initialOffset, removedEpoch }: LogChanges): void {
     const restart = (): void => this.openRestarted(initialOffset ?? 0)
@@ -344,7 +346,10 @@ class LogLoader {
     })
   }
 
-  /** Runs crash recovery on the segments. If `accepts` rejects the result, it must open the log some other way. */
+  /**
+   * Runs crash recovery on the segments. If the `accepts` callback returns false, that callback is responsible for
+   * opening the log.
+   */
   private recover(
     segments: Segment[],
     epochs: LeaderEpochCache | null,

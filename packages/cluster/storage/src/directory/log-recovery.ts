@@ -31,7 +31,7 @@ export interface RecoveryRequest {
    */
   readonly epochs: LeaderEpochCache | null
   readonly recoveryPoint: number
-  /** The offset below which records were synced. It is never below the recovery point. */
+  /** The offset below which records are known to be synced. This offset is at least `recoveryPoint`. */
   readonly syncedEnd: number
   readonly highWatermark: number
   /**
@@ -80,7 +80,7 @@ class LogRecovery {
   private next: number
   private detail = ''
   private sawBatch = false
-  /** The first batch that may not be on disk; null until the check has reached it. */
+  /** The location of the first batch that may not have been synced, or null until the scan reaches that batch. */
   private unsynced: { readonly segment: Segment; readonly position: number } | null = null
   private isEpochCacheSuspect = false
 
@@ -142,8 +142,8 @@ class LogRecovery {
     readFirstHeader(this.request.disk, segment.logPath, (error, header) => {
       if (error !== null) return this.failed(error)
       const mismatch = firstBatchProblem(header, segment.baseOffset)
-      // A mismatch counts only in a synced segment. An unsynced one may contain anything after a power loss, and the
-      // journal has its records.
+      // A bad first batch indicates corruption only if the segment was synced. An unsynced segment may contain garbage
+      // after a power loss, and the journal will restore its records.
       const { journaled, unsyncedFrom } = this.request
       const wasDurable = !journaled || segment.baseOffset < unsyncedFrom
       if (mismatch !== null && wasDurable) return this.finish(`${segment.logPath}: ${mismatch}`, 0)
@@ -186,8 +186,8 @@ class LogRecovery {
   }
 
   /**
-   * Acts on the result of the scan, which stopped in segment number `at`, at `position`. A null position means that it
-   * reached the log end.
+   * Acts on the result of the scan. `at` is the index of the segment in which the scan stopped. `position` is the byte
+   * position in that segment, or null if the scan reached the log end.
    */
   private finishCheck(at: number, position: number | null): void {
     const { syncedEnd, highWatermark, wasSynced, journaled } = this.request
@@ -205,9 +205,9 @@ class LogRecovery {
   }
 
   /**
-   * Removes the epoch checkpoint, so that the next startup rebuilds all indexes. A retry after a read error also
-   * rewrites the indexes below the recovery point, and a power loss could leave them incomplete. The checkpoint is
-   * written again once they are synced.
+   * Removes the leader epoch checkpoint, which makes the next startup rebuild all indexes. This is a safeguard for a
+   * recovery that is retried after a read error. Such a retry rewrites even the indexes below the recovery point, and a
+   * power loss could leave them incomplete. The checkpoint is recreated once the indexes are synced.
    */
   private removeEpochs(done: Done<void>): void {
     const { disk, dir } = this.request
@@ -218,8 +218,8 @@ class LogRecovery {
 
   private accept(at: number, position: number | null): void {
     if (position === null) return this.conclude(at, null)
-    // Sync the truncated indexes first. If recovery is interrupted after the truncation, the log may match its last
-    // checkpoint again, and the next startup would trust the indexes.
+    // Sync the truncated indexes before truncating the log. The truncated log may match its last checkpoint again, so
+    // after another crash, startup would trust the index files without checking them.
     const { segments, disk } = this.request
     syncIndexes(disk, segments[this.firstScanned] as Segment, (error) => {
       if (error === null) this.conclude(at, position)
@@ -278,8 +278,9 @@ class LogRecovery {
         if (segment !== last) segment.index.finish()
         segment.index.flush(disk)
       } catch (error) {
-        // Ignore most write errors: the entries stay in memory, and an incomplete index file is rebuilt on use. Rethrow
-        // a resource shortage, because the file would then look complete.
+        // Most index write errors are harmless: the entries stay in memory, and an incomplete index file is detected
+        // and rebuilt on use. A resource shortage must be rethrown, because it would leave a file that wrongly looks
+        // complete.
         if (!(error instanceof IoError) || isResourceShortage(error)) throw error
       }
     }
@@ -305,9 +306,9 @@ class LogRecovery {
   }
 
   /**
-   * Rewrites all data that may not be on disk. If a sync failed in the previous process, the kernel marked the pages
-   * clean: they are readable, but no later sync writes them. Page-cache mode skips this, because it does not promise
-   * that durability.
+   * Rewrites all data that may not be on disk, because a sync alone is not enough. If a sync failed in the previous
+   * process, the kernel has marked the pages clean: they are readable, but no later sync will write them. Page-cache
+   * mode skips this step, because it does not guarantee that records are on disk.
    */
   private rewriteUnsynced(done: Done<void>): void {
     const { segments, disk, flushMode } = this.request

@@ -56,10 +56,10 @@ export type RepairOutcome =
     }
 
 /**
- * Repairs a corrupt log while no process has its log directory open. Keeps all readable records, including those
- * rescued from the journal. Gaps replace the rest, so that all other records keep their offsets. The log is then marked
- * as repaired (`PartitionLog.repaired`). After a crash in the middle it is quarantined, and can be repaired again.
- * Fails if the disk cannot read or write a file.
+ * Repairs a corrupt log. No process may have the log directory open. All readable records are kept, including those
+ * rescued from the journal. Unreadable records are replaced by gap batches, so that no offsets change. The log is then
+ * marked as repaired (`PartitionLog.repaired`). If the repair is interrupted, the log is left quarantined and can be
+ * repaired again. Fails if a file cannot be read or written.
  */
 export function repairLog(request: RepairRequest, done: Done<RepairOutcome>): void {
   const { disk, dir } = request
@@ -199,7 +199,8 @@ class Repair {
       (_, at) => (this.segments[at + 1]?.baseOffset ?? Number.POSITIVE_INFINITY) > logStart,
     )
     const first = this.segments[0]?.baseOffset ?? null
-    // A log that begins above its former end was restarted there, and has lost nothing.
+    // A first segment beyond the known log end does not indicate lost segments: the log was emptied and restarted at
+    // that offset.
     const isComplete = first !== null && (first <= logStart || first > knownEnd)
     const baseOffset = isComplete ? first : logStart
     this.next = baseOffset
@@ -220,8 +221,9 @@ class Repair {
   }
 
   /**
-   * Finds the highest leader epoch that a segment may contain. Large appends before the rescued records may be newer
-   * than the epoch checkpoint, so it also considers the first batch of the next file.
+   * Returns an upper bound on the leader epochs in a segment. The epoch checkpoint normally provides the bound. If
+   * records were rescued from the journal, the segment may hold large appends that are newer than the checkpoint, so
+   * the bound is raised to the epoch of the next file's first batch.
    */
   private findLastEpoch(at: number, done: Done<number>): void {
     const { disk, dir } = this.request
@@ -289,7 +291,7 @@ class Repair {
       const replaced = segments
         .filter((segment) => segment.baseOffset > baseOffset)
         .map((segment) => ({ ...segment, parts: null }))
-      // Write the new segment first, because it copies data from the files that are changed after it.
+      // Write the new segment first, because it copies data from files that the later steps change.
       this.files.unshift({ baseOffset, size, parts }, ...replaced)
       done(this.checkLength(baseOffset))
     })

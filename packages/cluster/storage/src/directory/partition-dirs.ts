@@ -15,8 +15,8 @@ const GROUP_LOGS = 128
 export interface PartitionDirDeps extends CreationDeps {
   readonly closing: boolean
   /**
-   * Returns a step that removes an earlier log of this name from the directory's metadata files, or null if they do not
-   * list one.
+   * Returns a step that removes a deleted log of this name from the directory's metadata files, or null if nothing
+   * needs to be removed.
    */
   forgetStep(name: string): Step | null
 }
@@ -31,7 +31,7 @@ export class PartitionDirs {
   private readonly syncDirEntries: Step
   private readonly claims: PartitionDirClaims
   private readonly open = new Map<string, SegmentedLog>()
-  /** The logs being created, each with the callbacks that wait for it. */
+  /** The callbacks waiting for log creations to finish, with one list per creation in progress. */
   private readonly creating = new Set<(() => void)[]>()
   private readonly creationQueue: PendingLog[] = []
   /** The deleted logs whose directories could not be renamed yet, by name, with the error that prevented it. */
@@ -88,9 +88,9 @@ export class PartitionDirs {
   }
 
   /**
-   * Calls `done` once all current log creations have succeeded or failed. A checkpoint must wait for them, because
-   * until then only the journal has their start offsets. Without that, a log that starts above offset 0 would seem to
-   * have lost records after a crash.
+   * Calls `done` once all log creations in progress have succeeded or failed. A checkpoint must wait for this, because
+   * only the journal holds the start offset of a log that is still being created. If the checkpoint dropped that entry,
+   * a log that starts above offset 0 would appear to have lost records after a crash.
    */
   awaitCreations(done: Done<void>): void {
     let missing = this.creating.size
@@ -165,8 +165,8 @@ export class PartitionDirs {
     const { directory } = this
     const { world, space, remover, path } = directory
     const own = this.unregister(log)
-    // Erase the journal's copy of the records to honor `max.compaction.lag.ms`. If the log has moved to another disk,
-    // its future compactions will not erase this journal.
+    // Erase the journal's copy of the records, which could otherwise outlive `max.compaction.lag.ms`. Compaction
+    // normally triggers this, but a log that has moved to another disk erases only that disk's journal.
     if (hasMaxLag(own)) directory.journal?.eraseSoon()
     const target = `${path}/${deletedDirName(own.topic, own.partition, randomHex(world))}`
     const rename = (): IoError | null => {
@@ -214,7 +214,7 @@ export class PartitionDirs {
       this.syncDirEntries,
     ]
     inOrder(
-      // Retry each step separately: once the directory is moved, a retry would not find it.
+      // Retry individual steps, not the whole sequence, because a rename that has succeeded cannot be repeated.
       steps.map((step) => this.directory.retryOnExhaustion(step)),
       (error) => {
         const fields = { path: dir, to: target }

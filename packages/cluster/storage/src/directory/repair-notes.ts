@@ -8,7 +8,8 @@ export interface LostOffsets {
 
 /**
  * The report of a repair. It is written to the `quarantined` file before any other file changes. If the repair is
- * interrupted, its gaps could otherwise not be told from compaction gaps.
+ * interrupted, the next repair uses the report to distinguish gaps that replaced lost records from gaps left by
+ * compaction.
  */
 export class RepairNotes {
   /** The names of the copies of damaged files. */
@@ -32,7 +33,8 @@ export class RepairNotes {
   }
 
   /**
-   * Loads the notes of an interrupted repair, if `text` has any. They may list copies and gaps that were never created.
+   * Loads the notes that an interrupted repair may have left in `text`. The notes were written in advance, so they may
+   * list backup copies and gaps that were never created.
    */
   resume(text: string, exists: (name: string) => boolean): void {
     for (const [, from, to] of text.matchAll(/^lost (\d+) (\d+)$/gm))

@@ -32,8 +32,8 @@ export class RepairWriter {
   }
 
   /**
-   * Returns an unused name for the copy of a damaged segment. Later copies are numbered, because an earlier repair's
-   * copy may hold all that is left of lost records.
+   * Returns an unused name for the backup of a damaged segment, adding a number if necessary. A backup from an earlier
+   * repair must not be overwritten, because it may hold the last remains of lost records.
    */
   copyName(baseOffset: number): string {
     const first = segmentFileName(baseOffset, 'log') + DAMAGED_FILE

@@ -24,7 +24,7 @@ export interface SalvageRequest {
   readonly below: number
   /** The offset at which the batches should end. */
   readonly expectedEnd: number
-  /** The leader epoch of the last batch in the segments before; -1 if there is none. */
+  /** The leader epoch of the last batch before this segment, or -1 if there is no such batch. */
   readonly epoch: number
   /** The highest leader epoch that the log is known to have. */
   readonly knownEpoch: number
@@ -33,9 +33,9 @@ export interface SalvageRequest {
 }
 
 /**
- * Finds the valid batches of a segment, including those after corrupt data. The checksum of a batch does not cover its
- * offset and its leader epoch, so a batch is skipped if these do not fit the batches around it. Fails if the file
- * cannot be read.
+ * Finds the valid batches of a segment, including those after corrupt data. A batch's checksum does not cover its base
+ * offset or leader epoch, so a batch is also skipped if those fields are inconsistent with the neighboring batches.
+ * Fails if the file cannot be read.
  */
 export function findRuns(disk: Disk, request: SalvageRequest, done: Done<readonly BatchRun[]>): void {
   new RunSearch(disk, request, done).walk(0)
@@ -133,7 +133,7 @@ class RunSearch {
 
   private decide(batch: Batch, following: Batch | null): void {
     const { path, below, expectedEnd, knownEpoch } = this.request
-    // After a damaged range, trust a batch's offset only if the next batch confirms it.
+    // Accept a jump in offsets, as after a damaged range, only if the batch does not overlap the following batch.
     const isOffsetValid =
       batch.baseOffset === this.next ||
       (batch.baseOffset > this.next && batch.endOffset <= (following?.baseOffset ?? expectedEnd))

@@ -20,11 +20,11 @@ import type { SegmentedLog } from '../log/partition-log.ts'
 /**
  * Writes the file that lists the fully synced ("settled") logs of a log directory.
  *
- * Crash recovery can skip a listed log if the journal has no changes to it and its file sizes match. This is safe
- * because an unjournaled change always grows or adds a file: a truncation down to a recovery point waits for the
- * journal.
+ * Crash recovery can skip a listed log if the journal has no entries for it and its files have the listed sizes.
+ * Comparing sizes is enough, because any change that bypasses the journal grows a file or adds one. A truncation back
+ * to the recovery point, which could restore the listed sizes, is always journaled first.
  *
- * The file is valid for one journal only. Each checkpoint replaces it before the journal discards anything.
+ * The list is tied to one journal. Each checkpoint rewrites the list before the journal discards any entries.
  */
 export class SettledLogs {
   private readonly disk: Disk
@@ -66,8 +66,8 @@ export class SettledLogs {
   }
 
   /**
-   * Formats and caches the entries in small steps. The file must capture all logs at one instant, and the cache leaves
-   * only the changed entries to format then.
+   * Formats and caches the entries ahead of time, in small steps. The final write must capture all logs at one instant,
+   * so it cannot yield. With a warm cache, it has to format only the entries that have changed.
    */
   private *prepare(): Steps {
     let bytes = 0
@@ -127,7 +127,8 @@ interface CachedEntry {
 }
 
 /**
- * Returns the file sizes of the last segment, or null unless the log is fully synced and all checkpoints agree with it.
+ * Returns the file sizes of the last segment if the log is fully synced and its checkpoints are up to date. Returns
+ * null otherwise.
  */
 function syncedSegmentSizes(log: SegmentedLog): SegmentSizes | null {
   const { active, endOffset, epochs } = log

@@ -76,7 +76,8 @@ function drain(directory: ShutdownDeps, done: Done<void>): void {
       const rejection = syncError ?? directory.failed
       if (rejection !== null) done(rejection)
       else if (journal?.idle === false) drain(directory, done)
-      // Wait while the files still hold truncated records. The pending retry will remove them or fail the directory.
+      // Wait until all truncations have reached the files. A failed truncation is retried, and eventually either
+      // succeeds or takes the directory offline.
       else if (directory.isTruncating) directory.world.timers.after(TRUNCATION_POLL_US, () => drain(directory, done))
       else done(null)
     })

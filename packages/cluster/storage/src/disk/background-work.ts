@@ -28,8 +28,8 @@ export class BackgroundWork {
   }
 
   /**
-   * Whether the current time slice has room for another step, starting a slice if none is running. If not, continue
-   * with `enqueue`.
+   * Whether a job may take another step in the current time slice. Starts a slice if none is running. If the result is
+   * false, the job must call `enqueue` to resume later.
    */
   mayContinue(): boolean {
     if (!this.isBusy) {

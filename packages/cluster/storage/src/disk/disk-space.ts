@@ -2,7 +2,10 @@ import { IoError, ReservedSpace, type Timer, type World } from '@millrace/base'
 
 const POLL_US = 5_000_000
 const POLL_WHEN_FULL_US = 1_000_000
-/** Appends resume when the free space reaches this multiple of the minimum, so that the state does not flap. */
+/**
+ * After the disk has filled up, appends resume only when the free space reaches this multiple of the required minimum.
+ * The margin prevents flapping between full and not full.
+ */
 const HYSTERESIS = 1.25
 /** The fraction of the minimum free space that is held in a reserve file. */
 const RESERVED_SHARE = 1 / 4
@@ -98,7 +101,8 @@ export class DiskSpace {
   }
 
   /**
-   * The free space at which a full disk accepts records again: a little more than the minimum, plus the reserved space.
+   * The free space that a full disk needs before it accepts records again. This is slightly more than the configured
+   * minimum, plus room to recreate the reserve file if that file was released.
    */
   get neededBytes(): number {
     const { reserved, options } = this
@@ -136,8 +140,8 @@ export class DiskSpace {
   }
 
   /**
-   * Reserves space again. This also proves that writes succeed; free space in `statfs` is not enough, for example with
-   * quotas.
+   * Recreates the file that reserves disk space. This doubles as a test that writes succeed, because `statfs` can
+   * report free space that is unusable, for example under a quota.
    */
   private reserve(done: () => void): void {
     this.reserved.create((rejected) => {

@@ -19,8 +19,8 @@ export function diskViews(disk: Disk, io: IoScheduler, { flushMode, failed }: Di
     names: 'metadata',
     reads: 'read',
     writes: 'copy',
-    // Syncs that clients wait for use the `metadata` class: the sync of a new log's topic ID, and every sync if there
-    // is no journal.
+    // If clients are waiting for a sync, it uses the `metadata` I/O class, which bypasses the I/O window. This applies
+    // to a new log's `partition.metadata`, and to all files if there is no journal.
     syncs: (path) => (flushMode === 'pagecache' || path.includes(PARTITION_METADATA) ? 'metadata' : 'checkpoint'),
   }
   const view = (policy: Partial<IoPolicy>): Disk => new ScheduledDisk(disk, io, { ...general, ...policy })

@@ -5,7 +5,10 @@ const TICKS_PER_TIMEOUT = 18
 const BACKGROUND_TIMEOUTS = 10
 /** A call gets one extra timeout period per this many bytes transferred. */
 const BYTES_PER_TIMEOUT = 32 * 1024 * 1024
-/** Startup and shutdown give up on a stalled directory after one more timeout period, but never sooner than this. */
+/**
+ * The minimum time for which startup and shutdown wait on a stalled directory before they give up. If the configured
+ * disk timeout is longer, they wait that long.
+ */
 const MIN_STALL_TIMEOUT_US = 8_000_000
 
 /**
@@ -83,8 +86,9 @@ export class DiskWatchdog {
   }
 
   /**
-   * Runs background work now, or defers it until the disk responds if a foreground call has been pending for a whole
-   * tick. That may be the start of a stall, in which a synchronous call would block the event loop.
+   * Runs background work as soon as the disk appears responsive. If a foreground call has been pending for a whole
+   * tick, the work waits for that call to finish. The disk may be starting to stall, and a synchronous call from the
+   * work would then block the event loop.
    */
   whenResponsive(work: () => void): void {
     const isSlow = ({ call, beganTick }: PendingCall): boolean =>

@@ -29,7 +29,10 @@ export const JOURNAL_ID = 'journal-life'
 const JOURNAL_FILE = /^journal-(0|[1-9]\d{0,8})$/
 /** The file that holds the full topic name if the partition directory's name is shortened. Kafka has no such file. */
 export const TOPIC_NAME = 'topic-name'
-/** Holds the directories of unknown topics and of quarantined or diverged logs. They are never opened. */
+/**
+ * The subdirectory to which logs are moved if they are quarantined, have diverged or belong to an unknown topic. Logs
+ * in it are never opened.
+ */
 export const STRAY = 'stray'
 /** Holds the incomplete copies of logs that are moving here from another log directory. Startup removes it. */
 export const FUTURE_REPLICAS = 'future-replicas'
@@ -58,8 +61,8 @@ const SUFFIXED_TOPIC_LENGTH = 200
 const LOG_FILE =
   /^(\d{20}(\.\d+)?\.(log|index|timeindex|snapshot|swapping|journal)|partition\.metadata|leader-epoch-checkpoint|purge-checkpoint|earlier-producers|quarantined|topic-name)(\.(tmp|new|cleaned|damaged|deleted))*$/
 /**
- * The entries expected in a log directory. The list only affects log messages: unlisted entries are never deleted
- * because of it.
+ * The entries expected in a log directory. This list only controls warnings about unexpected entries, and never causes
+ * a deletion.
  */
 const KNOWN_ENTRIES: ReadonlySet<string> = new Set([
   RECOVERY_POINTS,
@@ -102,9 +105,10 @@ export interface SnapshotName {
 }
 
 /**
- * Returns a name such as `00000000000000000042.snapshot`, or `00000000000000000042.17.snapshot.new` for an incremental
- * snapshot, which Kafka does not have. Older releases would miss incremental snapshots when truncating, so the `.new`
- * suffix makes them delete these files at startup.
+ * Returns the file name of a producer snapshot: for example, `00000000000000000042.snapshot` for a full snapshot, or
+ * `00000000000000000042.17.snapshot.new` for an incremental one. Kafka has no incremental snapshots. The `.new` suffix
+ * makes older Millrace releases delete them at startup, which is necessary because those releases would not remove them
+ * on truncation.
  */
 export function snapshotFileName({ endOffset, since }: SnapshotName): string {
   const stem = String(endOffset).padStart(OFFSET_DIGITS, '0')
@@ -140,8 +144,9 @@ export function parseSwapMarkerName(name: string): number | null {
 }
 
 /**
- * The parsed name of a file of batches rescued from the journal, which start at `baseOffset`. Later batches in the
- * segments are valid only if their leader epoch is at least `tailEpoch`.
+ * The fields in the name of a file that holds batches rescued from the journal. `baseOffset` is the first rescued
+ * offset. If the segments continue beyond the rescued batches, only batches with a leader epoch of at least `tailEpoch`
+ * are valid there.
  */
 export interface RescuedName {
   readonly baseOffset: number
@@ -161,8 +166,8 @@ export function parseRescuedName(name: string): RescuedName | null {
 }
 
 /**
- * Returns a name such as `journal-7`. File numbers imply no order, which comes only from the group numbers inside the
- * files.
+ * Returns a name such as `journal-7`. The number in the name says nothing about replay order. That order comes from the
+ * group numbers inside the files.
  */
 export function journalFileName(slot: number): string {
   return `journal-${slot}`
@@ -214,8 +219,8 @@ export function suffixedDirName(topic: string, partition: number, id: string): s
 }
 
 /**
- * Parses a suffixed directory name, or returns null for any other name. If the topic may be shortened, the file
- * {@link TOPIC_NAME} has its full name.
+ * Parses a directory name of the form `<topic>-<partition>+<id>`, or returns null for any other name. If `isShortened`
+ * is set, the topic name may have been cut off, and the full name must be read from the {@link TOPIC_NAME} file.
  */
 export function parseSuffixedDirName(name: string): (TopicPartition & { readonly isShortened: boolean }) | null {
   const named = parseDirName(SUFFIXED_DIR.exec(name)?.[1] ?? '')
@@ -239,8 +244,8 @@ export function isLogFile(name: string): boolean {
 }
 
 /**
- * Whether this entry of a log directory is one that the node or the file system creates, other than a partition
- * directory.
+ * Whether this name is expected in a log directory, because the node or the file system creates it. Partition
+ * directories are not included.
  */
 export function isKnownEntry(name: string): boolean {
   return KNOWN_ENTRIES.has(name.replace(/\.tmp$/, '')) || parseJournalName(name) !== null

@@ -5,15 +5,19 @@ import { DELETED_SUFFIX, isDeletedDir } from './file-names.ts'
 import { tryIo, eachLimited } from './flow.ts'
 import { reportForeign } from './foreign-files.ts'
 
-/** Removals are limited, so that syncs do not queue behind thousands of them for the disk and the thread pool. */
+/**
+ * The maximum number of concurrent file removals. Without a limit, syncs could queue behind thousands of removals, both
+ * at the disk and in the thread pool.
+ */
 const PARALLEL_REMOVALS = 3
 /** The maximum number of deleted files with the same original name that can be open at once. */
 const MAX_SUFFIXES = 8
 const RETRY_MS = 1_000
 
 /**
- * Removes renamed files and directories after a delay, so that reads in progress can finish. While the disk is full
- * they are removed at once. A directory with foreign files is kept; only the files of its log are removed.
+ * Removes files and directories that were renamed for deletion. Removal is delayed so that reads in progress can
+ * finish, unless the disk is full. If a directory also contains unrecognized files, only the log's own files are
+ * removed.
  */
 export class FileRemover {
   private readonly world: World
@@ -95,7 +99,7 @@ export class FileRemover {
     if (this.ended) return done(null)
     this.world.disk.list(path, (error, entries) => {
       if (error !== null) return this.afterRemove(path, error, done)
-      // Remove only a small directory in one call, because that call deletes all its files concurrently.
+      // A recursive removal deletes all files concurrently, so use it only for small directories.
       if (entries.length <= LIMITS.removedDirectoryFiles && entries.every(isOwn)) return this.remove(path, done)
       const foreign: string[] = []
       const one = (entry: DirEntry, ended: Done<void>): void => {

@@ -27,7 +27,10 @@ export class FileSyncs {
   #writeback: Writeback | undefined
   /** The bytes that were appended since the last sync began. */
   #dirtyBytes = 0
-  /** The bytes that an earlier process may have left unsynced, for which the first sync is allowed extra time. */
+  /**
+   * The bytes that an earlier process may have left unsynced. The first sync may have to write them too, so it gets a
+   * longer timeout.
+   */
   #inheritedBytes: number
   #failure: IoError | null = null
   #timer: Timer | null = null
@@ -110,7 +113,8 @@ export class FileSyncs {
     if (this.#call !== null) return
     const ioClass = this.#requests[0]?.ioClass ?? this.#dueWriteback()
     if (ioClass === undefined) return
-    // A segment that takes large appends was already synced when it was opened, so it inherited no dirty bytes.
+    // Do not extend the timeout for the sync of a large append. Its segment was synced when it was opened, so no dirty
+    // bytes remain from an earlier process.
     if (ioClass === 'append') this.#inheritedBytes = 0
     let covered = Infinity
     this.#call = {
@@ -142,8 +146,8 @@ export class FileSyncs {
     this.#isRunning = false
     if (error !== null) {
       this.#failure ??= error
-      // Clear the dirty bytes, or writeback would retry forever on an abandoned disk, where syncs fail without
-      // starting.
+      // Reset the dirty byte count, or writeback would retry forever. Starting a sync normally resets the count, but
+      // once the watchdog has given up on the disk, syncs fail without starting.
       this.#dirtyBytes = 0
       this.#unblock()
       if (covered === 0) this.#writeback?.failed?.(error)

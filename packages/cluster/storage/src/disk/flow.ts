@@ -39,12 +39,15 @@ interface Progress {
   filling: boolean
 }
 
-/** Runs the steps one after another, until one fails. `done` gets its error. */
+/** Runs the steps in order. Stops at the first failure, and passes that error to `done`. */
 export function inOrder(steps: readonly Step[], done: Done<void>): void {
   eachLimited(steps, 1, (step, ended) => step(ended), done)
 }
 
-/** Runs a step for many callers: all calls that arrive while it runs share the next run. */
+/**
+ * Wraps a step so that only one run is in progress at a time. All calls that arrive during a run are served by a single
+ * follow-up run.
+ */
 export function coalesce(step: Step): Step {
   let waiting: Done<void>[] = []
   let running = false

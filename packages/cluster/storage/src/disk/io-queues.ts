@@ -23,7 +23,7 @@ const CLASSES = {
   cached: { weight: 0, threads: 6 },
   /** File name and directory operations, and the small syncs that clients wait for. */
   metadata: { weight: 0, threads: 6 },
-  /** File closes. Nothing waits for them, so they can pile up on a slow disk. */
+  /** Calls that close files. No caller waits for them, so they can pile up on a slow disk. */
   close: { weight: 0, threads: 6 },
 } as const
 
@@ -71,8 +71,8 @@ export class IoQueues<Request extends IoRequest> {
   readonly #running: RunningCall<Request>[] = []
   #bytes = 0
   /**
-   * The peak bytes in flight since the last journal write began. Later calls count too, because they may overtake that
-   * write.
+   * The peak number of bytes in flight since the last journal write began. This includes calls that started after the
+   * journal write, because the disk may serve them first.
    */
   #commitLoadBytes = 0
   #isCommitUrgent = true
@@ -84,7 +84,10 @@ export class IoQueues<Request extends IoRequest> {
     return this.window.isLimiting || this.window.isLoaded(this.#bytes)
   }
 
-  /** Gives a class that has fallen behind a larger share: its weight is multiplied by one plus its debt. */
+  /**
+   * Gives a larger share of the window to an I/O class that has fallen behind. `debt` measures how far behind it is,
+   * and its weight is multiplied by `1 + debt`.
+   */
   setDebt(ioClass: IoClass, debt: number): void {
     this.#queue(ioClass).weight = CLASSES[ioClass].weight * (1 + Math.min(Math.max(debt, 0), MAX_DEBT))
   }
@@ -135,7 +138,8 @@ export class IoQueues<Request extends IoRequest> {
       const request = queue.waiting[0] as Request
       // Charge small calls a minimum size, because a disk also limits operations per second.
       const bytes = queue.weight === 0 ? 0 : Math.ceil(Math.max(request.bytes(), this.window.minBytes / 16))
-      // Require only half of the call to fit, because the class's share may have shrunk since its running calls began.
+      // Start the call if at least half of its bytes fit into the class's share of the window. The slack is needed
+      // because the share may have shrunk since the running calls were sized.
       if (queue.bytes > 0 && queue.bytes + bytes / 2 > this.#share(queue)) {
         this.window.markLimiting()
         continue
@@ -184,8 +188,8 @@ export class IoQueues<Request extends IoRequest> {
   }
 
   /**
-   * Returns a class's share of the window: its weighted part, or whatever the other classes leave unused if that is
-   * more.
+   * Returns how many bytes an I/O class may have in flight. Each class gets a part of the window in proportion to its
+   * weight, and may also use whatever the other classes leave idle.
    */
   #share(own: ClassQueue<Request>): number {
     if (own.weight === 0) return Infinity

@@ -64,8 +64,8 @@ export class IoScheduler {
       const nowUs = this.world.clock.monotonicUs()
       this.#queues.end(call, nowUs)
       if (call.ioClass === 'commit' || call.ioClass === 'append') this.fsyncs.record(nowUs - beganUs)
-      // Queue the calls that the callback makes until it returns. They then start in class order, so a commit goes
-      // first.
+      // Hold back any disk calls that the callback makes until the callback returns. They can then be started in
+      // priority order, journal writes first.
       this.#isCompleting = true
       try {
         call.done(error, value)
@@ -77,8 +77,8 @@ export class IoScheduler {
   }
 
   /**
-   * Adapts the window at the end of the turn, after finished calls have reported. Otherwise a busy event loop would
-   * look like a slow disk.
+   * Adjusts the I/O window at the end of the event loop turn, after pending completions have been delivered. Any
+   * earlier, finished calls would still count as running, and a busy event loop would look like a slow disk.
    */
   readonly #adapt = (): void => {
     const nowUs = this.world.clock.monotonicUs()

@@ -1,13 +1,13 @@
 import { LIMITS } from '@millrace/base'
 
 /**
- * Other I/O may delay a commit (a journal write) by this much, or by 1.5 times the baseline commit latency if that is
- * more.
+ * The extra latency that other I/O may add to a commit (a journal write). On a slow disk, the allowance grows to 1.5
+ * times the baseline commit latency.
  */
 const ALLOWED_DELAY_US = 4000
 /**
- * Calls other than commits may take this multiple of the target latency, because a sync is several disk requests in a
- * row.
+ * A call other than a journal write counts as slow once it takes this multiple of the target latency. It gets more time
+ * because a sync consists of several consecutive disk requests.
  */
 const SLOW_CALL_FACTOR = 4
 /** After a slow call, the window does not grow for this multiple of the call's duration. */
@@ -26,8 +26,8 @@ export interface IoLoad {
 }
 
 /**
- * The limit on a disk's bytes in flight. Like a congestion window, it shrinks while a commit is overdue, and grows
- * while it holds work back. It does no I/O and has no clock.
+ * The limit on a disk's bytes in flight, similar to a TCP congestion window. The window shrinks while a journal write
+ * exceeds the target latency, and grows while work is waiting for room. This class does no I/O and has no clock.
  */
 export class IoWindow {
   readonly minBytes = LIMITS.ioWindowBytes
@@ -68,8 +68,8 @@ export class IoWindow {
    * little.
    */
   onCommit(tookUs: number, loadBytes: number): void {
-    // The window counts as minimal only if the load is small too. Calls sized for a larger window may still be in
-    // flight, and their delay must not raise the baseline latency.
+    // Check the actual load as well as the window size. Just after the window shrinks to its minimum, larger calls may
+    // still be in flight, and the delay that they cause must not raise the baseline latency.
     const isMinimal = this.#bytes === this.minBytes && loadBytes <= 1.5 * this.minBytes
     const isDisturbed = tookUs >= this.#floorUs && this.isLoaded(loadBytes)
     if (isDisturbed && !isMinimal) return
@@ -86,7 +86,8 @@ export class IoWindow {
    */
   adapt(nowUs: number, { commitAgeUs, callAgeUs }: IoLoad): void {
     const { targetUs } = this
-    // Pause growth after a slow call. Otherwise the window would grow without bound when commits are rare.
+    // Pause the window's growth after any slow call. Only slow journal writes shrink the window, so it would otherwise
+    // keep growing when journal writes are rare.
     if (callAgeUs > SLOW_CALL_FACTOR * targetUs)
       this.#nextGrowthUs = nowUs + HOLD_FACTOR * Math.min(callAgeUs, 2 * SLOW_CALL_FACTOR * targetUs)
     if (nowUs >= this.#nextShrinkUs) {

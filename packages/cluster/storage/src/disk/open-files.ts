@@ -21,8 +21,8 @@ interface Handle {
 }
 
 /**
- * How many unsynced files an eviction scan may skip and leave in the LRU list. Any others are taken off the list, so
- * that later scans stay short.
+ * The maximum number of unsynced files that an eviction scan leaves in the LRU list. Such files cannot be closed, so
+ * the scan takes any further ones off the list to keep later scans short.
  */
 const MAX_REVISITED = 64
 
@@ -33,13 +33,13 @@ export class OpenFiles {
   private readonly overLimit: () => void
   private readonly handles = new Map<FileOwner, Handle>()
   /**
-   * The files that may be closed, in LRU order. An unsynced file that was taken off this list returns when it is used
-   * or synced.
+   * The candidates for closing, least recently used first. Eviction may drop an unsynced file from this list. The file
+   * is added back when it is next used or synced.
    */
   private readonly candidates = new Set<FileOwner>()
   private readonly opening = new Map<FileOwner, Done<File>[]>()
 
-  /** `overLimit` is called when more than `limit` files stay open because they are not synced. */
+  /** Unsynced files cannot be closed. If they keep the number of open files above `limit`, `overLimit` is called. */
   constructor(disk: Disk, limit: number, overLimit: () => void) {
     this.disk = disk
     this.limit = limit

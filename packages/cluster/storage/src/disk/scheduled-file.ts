@@ -19,8 +19,8 @@ export interface IoPolicy {
   readonly writes: IoClass
   readonly syncs: (path: string) => IoClass
   /**
-   * The writeback options. With `pacesReads`, reads wait for writeback, which applies backpressure to a job that writes
-   * what it reads.
+   * The writeback options. With `pacesReads`, reads wait for writeback. This applies backpressure to jobs that copy
+   * data, such as compaction.
    */
   readonly writeback?: Writeback & { readonly pacesReads?: boolean }
 }

@@ -1,14 +1,15 @@
 import { LIMITS, type Retained, type Timer, type World } from '@millrace/base'
 import type { PendingEntry } from './group.ts'
 
-/** The bytes counted for each entry in addition to its batches. */
+/** The fixed overhead that each journal entry adds to the backlog, on top of the size of its batches. */
 const ENTRY_BYTES = 256
 /** A backlog that lasts this long is logged, because the disk may hang. */
 const LOGGED_AFTER_US = 5_000_000
 
 /**
- * The journal's unwritten entries. They are all in memory, so callers should apply backpressure while there are too
- * many. Appends resume when half of the backlog is written, so that the state does not flap.
+ * Tracks the size of the journal's unwritten entries. These entries are held in memory, so callers should apply
+ * backpressure while `isTooLarge` is set. To prevent flapping, the flag is cleared only when half of the backlog has
+ * been written.
  */
 export class JournalBacklog {
   isTooLarge = false
@@ -73,11 +74,11 @@ export class JournalBacklog {
 }
 
 /**
- * Reports the memory that queued journal entries retain, and its expected limit.
+ * Reports the memory that queued journal entries retain, and the most that they are expected to retain.
  *
- * That limit is above the backlog limit. Only producers get backpressure, so each leader may still fill its replication
- * window, and some slabs are shared with the tail cache. The spare buffers cover coordinators and requests that were
- * already admitted.
+ * The expected maximum exceeds the backlog limit for two reasons. Backpressure applies only to producers, so each
+ * leader can still send a full replication window. Entries also pin slabs that they share with the tail cache.
+ * `spareBuffers` allows for coordinator writes and for requests that were already admitted.
  */
 export function retainedBy(pending: readonly PendingEntry[]): Retained {
   const views = pending.flatMap(({ slab, batches }) => (slab === null ? batches : [slab.bytes]))

@@ -23,8 +23,8 @@ export class LogChanges {
   /** The log was restarted, and its old files are obsolete. */
   restarted = false
   /**
-   * The offset up to which the already synced records are still valid. These are the records from before the last
-   * checkpoint or large append.
+   * The end of the valid part of the synced records, meaning those covered by the last checkpoint or large append. A
+   * truncation into those records lowers this offset.
    */
   validEnd = Number.POSITIVE_INFINITY
   /**
@@ -45,7 +45,7 @@ export class LogChanges {
    * afterwards.
    */
   removedEpoch = -1
-  /** The offset up to which the segments are synced. The journal has no records below it. */
+  /** The offset up to which a large append has synced the segments. Records below this offset are not replayed. */
   syncedEnd = 0
   /** The appended batches, as contiguous extents in offset order. */
   readonly extents: JournalExtent[] = []

@@ -9,8 +9,8 @@ export interface JournalCheckpointsOptions {
   readonly world: Pick<World, 'clock' | 'timers'>
   readonly fileBytes: number
   /**
-   * Runs a checkpoint. `covered` is the first journal group that it does not cover, and `schedule` paces
-   * `SyncScheduler.sync`.
+   * Runs a checkpoint, which makes the journal groups numbered below `covered` obsolete. `schedule` is passed to
+   * `SyncScheduler.sync` to pace the syncs.
    */
   readonly run: (done: Done<void>, covered: number, schedule: () => number) => void
   /** Returns the first group that is not on disk. */
@@ -61,8 +61,8 @@ export class JournalCheckpoints {
   }
 
   /**
-   * Counts appends that bypass the journal. They fill no journal file, so they would otherwise not trigger a
-   * checkpoint.
+   * Counts the bytes of appends that bypass the journal, and triggers a checkpoint at a limit. These appends never fill
+   * a journal file, which is the usual trigger.
    */
   skipped(bytes: number): void {
     this.skippedBytes += bytes

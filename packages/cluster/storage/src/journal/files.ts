@@ -94,8 +94,8 @@ export class JournalFiles {
     if (active.position > 0 && active.position + bytes > this.options.fileBytes) return null
     const { position, file } = active
     const end = position + bytes
-    // Do not preallocate while groups are large. Writing zeros would double the bytes written and save few file
-    // extensions.
+    // Do not preallocate for a large write. Filling the file with zeros would double the bytes written, and the file
+    // would have to grow almost as often.
     if (end <= file.size || isLarge(bytes)) return { file, at: position, growth: 0 }
     const grown = Math.min(
       Math.ceil(end / LIMITS.journalGrowthBytes) * LIMITS.journalGrowthBytes,
@@ -113,7 +113,10 @@ export class JournalFiles {
     this.smallBytes = isLarge(bytes) ? 0 : this.smallBytes + bytes
   }
 
-  /** Begins another file. Calls `done` once its name is on disk. May be called again after an error. */
+  /**
+   * Switches to another journal file, reusing a free one if possible. Calls `done` once the file's directory entry is
+   * durable. May be called again after an error.
+   */
   roll(done: Done<void>): void {
     if (this.active !== null) this.full.push(this.active)
     this.active = this.free.shift() ?? null
@@ -212,8 +215,8 @@ function journalIdText(journalId: Uint8Array): string {
 }
 
 /**
- * Retires the journal of a directory that no longer uses one. First writes a new journal id, so that the old groups are
- * invalid while files are removed.
+ * Removes the journal of a directory that no longer uses journaling. A new journal ID is written first. This
+ * invalidates all old groups at once, so that a crash during the removal cannot cause a partial replay.
  */
 export function retireJournal(world: World, path: string, done: Done<void>): void {
   const { disk, random } = world
@@ -226,8 +229,8 @@ export function retireJournal(world: World, path: string, done: Done<void>): voi
 }
 
 /**
- * Removes a journal that is not needed any more. Removes the file with its id last, because journal files without an id
- * are treated as corruption.
+ * Removes a journal that is no longer needed. The ID file is removed last, because startup treats journal files without
+ * an ID file as corruption.
  */
 export function removeJournal(disk: Disk, path: string, done: Done<void>): void {
   const remove = (name: string, ended: Done<void>): void =>

@@ -82,8 +82,9 @@ export interface JournalEntry {
 }
 
 /**
- * Returns the value of an entry's `end` field. A truncation or restart always ends at `from`, so the field holds the
- * removed epoch instead, as a negative number. Older releases write the end there, but never read it.
+ * Returns the value to store in an entry's `end` field. A truncation or restart does not need the field, because its
+ * end always equals `from`. Such entries use the field for `removedEpoch`, encoded as a negative number. This is
+ * backward compatible, because older releases never read the field in these entries.
  */
 function encodedEnd({ end, removedEpoch }: JournalEntry): number {
   return removedEpoch === undefined ? end : -2 - removedEpoch
@@ -139,8 +140,8 @@ export function encodeGroupHeader(
 }
 
 /**
- * A CRC over the batches' CRCs and over the header bytes that those do not cover. It protects the whole payload, but
- * reads only the headers.
+ * Computes a checksum of the payload from the batch headers alone. It covers the start of each batch, up to and
+ * including the batch's own CRC. That CRC in turn covers the rest of the batch.
  */
 function payloadDigest(payload: readonly Uint8Array[]): number {
   let bytes = 0
@@ -154,8 +155,8 @@ function payloadDigest(payload: readonly Uint8Array[]): number {
 }
 
 /**
- * Returns the end of the batch at `at`. It always advances, so invalid bytes cause a digest mismatch instead of an
- * endless loop.
+ * Returns the end position of the batch at `at`. The result is always greater than `at`, so a corrupt length causes a
+ * digest mismatch instead of an endless loop.
  */
 function batchEnd(bytes: Uint8Array, at: number): number {
   return at + Math.max(batchBytes(bytes, at), BATCH_PREFIX_BYTES)

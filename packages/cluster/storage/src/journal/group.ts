@@ -52,14 +52,15 @@ export interface Group {
 }
 
 /**
- * How many extra entries a full group may take, to keep a restart together with the new log start and the append that
- * follow it.
+ * How many entries a journal write may take beyond its limit. A log restart can be followed by a new log start offset
+ * and an append, and all three entries must be written together.
  */
 export const COMPLETING_ENTRIES = 2
 
 /**
- * Counts the leading entries that fit into these limits, but at least one. A group never ends with an incomplete entry,
- * because a crash would then lower the log start.
+ * Returns how many entries from the front of the queue go into the next group: as many as fit the limits, and at least
+ * one. The group is extended if it would end with an `isIncomplete` entry. A crash between that entry and its
+ * successors would lower the log start offset.
  */
 export function groupCount(
   waiting: readonly { readonly entry: PendingEntry }[],

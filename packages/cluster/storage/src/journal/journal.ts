@@ -56,8 +56,8 @@ const ZEROS = new Uint8Array(1024 * 1024)
 /** The backoff before retrying a write that failed for lack of a resource. */
 const RETRY_US = 1_000_000
 /**
- * Erase requests are batched for this long, because erasing creates new files, which are slower to write than reused
- * ones.
+ * How long requests to erase the journal are collected before they are carried out. Erasing should be rare, because it
+ * replaces the journal files, and new files are slower to write than reused files.
  */
 const ERASE_DELAY_US = 60_000_000
 /** An entry that belongs to no log, so a replay ignores it. */
@@ -95,7 +95,7 @@ export class Journal {
   private shortage: IoError | null = null
   /** All entries up to this number are on disk. */
   private written = 0
-  /** The calls of `flush`, each with the number of entries that it waits for. */
+  /** The pending `flush` calls. Each completes when all entries up to number `until` are on disk. */
   private waiting: { readonly until: number; readonly done: Done<void> }[] = []
   /** Number of groups written, and their bytes. */
   groups = 0
@@ -174,8 +174,8 @@ export class Journal {
   }
 
   /**
-   * Whether crash recovery still needs a journal group, according to the last checkpoint. A group that is not needed
-   * can still be replayed until the next journal write.
+   * Whether this journal group is still needed, because no checkpoint covers it yet. Even if the result is false, crash
+   * recovery may replay the group until the next journal write has recorded the checkpoint.
    */
   needs(group: number): boolean {
     return group >= this.checkpoints.firstNeeded
@@ -197,7 +197,8 @@ export class Journal {
   }
 
   /**
-   * Writes everything that was added before this call. `done` gets an error after a shortage or a failure of the disk.
+   * Writes all entries that were added before this call. `done` receives an error if the disk fails, or if space, file
+   * descriptors or memory run out.
    */
   flush(done: Done<void>): void {
     if (this.ended) return done(this.endedError())
@@ -207,8 +208,9 @@ export class Journal {
   }
 
   /**
-   * Calls `done` once startup will no longer replay anything added before this call. That takes a checkpoint, and then
-   * one more group to record that the earlier groups are obsolete. The extra group just repeats the log start of `log`.
+   * Ensures that crash recovery will not replay any entry added before this call, then calls `done`. It runs a
+   * checkpoint, which takes effect only when a later journal write records it. To force that write, it adds a no-op
+   * entry that repeats the log's start offset.
    */
   releaseRecords(log: JournaledLog, done: Done<void>): void {
     const steps = [
@@ -330,7 +332,10 @@ export class Journal {
     return true
   }
 
-  /** Removes the batches from the log's entries up to `until`, because its segment has them. Returns their bytes. */
+  /**
+   * Frees the batches of the log's queued entries up to sequence number `until`, because they have been synced in the
+   * segment. Returns the number of bytes freed.
+   */
   private dropBatches(log: JournaledLog, until: number): number {
     let bytes = 0
     for (const entry of this.queue.dropBatches(log, until)) {
@@ -404,7 +409,10 @@ export class Journal {
     else if (!this.queue.isEmpty) this.schedule()
   }
 
-  /** Tells each log in the group that it is durable up to its last entry, unless the log was truncated since. */
+  /**
+   * Advances the durable end offset of each log in a written group. Skips a log that was truncated after its entries
+   * were queued.
+   */
   private reportDurable({ entries }: Group): void {
     const latest = new Map<JournaledLog, PendingEntry>()
     for (const entry of entries) {
@@ -417,7 +425,7 @@ export class Journal {
     if (latest.size > 0) this.options.groupEnded()
   }
 
-  /** Completes the calls of `flush` whose entries are on disk, or all of them after an error. */
+  /** Completes the `flush` calls whose entries are on disk. If `error` is set, fails all pending `flush` calls. */
   private completeFlushes(error: IoError | null): void {
     if (this.waiting.length === 0) return
     const due = error === null ? this.waiting.filter(({ until }) => until <= this.written) : this.waiting

@@ -13,7 +13,7 @@ interface Lane {
   entries: number
   /** The total size of the lane's queued batches. */
   bytes: number
-  /** The sequence number of the lane's last entry whose batches are synced in their segment. */
+  /** The sequence number up to which this partition's queued entries have been synced directly in the segment. */
   syncedSequence: number
   /** Whether the entries after `syncedSequence` are waiting for a segment sync. */
   isHeld: boolean
@@ -64,7 +64,7 @@ export class JournalQueue {
     return this.#laneOf(log)?.bytes ?? 0
   }
 
-  /** Whether the log should begin to sync its appends in their segment. */
+  /** Whether the log has queued enough bytes to sync them directly in its segment instead of journaling them. */
   isLarge(log: JournaledLog): boolean {
     const lane = this.#laneOf(log)
     return lane !== undefined && !lane.isHeld && lane.bytes >= LIMITS.largeAppendBytes
@@ -80,7 +80,10 @@ export class JournalQueue {
     this.#waiting.push({ entry, lane, sequence: ++this.#added })
   }
 
-  /** Holds back the entries of a log with large appends until `release`, except those that are already synced. */
+  /**
+   * Keeps a log's entries out of journal writes until `release` is called, while its segment is being synced. Entries
+   * that an earlier sync covered can still be written.
+   */
   hold(log: JournaledLog): void {
     ;(this.#laneOf(log) as Lane).isHeld = true
   }
@@ -155,7 +158,8 @@ function takeTurns(ready: readonly Waiting[], maxBytes: number): Waiting[] {
   const candidates: { readonly waiting: Waiting; readonly rank: number }[] = []
   for (const waiting of ready.slice(oldest)) {
     const { entry, lane } = waiting
-    // An incomplete entry never jumps the queue, so that it stays in one group with the entries that complete it.
+    // An `isIncomplete` entry is never picked out of order, because it must be written in the same group as the entries
+    // that follow it.
     const rank = entry.isIncomplete === true ? Infinity : (ranks.get(lane) ?? 0) + Math.max(entry.bytes, MIN_TURN_BYTES)
     ranks.set(lane, rank)
     if (rank <= freeBytes + maxEntries * MIN_TURN_BYTES) candidates.push({ waiting, rank })

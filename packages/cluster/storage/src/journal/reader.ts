@@ -40,8 +40,8 @@ interface FileRun {
 }
 
 /**
- * Reads the journal after a crash, up to the first damaged group, because the last write may be incomplete. Fails if
- * intact groups follow the damaged one: acknowledged records are then lost, and there is no way to tell which.
+ * Reads the journal after a crash. A damaged group at the end is a torn write, and is ignored. If intact groups follow
+ * a damaged group, the call fails: acknowledged records have been lost, and there is no way to tell which.
  */
 export function readJournal(disk: Disk, path: string, done: Done<RecoveredJournal | null>): void {
   listSlots(disk, path, (error, slots) => {

@@ -7,11 +7,14 @@ import { hasJournalPrefix, JOURNAL_PREFIX_BYTES } from './format.ts'
 export interface Slots {
   /** Files that a journal has written. Only these are overwritten and removed. */
   readonly own: readonly number[]
-  /** Files with other content. They may be foreign, or journal files with a damaged start. */
+  /**
+   * The slots whose files are named like journal files but do not begin like one. They may be unrelated files, or
+   * journal files with a damaged start.
+   */
   readonly unrecognized: readonly number[]
   /**
-   * All slots whose name (ignoring case) is used by something else, such as a directory that an older release created
-   * for a topic named "journal".
+   * The slots that cannot be used because something else has their file name, ignoring case. For example, an older
+   * release may have created `journal-0` for a topic named "journal".
    */
   readonly taken: ReadonlySet<number>
 }

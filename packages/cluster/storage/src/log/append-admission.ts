@@ -3,9 +3,9 @@ import { scheduled } from '../disk/scheduled-file.ts'
 import type { LogState } from './log-state.ts'
 
 /**
- * Implements `PartitionLog.admit`, by limiting a log's dirty bytes to the I/O window. Beyond that, the writer must wait
- * for a sync to start. A larger sync would send all those bytes to the disk at once, and delay the next commit of every
- * log.
+ * Implements `PartitionLog.admit`. Once a log's dirty bytes fill its share of the I/O window, writers must wait for a
+ * sync to start. The limit exists because a sync sends all dirty bytes to the disk at once, so a large sync would delay
+ * the journal writes of every log.
  */
 export function admitBytes(log: LogState, firstBytes: number, totalBytes: number): number {
   const { journal, io, files, caughtUp } = log.deps

@@ -14,9 +14,10 @@ interface SyncRounds {
 }
 
 /**
- * Syncs a log's large appends directly in its last segment, so that the journal need not copy them. The journal then
- * records that the files are complete up to that offset, and startup treats anything less as corruption. So this path
- * is used only if syncing that one file makes the whole log durable. Otherwise the appends go through the journal.
+ * Makes large appends durable by syncing the log's active segment, which avoids writing them a second time to the
+ * journal. The journal records only the synced end offset, and startup treats a log that ends below that offset as
+ * corrupt. This shortcut is therefore taken only if syncing the active segment makes the whole log durable. In all
+ * other cases, the appends go through the journal.
  */
 export class AppendSync {
   private readonly log: LogState
@@ -26,7 +27,7 @@ export class AppendSync {
   private size: number
   /** The bytes of large appends since the latest sync began. */
   private largeBytes = 0
-  /** The callbacks that wait for the running sync; null if there is none. */
+  /** The callbacks waiting for the current sync, or null if no sync is running. */
   private waiting: Done<void>[] | null = null
 
   constructor(log: LogState, rounds: SyncRounds) {
@@ -37,15 +38,16 @@ export class AppendSync {
   }
 
   /**
-   * Starts syncing all appends so far, which saves the journal from writing `bytes` bytes. Returns false if that is not
-   * possible. Otherwise `done` later reports whether they are on disk. A failed sync takes the log directory offline.
+   * Tries to sync all appends so far directly in the segment, which saves `bytes` bytes of journal writes. Returns
+   * whether a sync was started. If so, `done` later reports whether it succeeded. A failed sync takes the log directory
+   * offline.
    */
   run(bytes: number, done: (isSynced: boolean) => void): boolean {
     const { log } = this
     const { active, deps } = log
     this.largeBytes += bytes
-    // Request an early checkpoint for a new log that is filled in bulk, such as a new replica. Until then, its data is
-    // written twice.
+    // A new log cannot bypass the journal until the next checkpoint, so its data is written twice. Request that
+    // checkpoint early if the log is being filled in bulk, as a new replica is.
     if (this.largeBytes >= BULK_BYTES && deps.journal?.needs(log.truncation.lastGroup) === true)
       deps.journal.checkpoints.hasten()
     if (!log.isUsable || !this.areFilesTrusted || !this.isMostlyLarge) return false
@@ -89,9 +91,9 @@ export class AppendSync {
   }
 
   /**
-   * Whether startup will trust the segment files as they are. That requires that no dropped segment is left, and that
-   * the journal no longer holds a creation, restart or truncation of the log. Otherwise startup may remove segments and
-   * rely on the journal for their records.
+   * Whether crash recovery would keep the segment files as they are. It may not if the files of a dropped segment
+   * remain, or if the journal still holds a creation, restart or truncation of the log. In those cases, recovery may
+   * delete segments and expect to find their records in the journal.
    */
   private get areFilesTrusted(): boolean {
     const { truncation, store, deps } = this.log
@@ -99,8 +101,8 @@ export class AppendSync {
   }
 
   /**
-   * Whether most unsynced bytes come from large appends. If not, a direct sync would mostly wait for small appends that
-   * are already in the journal.
+   * Whether most of the segment's unsynced bytes come from large appends. If not, syncing the segment does not pay off:
+   * it would mostly write small appends, which the journal has already made durable.
    */
   private get isMostlyLarge(): boolean {
     const { active } = this.log

@@ -8,15 +8,16 @@ import type { LogState } from './log-state.ts'
 import type { LogSync } from './sync.ts'
 
 /**
- * Records what compaction has removed from a log, or from the log that it was copied from.
+ * Two offsets that record what compaction has removed from this log, or from the log that it was copied from.
  *
- * - Below the *purge mark*, tombstones and transaction markers may be missing. A replica that ends below this mark
- *   cannot catch up from this log.
- * - Below the *compaction mark* are the records that superseded the removed ones. If an unclean election discards such
- *   a record, the older value becomes current again, but this log no longer has it.
+ * - The *purge mark*: tombstones and transaction markers below it may have been removed. A follower whose log ends
+ *   below this mark could miss them, so it cannot simply catch up.
+ * - The *compaction mark*: every removed value was superseded by a record below it. If an unclean election discards
+ *   that newer record, the removed value should be current again, but is missing from this log.
  *
- * A mark is persisted before anything that it covers is removed. It has a leader epoch and covers no records of later
- * epochs. So it stays valid if the log is truncated, or becomes leader before it is fully copied.
+ * A mark is persisted before compaction removes anything below it. Each mark includes a leader epoch, and does not
+ * apply to records of higher epochs. This keeps the mark valid if the log is truncated, or if the replica becomes
+ * leader before it has copied the whole log.
  */
 export class CompactionMarks {
   private readonly log: LogState
@@ -47,14 +48,15 @@ export class CompactionMarks {
   }
 
   /**
-   * Raises the compaction mark before a pass removes records that are superseded below `end`. Calls `done` when the
-   * marks are on disk, possibly synchronously.
+   * Raises the compaction mark to `end`. Call this before compacting the log up to that offset. `done` is called when
+   * the marks are on disk, possibly synchronously.
    */
   raiseCompaction(end: number, done: Done<void>): void {
     const covered = this.coveredEnd(this.compaction)
     if (end <= covered) return this.write(done)
-    // A log that lacks records below its old compaction mark became leader with keys missing. Raise the purge mark,
-    // which forces replicas from before that election to copy this log again.
+    // If this log lacks some records below its previous compaction mark, it became leader while incomplete and may be
+    // missing keys. In that case, also raise the purge mark. This forces replicas whose data predates the election to
+    // copy the whole log again.
     const purgedEnd = covered > 0 && covered < this.compaction.endOffset ? covered + 1 : 0
     this.marks = { ...this.marks, compaction: { epoch: this.log.lastEpoch, endOffset: end } }
     this.raisePurge(purgedEnd, done)
@@ -77,8 +79,8 @@ export class CompactionMarks {
   }
 
   /**
-   * Adopts a leader's compaction mark. It first waits until any restart of the log is on disk, so that a crash cannot
-   * restore the old records without their mark.
+   * Replaces the compaction mark with the leader's. If the log was just emptied, that change must reach the disk first.
+   * Otherwise a crash could bring the old records back after their mark has been overwritten.
    */
   adoptCompaction(compaction: Mark, done: Done<void>): void {
     const { deps } = this.log
@@ -116,8 +118,8 @@ export class CompactionMarks {
 }
 
 /**
- * Reads a log's compaction marks. The result is null if they are damaged, and the caller must then assume that they
- * cover all committed records.
+ * Reads a log's compaction marks. The result is null if the file is damaged. The caller must then assume that all
+ * committed records have been through compaction.
  */
 export function readMarks(world: World, dir: string, done: Done<StoredMarks | null>): void {
   const path = `${dir}/${PURGE_MARK}`

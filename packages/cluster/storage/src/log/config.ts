@@ -22,8 +22,8 @@ export const DEFAULT_LOG_CONFIG: LogConfig = Object.freeze({
 const TIERED_DELETE_DELAY_MS = 1000
 
 /**
- * How long the files of a deleted segment are kept. Tiered logs use a shorter delay, because their disk may not hold a
- * minute of writes.
+ * How long the files of a deleted segment are kept. Tiered logs use a shorter delay, because their local disk may be
+ * too small to keep deleted data for the default of one minute.
  */
 export function deleteDelayMs({ fileDeleteDelayMs, local }: LogConfig): number {
   return local === undefined ? fileDeleteDelayMs : Math.min(fileDeleteDelayMs, TIERED_DELETE_DELAY_MS)

@@ -18,13 +18,13 @@ export class SegmentDeleter {
   }
 
   /**
-   * Advances the log start, and drops the segments below it. In page-cache mode, two cases are left to a later
-   * retention check:
+   * Advances the log start offset, and drops the segments below it. In page-cache mode, segments are kept until a later
+   * retention check in two cases:
    *
-   * - While a truncation is unsynced, all segments stay. A power loss could restore one at its old length, and startup
-   *   would then remove the next segment, which it overlaps.
-   * - Unsynced segments stay until they are synced. Otherwise startup could find a hole before the new log start is on
-   *   disk. On a full disk they are dropped at once, because their sync may need the space that they occupy.
+   * - A truncation has not been synced. After a power loss, a dropped segment could reappear at its old length and
+   *   overlap the next segment, which startup would then remove.
+   * - The segment itself has not been synced. A crash before the new log start is on disk could leave a hole in the
+   *   log. If the disk is full, the segment is dropped anyway, because its space may be needed to complete the sync.
    */
   advanceLogStart(offset: number): void {
     this.raiseLogStart(Math.min(offset, this.log.endOffset))
@@ -82,8 +82,8 @@ export class SegmentDeleter {
     const steps = [
       (ended: Done<void>) => this.persistLogStart(ended),
       (ended: Done<void>) => (log.closed ? ended(null) : deps.world.disk.syncDir(log.dir, ended)),
-      // Keep the files until any delayed truncation is applied and its renames are on disk. Until then, a crash
-      // restores records that are in these files.
+      // Keep the dropped files while a truncation has not fully reached the disk. A crash would undo the truncation,
+      // and the restored log would need the records in these files.
       (ended: Done<void>) => {
         const mustStay = log.closed || log.truncation.isDelayed || appliedCount !== this.appliedCount
         ended(mustStay ? null : tryIo(() => this.renameDropped(dropped)))
@@ -110,9 +110,9 @@ export class SegmentDeleter {
   }
 
   /**
-   * Renames the dropped segments at or above `base` now, because a log that restarts at `base` may need their names.
-   * Other dropped segments still wait for the log start to reach the disk: without a journal, a power loss could
-   * restore only some of them.
+   * Immediately renames the dropped segments at or above `base`, because a log that restarts at `base` may reuse their
+   * file names. Segments below `base` are still renamed only after the new log start is on disk. Without a journal, a
+   * power loss could otherwise bring back just some of them and leave a hole.
    */
   freeNames(base: number): void {
     this.renameDropped([...this.log.store.dropped].filter(({ baseOffset }) => baseOffset >= base))
@@ -122,7 +122,8 @@ export class SegmentDeleter {
     const { store } = this.log
     const { hasHole } = store
     store.discardDropped(dropped)
-    // A power loss can no longer leave a hole in the log. Sync again, because sync results were ignored until now.
+    // Syncs did not count as durable while a power loss could leave a hole in the log. Now that this risk is gone, sync
+    // again.
     if (hasHole && !store.hasHole) this.sync.syncWithoutJournal()
   }
 }

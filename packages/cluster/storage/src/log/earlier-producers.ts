@@ -7,11 +7,12 @@ import type { LogState } from './log-state.ts'
 const NEWLINE = 10
 
 /**
- * Persists a tiered log's producer state for the records below its first local segment. Those records are no longer on
- * disk, so the state could not be rebuilt if the snapshots, which are only a cache, were lost.
+ * Persists the producer state for the records that a tiered log no longer has locally. Producer snapshots are only a
+ * cache, and if they were lost, this state could not be rebuilt from the local segments.
  *
- * The file has a line with the topic ID and an offset, followed by the state below that offset. It is valid for any log
- * start up to that offset, so it is written at each roll, before the segment is uploaded and deleted.
+ * The file has a line with the topic ID and an offset, followed by the producer state as of that offset. The file is
+ * usable only while the local log starts at or below that offset. It is therefore rewritten at each segment roll,
+ * before the rolled segment can be uploaded and deleted.
  */
 export class EarlierProducers {
   private readonly log: LogState
@@ -29,8 +30,8 @@ export class EarlierProducers {
   }
 
   /**
-   * Stores the observer's state below the offset. `done` is called when it is on disk, or the log or its directory is
-   * out of service.
+   * Persists the producer state for the records below `offset`. Calls `done` once the state is on disk, or if the log
+   * or its directory goes out of service first.
    */
   save(offset: number, done: () => void): void {
     const { log } = this
@@ -46,8 +47,8 @@ export class EarlierProducers {
   }
 
   /**
-   * Loads the state below offset `first` from the file's bytes into the observer. Returns false if the file does not
-   * contain it.
+   * Loads the producer state for the records below offset `first` into the observer. `bytes` is the file's content.
+   * Returns false if the file is stale or damaged.
    */
   load(bytes: Uint8Array, first: number): boolean {
     const { log, observer } = this

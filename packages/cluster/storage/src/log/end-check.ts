@@ -62,8 +62,9 @@ export class LogEndCheck {
   }
 
   /**
-   * Finishes the check. A plain read error is left for the next read to report. Corruption is ignored if the segment
-   * was removed, or if a truncation has since checked the new end.
+   * Finishes the check and reports any corruption. Corruption no longer matters if the segment was removed, or if the
+   * log was truncated, because truncation verifies the new log end. Other read errors are ignored, and left for the
+   * next read to report.
    */
   private end(error: IoError | null): void {
     const { log, segment } = this

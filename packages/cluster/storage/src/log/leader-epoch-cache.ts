@@ -3,8 +3,8 @@ import { leaderEpoch, nextOffset } from '@millrace/records'
 import type { EpochEnd, EpochStart } from '../types.ts'
 
 /**
- * The leader epochs of a log and the offset at which each begins; both increase strictly. This is a cache of the batch
- * headers. An epoch without records is only in memory, and is not needed after a crash.
+ * The leader epochs of a log and their start offsets, both strictly increasing. The same information can be rebuilt
+ * from the batch headers. An epoch without records is kept only in memory, because it is not needed after a crash.
  */
 export class LeaderEpochCache {
   private readonly starts: EpochStart[]
@@ -79,8 +79,9 @@ export class LeaderEpochCache {
   }
 
   /**
-   * Checks a batch's leader epoch, which its CRC does not cover, against this history. Returns the problem, or null if
-   * they agree or the epoch is unknown.
+   * Checks a batch's leader epoch against the epoch history, because the batch's CRC does not protect that field.
+   * Returns an error message on a mismatch. Returns null if the epochs match, or if the history does not cover the
+   * batch.
    */
   checkBatch(bytes: Uint8Array, at: number): string | null {
     const expected = this.epochAt(nextOffset(bytes, at) - 1)

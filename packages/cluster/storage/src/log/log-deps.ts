@@ -30,8 +30,8 @@ export interface LogDeps {
   readonly scheduler: SyncScheduler
   readonly space: DiskSpace
   /**
-   * Makes appends durable in `fsync` mode, once the directory is open. Null in page-cache mode, where segments are
-   * synced instead.
+   * The journal that makes appends durable in `fsync` mode. It is null until the directory is open, and in page-cache
+   * mode, which syncs the segments instead.
    */
   readonly journal: Journal | null
   /** Appends that are in the journal and not in the segment files yet; null without a journal. */

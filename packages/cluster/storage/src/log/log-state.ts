@@ -179,9 +179,9 @@ export abstract class LogState implements JournaledLog, LogInspection {
   }
 
   /**
-   * The offset up to which the segments are synced, so that missing records below it mean damage. A truncation below it
-   * must reach the journal before the files. Page-cache mode has no journal, so it caps this offset at the high
-   * watermark, below which a log is normally not truncated.
+   * The offset up to which the segments are synced. Startup treats missing records below this offset as corruption, so
+   * a truncation below it must be journaled before the files change. Page-cache mode has no journal. There, the
+   * recovery point is capped at the high watermark, because truncations normally stay above that.
    */
   get recoveryPoint(): number {
     if (this.truncation.unsynced === 'restart') return 0
@@ -230,8 +230,9 @@ export abstract class LogState implements JournaledLog, LogInspection {
   }
 
   /**
-   * Records that the segments are synced below `end`. With a journal, that alone does not make the records durable: if
-   * the journal holds a truncation of this log, a replay cuts the log at the journal's end.
+   * Records that the segments are synced below `end`. Without a journal, this makes the records durable. With a
+   * journal, they are durable only once journaled: if the journal holds a truncation of this log, crash recovery may
+   * cut off everything after the last journaled record.
    */
   markSynced(end: number): void {
     this.offsets.markSynced(end)
@@ -251,8 +252,8 @@ export abstract class LogState implements JournaledLog, LogInspection {
   }
 
   /**
-   * Quarantines the log after a read has found damage. A partly unreadable log stays in service if no other replica
-   * could serve the rest.
+   * Quarantines the log after a read has found damage. There is one exception: if part of a file is unreadable and this
+   * is the last in-sync replica, the log keeps serving its readable records.
    */
   reportCorruption(error: CorruptLogError): void {
     if (error instanceof UnreadableError) this.quarantineUnlessLastCopy(error.message)

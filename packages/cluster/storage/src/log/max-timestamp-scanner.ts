@@ -14,8 +14,9 @@ interface ScannedLog {
 }
 
 /**
- * Finds a segment's newest timestamp by reading its records, one segment per directory at a time. Batch headers cannot
- * be trusted for this: some producers sent wrong values, and older releases did not check them in compressed batches.
+ * Finds a segment's newest timestamp by reading its records. The max timestamp in a batch header is unreliable, because
+ * some producers sent wrong values and older releases did not validate compressed batches. Each log directory scans one
+ * segment at a time.
  */
 export class MaxTimestampScanner {
   private readonly waiting: (() => void)[] = []

@@ -26,7 +26,10 @@ export class LogOffsets {
    * lowers it.
    */
   #largeAppendEnd = 0
-  /** The log start that a crash would restore, and the number of later changes to it that are not journaled yet. */
+  /**
+   * Set while changes to the log start offset are waiting to be journaled. `formerStart` is the offset that a crash
+   * would restore, and `count` is the number of pending changes.
+   */
   #unjournaled: { formerStart: number; count: number } | null = null
 
   constructor(initial: InitialOffsets) {
@@ -77,7 +80,10 @@ export class LogOffsets {
     return this.#highestRecoveryPoint
   }
 
-  /** The offset that startup may expect the segment files to reach. It treats a shorter log as corrupt. */
+  /**
+   * The log end offset that crash recovery may require. If the segment files end below this offset, recovery may treat
+   * the log as corrupt.
+   */
   get minRecoveredEnd(): number {
     return Math.max(this.#highestRecoveryPoint, this.#largeAppendEnd)
   }
@@ -131,8 +137,9 @@ export class LogOffsets {
   advanceStart(start: number): void {
     assert(start > this.#start && start <= this.#end, 'the log start must rise, and at most to the log end')
     this.#start = start
-    // Cap the high watermark at the durable end, because its checkpoint implies that those records are on disk. A
-    // follower may not have synced all records that its leader has deleted.
+    // Raise the high watermark to the new log start, but not beyond the durable end. On a follower, the leader's log
+    // start can be ahead of the synced records, and recovery assumes that everything below a checkpointed high
+    // watermark is on disk.
     this.#highWatermark = Math.max(this.#highWatermark, Math.min(start, this.#durableEnd))
   }
 
@@ -149,17 +156,21 @@ export class LogOffsets {
   }
 
   /**
-   * Begins a truncation: reads, syncs and journal writes in progress no longer count. Otherwise:
+   * Starts a new generation before a truncation, so that the results of reads, syncs and journal writes in progress are
+   * discarded. This prevents the following race:
    *
    * 1. A sync begins while the log ends at 100.
-   * 2. The log is truncated to 80, and gets the records 80 to 99 of a new leader.
-   * 3. The sync completes and reports 100 as durable, so the follower acknowledges records that no sync has covered.
+   * 2. The log is truncated to 80, and receives records 80 to 99 from a new leader.
+   * 3. The sync completes and reports 100 as durable, so the follower acknowledges records that were never synced.
    */
   nextGeneration(): void {
     this.#generation++
   }
 
-  /** Lowers every offset above the new end, except the log start and the offsets set by the `promise*` methods. */
+  /**
+   * Caps the log's offsets at the new end. The log start is unchanged. So are the highest recovery point and the end of
+   * the last large append, which `onTruncationApplied` lowers.
+   */
   truncateTo(end: number): void {
     assert(end < this.#end, 'a truncation must lower the log end')
     this.#end = end
@@ -186,9 +197,9 @@ export class LogOffsets {
   }
 
   /**
-   * Called when a delayed truncation to `end` has reached the files. A running checkpoint may still write the old
-   * recovery point. That is safe, because the truncation stays in the journal and overrides it until a later
-   * checkpoint.
+   * Called when a delayed truncation to `end` has reached the files. A checkpoint in progress may still write the old,
+   * higher recovery point. This is safe: the journal keeps the truncation until the next checkpoint, and recovery gives
+   * the journal precedence.
    */
   onTruncationApplied(end: number): void {
     this.#highestRecoveryPoint = Math.min(this.#highestRecoveryPoint, end)

@@ -32,8 +32,8 @@ import { LogTruncator } from './truncator.ts'
 const FEW_SEGMENTS = 500
 
 /**
- * A partition's log in Kafka's segment files; see {@link PartitionLog} for the contract. It appends, and delegates the
- * other operations.
+ * A partition's log, stored in Kafka's segment format. See {@link PartitionLog} for the contract. This class implements
+ * appends itself, and delegates all other operations.
  */
 export class SegmentedLog extends LogState implements PartitionLog {
   readonly sync: LogSync
@@ -79,8 +79,8 @@ export class SegmentedLog extends LogState implements PartitionLog {
   }
 
   /**
-   * Attaches an observer, which is told of all later changes. The caller restores its state through the returned
-   * object.
+   * Attaches an observer, which is notified of all later changes to the log. The caller must use the returned object to
+   * restore the observer's state.
    */
   observe(observer: BatchObserver, { hasEarlierProducers } = { hasEarlierProducers: false }): ProducerSnapshots {
     assert(this.#snapshots === null, 'the log already has an observer')
@@ -108,8 +108,8 @@ export class SegmentedLog extends LogState implements PartitionLog {
   }
 
   /**
-   * Appends without the free space check, as a replay and a truncation require. It does no work per record, and only
-   * the tail cache copies the bytes.
+   * Appends batches without checking for free space, because journal replay and truncation must also work on a nearly
+   * full disk. Individual records are not parsed, and the bytes are copied only into the tail cache.
    */
   write(batches: readonly Uint8Array[], nowMs: number, writeThrough = false): void {
     const { store, deps, endOffset: from } = this
@@ -349,8 +349,8 @@ export class SegmentedLog extends LogState implements PartitionLog {
   }
 
   /**
-   * Creates missing index files. A log may have been copied without them, and older releases did not write empty ones,
-   * which Kafka's tools need.
+   * Creates any missing index files, because Kafka's tools need them even if they are empty. They can be missing
+   * because the log was copied without them, or because older releases did not write empty indexes.
    */
   private completeIndexes(): void {
     const { active, segments, deps } = this

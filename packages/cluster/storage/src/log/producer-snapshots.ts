@@ -11,9 +11,9 @@ import { StateRestore } from './state-restore.ts'
 import type { LogSync } from './sync.ts'
 
 /**
- * Makes snapshots `intervals` times less frequent for a log whose large appends fill a snapshot interval within
- * `intervalUs`. Creating and removing the files would otherwise slow such a log by several percent. A disk can sustain
- * only a few such logs at a time.
+ * Reduces the snapshot rate of logs under bulk load, where creating and removing snapshot files would cost several
+ * percent of throughput. A log is under bulk load if large appends fill a whole snapshot interval within `intervalUs`.
+ * Its snapshot interval is then multiplied by `intervals`. Disk bandwidth allows only a few such logs at a time.
  */
 const BULK = { intervalUs: 1_000_000, intervals: 4 }
 
@@ -27,15 +27,16 @@ interface SnapshotDeps {
 }
 
 /**
- * Keeps a log's observer (its producer state) up to date, and snapshots it at each roll, every few megabytes, and at a
- * clean shutdown. A snapshot holds the state at the offset in its name. For a large state, most snapshots are
- * incremental, so their cost is proportional to the appends.
+ * Keeps a log's observer (its producer state) up to date. The state is snapshotted at each segment roll, every few
+ * megabytes, and at a clean shutdown. A snapshot holds the state as of the offset in its file name. If the state is
+ * large, most snapshots are incremental, so their cost depends only on what was appended.
  *
- * The files are a cache and are never synced. If one is damaged or missing, the state is rebuilt from the previous
- * snapshot and the log. But a snapshot must never be used after its records were truncated, so:
+ * Snapshot files are a cache and are never synced. If one is damaged or missing, the state is rebuilt from the previous
+ * snapshot and the log. Three rules ensure that a snapshot of truncated records is never loaded:
  *
- * - A truncation removes the snapshots above it, and syncs the directory before the recovery point passes them.
- * - No snapshot is written while a truncation waits for the journal.
+ * - A truncation removes the snapshots above the new log end. The removal is synced before the recovery point can
+ *   advance past their offsets.
+ * - No snapshot is written while a truncation is waiting to be journaled.
  * - Startup uses only snapshots at or below the recovery point.
  */
 export class ProducerSnapshots {
@@ -187,12 +188,15 @@ export class ProducerSnapshots {
     if (toRemove.length === 0) return load()
     const rejected = tryIo(() => this.remove(toRemove))
     if (rejected !== null) return done(rejected)
-    // Sync the removal of the snapshots. The next recovery point may be above them, so a power loss must not bring them
-    // back.
+    // Sync the removal of the snapshots. If a power loss brought them back after the recovery point had advanced past
+    // them, startup would trust them.
     log.deps.world.disk.syncDir(log.dir, (syncError) => (syncError === null ? load() : done(syncError)))
   }
 
-  /** Restores the state from `state`, which was taken at the log's end. Returns false if it is damaged. */
+  /**
+   * Loads the producer state from `state`, which was captured at the log end offset. Returns false if `state` is
+   * damaged.
+   */
   restore(found: readonly SnapshotName[], state: Uint8Array): boolean {
     this.files.reset(found)
     return this.observer.load(state, this.log.endOffset)
@@ -212,8 +216,9 @@ export class ProducerSnapshots {
   }
 
   /**
-   * Returns the offset of the snapshot that the next one can build on. Returns null if a full snapshot is required, or
-   * would be cheaper to load than the increments.
+   * Returns the offset of the snapshot to use as the base for an incremental snapshot. Returns null if the next
+   * snapshot should be a full one, because there is no usable base or the chain of increments has become too costly to
+   * load.
    */
   private incrementSince(): number | null {
     const { large } = this.observer
@@ -234,7 +239,8 @@ export class ProducerSnapshots {
       )
     const before = this.files.floor(file.endOffset - 1)
     if (before?.since === null && file.since === null) {
-      // Remove the previous snapshot if it is in the middle of a small segment, where it saves little replay.
+      // Remove the previous snapshot if it lies inside a small segment, because replaying that segment from its start
+      // is cheap.
       const { baseOffset, size } = segmentAt(log.segments, before.endOffset)
       if (baseOffset < before.endOffset && size < LIMITS.producerSnapshotIntervalBytes) this.removeObsolete([before])
     }
@@ -242,7 +248,8 @@ export class ProducerSnapshots {
   }
 
   /**
-   * Removes obsolete snapshots. Does nothing while a snapshot is being written, because that may build on any of them.
+   * Removes obsolete snapshots. Pruning is skipped while a new snapshot is being written, because the new snapshot may
+   * depend on existing ones.
    */
   private prune(): void {
     const { log, recoveryPoints } = this
@@ -307,8 +314,8 @@ export class ProducerSnapshots {
   }
 
   /**
-   * Takes the log directory offline, because the next startup would load the invalid snapshot. A quarantined log is
-   * exempt, because it is never loaded.
+   * Handles a failure to remove an invalid snapshot. The next startup would load that snapshot, so the log directory is
+   * taken offline. This is unnecessary for a quarantined log, whose snapshots are never loaded.
    */
   private removalFailed(error: IoError): void {
     if (this.log.quarantined === null) this.log.deps.fail(error)

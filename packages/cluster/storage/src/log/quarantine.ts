@@ -49,7 +49,10 @@ export function markQuarantined(world: World, dir: string, reason: string): Quar
 /** The interval between messages that the last copy of some records is unreadable. */
 const REPEAT_US = 60_000_000
 
-/** Returns a function that warns that a log stays in service although a part of it cannot be read. */
+/**
+ * Returns a rate-limited logging function. Its message says that part of the log is unreadable, but that the log stays
+ * in service as the last in-sync replica.
+ */
 export function lastCopyWarning({ clock, log }: World, dir: string): (reason: string) => void {
   let loggedUs = Number.NEGATIVE_INFINITY
   return (reason) => {

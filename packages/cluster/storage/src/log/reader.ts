@@ -54,7 +54,7 @@ interface ReadRequest extends LogRead {
   failedPath: string | null
 }
 
-/** One read of a segment, up to the size that it had when the read began. */
+/** The byte range of one segment read. It ends at the size that the segment had when the read began. */
 interface Window {
   readonly segment: Segment
   readonly position: number
@@ -230,8 +230,8 @@ export class LogReader {
   }
 
   /**
-   * Handles an unreadable part of a file. If the log stays in service, it retries with only the first batch, which may
-   * lie before that part.
+   * Handles a read that hit an unreadable part of a file. Unless the log is quarantined as a result, the read is
+   * retried for its first batch only, which may lie before the damage.
    */
   private onUnreadable(request: ReadRequest, { segment, generation }: Window, error: UnreadableError): void {
     const { log } = this
@@ -244,15 +244,16 @@ export class LogReader {
   }
 
   /**
-   * Returns how many bytes to read. It stops before a large batch that would not fit into the response, to avoid
-   * reading its start twice.
+   * Returns how many bytes to read from the file. The read stops short of a large batch that would not fit into the
+   * response, because the partial batch would be discarded and read again by the next fetch.
    */
   private usefulBytes({ maxBytes }: ReadRequest, { segment, position }: Window): number {
     const { indexIntervalBytes } = this.log.config
     const allowed = maxBytes + Math.min(indexIntervalBytes, LIMITS.offsetScanBytes)
     const last = segment.index.startBefore(position + allowed)
-    // Read at most one index interval past the last index entry within the limit. Any batch that extends further ends
-    // at the next index entry, and so would not fit.
+    // `last` is the last indexed position within the byte limit. A batch that extends more than one index interval past
+    // `last` must end at the next indexed position, which is beyond the limit. Reading further than that interval is
+    // therefore pointless.
     const fitting = last + indexIntervalBytes - position
     return last >= position && allowed - fitting >= LIMITS.wastedReadBytes ? fitting : allowed
   }
@@ -368,7 +369,8 @@ function findBatches(bytes: Uint8Array, { window, request, epochs }: SearchConte
   }
   const splitsGap = baseOffset(bytes, at) < from && isGap(bytes, at)
   if (splitsGap) bytes.set(restOfGap(bytes, at, from), at)
-  // Logs have no holes, so the first batch must contain the offset. Otherwise records before it are missing.
+  // A log has no holes, so the first batch found must contain the requested offset. If the batch starts later, records
+  // are missing.
   if (baseOffset(bytes, at) > from)
     return {
       kind: 'damage',
@@ -401,7 +403,8 @@ function toSlice(
 ): LogSlice {
   const used = found.to - found.from
   if (used === 0) return { parts: [], bytes: 0, nextOffset: found.nextOffset }
-  // Copy a small part of a large buffer, so that the whole buffer is not kept in memory while the part is being sent.
+  // If the result is only a small part of the read buffer, copy it. A view would keep the whole buffer in memory until
+  // the response is sent.
   const copied = memory === UNPOOLED_MEMORY && used * 4 < bytes.length
   const part = bytes.subarray(found.from, found.to)
   return { parts: [copied ? new Uint8Array(part) : part], bytes: used, nextOffset: found.nextOffset }

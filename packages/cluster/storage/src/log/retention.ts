@@ -19,8 +19,9 @@ const LOWERED = 'retention.bytes, which was lowered to free space on the full di
 type Reason = 'retention.ms' | 'retention.bytes' | typeof LOWERED | null
 
 /**
- * A segment's age for retention. `unread` means that its batch headers say it has expired, but its records must confirm
- * that. `future` means that its last write is old, but a record is dated in the future.
+ * A segment's status under time-based retention. `unread`: the segment has expired according to its batch headers, but
+ * its records must still be read to confirm this. `future`: the file is old enough to expire, but contains a record
+ * with a future timestamp.
  */
 type Age = 'young' | 'expired' | 'unread' | 'future'
 
@@ -39,15 +40,16 @@ type RollableLog = LogState & { rollEmpty(nowMs: number): void }
 const UNLIMITED: RetentionLimits = { retentionMs: -1, retentionBytes: -1 }
 
 /**
- * Deletes the oldest segments of a log. Segments below the log start always go. With the delete policy, so do segments
- * that exceed `retention.bytes` or whose newest record is older than `retention.ms`. Only whole segments below the high
- * watermark are deleted, up to the first that must stay.
+ * Deletes the oldest segments of a log. Segments below the log start offset are always deleted. The `delete` policy
+ * also deletes segments that exceed `retention.bytes` or whose newest record is older than `retention.ms`. Deletion
+ * covers only whole segments below the high watermark, and stops at the first segment that must be kept.
  *
- * At least `retention.bytes` remain, except on a full disk. There no appends can push out a large segment, so lowering
- * the setting would free nothing. A leader therefore keeps deleting while the log is more than twice its limit.
+ * Size-based retention normally leaves at least `retention.bytes`, so a large segment stays until enough new data
+ * follows it. On a full disk no new data arrives, and lowering the setting would free nothing. In that case, the leader
+ * keeps deleting while the log is more than twice the limit.
  *
- * A tiered log uses its local limits, and deletes only below `deletableEnd`. Its followers adopt the leader's log start
- * instead, unless a full disk has stopped them from following.
+ * A tiered log uses its local retention limits, and deletes only below `deletableEnd`. Followers of a tiered log adopt
+ * the leader's log start offset. They apply the limits themselves only when a full disk has stopped replication.
  *
  * A segment's age must be read from its files. If that takes more than one time slice, a background scan caches the
  * ages for the next check.
@@ -58,8 +60,8 @@ export class LogRetention implements RetentionQuery {
   /** Whether `retention.bytes` was lowered while the disk was full, which is taken as a request to free space. */
   private mustShrink = false
   /**
-   * The base offset of the active segment if it was inherited from an earlier process, or else -1. The creation time of
-   * such a segment is unknown.
+   * The base offset of the segment that was active when the log was opened, or -1 if that segment was empty. An earlier
+   * process created the segment, so its creation time is unknown.
    */
   private readonly recoveredBase: number
   private warnedMs = Number.NEGATIVE_INFINITY
@@ -233,8 +235,8 @@ export class LogRetention implements RetentionQuery {
     // If the records have no timestamps, use the time of the last write.
     if (!isOld(largest >= 0 ? largest : segment.modifiedMs))
       return this.correctTimestamp(largest) > nowMs && isOld(segment.modifiedMs) ? 'future' : 'young'
-    // A max timestamp in the future hides the timestamps of later records. In that case, keep the segment until its
-    // last write is old too.
+    // If the max timestamp is in the future, it says nothing about the age of the other records. Keep the segment until
+    // its file modification time has expired too.
     if (largest > nowMs && !isOld(segment.modifiedMs)) return 'young'
     // The index has no checksum, so confirm its timestamp with the log before records are deleted.
     if (!isOld(this.lastTimestamp(segment))) return 'young'
@@ -248,10 +250,11 @@ export class LogRetention implements RetentionQuery {
   }
 
   /**
-   * Returns the max timestamp of a segment's last batches, or Infinity if the segment must stay for now.
+   * Returns the max timestamp of a segment's last batches, or Infinity if the segment must be kept for now.
    *
-   * A damaged segment must not block retention forever, so the log is copied again from another replica. Without
-   * another replica, the segment expires once its indexed timestamp and its last write are both old.
+   * A damaged segment must not block retention forever. The log is therefore quarantined and copied again from another
+   * replica. If there is no other copy, the result is the indexed max timestamp or the file's modification time,
+   * whichever is later.
    */
   private lastTimestamp(segment: Segment): number {
     const { log } = this
@@ -313,8 +316,8 @@ export class LogRetention implements RetentionQuery {
 
   private warnOfFuture(timestamp: number, nowMs: number): void {
     const { topic, partition, deps } = this.log
-    // Compare with the wall clock, because after downtime `nowMs` lags for a while and correct timestamps are ahead of
-    // it.
+    // Compare with the wall clock instead of `nowMs`. After downtime, `nowMs` lags behind for a while, so correct
+    // timestamps would appear to be in the future.
     if (timestamp <= deps.world.clock.wallMs() || nowMs - this.warnedMs < WARN_AGAIN_MS) return
     this.warnedMs = nowMs
     const date = new Date(timestamp)

@@ -135,8 +135,9 @@ export class LogSearch {
   }
 
   /**
-   * Finds the next segment after `last` that its index cannot rule out, and passes it to `found` (null if there is
-   * none). Starts at the log start if `last` is null or was removed. Runs as background work.
+   * Finds the next segment after `last` that may contain a match according to its time index. `found` receives that
+   * segment, or null if no segment is left. If `last` is null or was removed, the search starts at the log start. Runs
+   * as background work.
    */
   private skip(last: Segment | null, skips: SkipPredicate, found: (segment: Segment | null) => void): void {
     const { segments, logStart, deps, closed } = this.log
@@ -212,8 +213,8 @@ export class LogSearch {
   }
 
   /**
-   * Returns a function that tells whether records have since been removed from either end of the log, which may
-   * invalidate a result.
+   * Returns a function that checks whether the log has been truncated, or its start has moved, since this call. Either
+   * change may invalidate a search result.
    */
   private watchTruncation(): () => boolean {
     const { log } = this
@@ -228,7 +229,8 @@ export class LogSearch {
 
   private searchFrom(segment: Segment, query: Query): void {
     const { size } = segment
-    // If the segment grew and rolled meanwhile, search it again, because its new records precede the next segment.
+    // If this segment grew and was rolled during the search, search it again. Moving on to the next segment would skip
+    // the new records.
     const proceed = (): void =>
       segment.size > size && segment !== this.log.active
         ? this.searchFrom(segment, query)
@@ -262,8 +264,9 @@ export class LogSearch {
   }
 
   /**
-   * Scans batches from `start`. The time index shows that no batch before `rise` matches, so the scan jumps there if it
-   * is far ahead. It does not jump if it first finds batches whose timestamps an older release did not index.
+   * Scans batches from `start` for the timestamp. According to the time index, no batch before the position `rise` can
+   * match, so the scan jumps to `rise` if that is far ahead. Older releases left some timestamps out of the index, so
+   * the scan does not jump once it has seen such a batch.
    */
   private scan(segmentQuery: SegmentQuery, start: IndexedPosition, rise: IndexedPosition): void {
     const { segment, query, done } = segmentQuery
@@ -307,9 +310,9 @@ export class LogSearch {
   }
 
   /**
-   * Searches the batches that may match, and then the batch that certainly does. There are at most two uncertain
-   * batches. The batch at the log start may match only in deleted records, and the batch just before the match may have
-   * no max timestamp.
+   * Searches the records of the `unsure` batches, and then those of `found`, which is known to contain a match. At most
+   * two batches are unsure. One is the batch that spans the log start, whose matching records may have been deleted.
+   * The other is the batch just before `found`, if its header has no max timestamp.
    */
   private searchBatches({ unsure, found }: Candidates, timestamp: number, done: Done<TimestampHit | null>): void {
     const wanted: RecordPredicate = (time, offset) => time >= timestamp && offset >= this.log.logStart
@@ -364,8 +367,8 @@ export class LogSearch {
     done: Done<WalkEnd>,
   ): void {
     const rejected = segment === this.log.active ? tryIo(() => this.log.store.writeBuffered()) : null
-    // A resource shortage may keep buffered appends out of the file. Search anyway, because the match may come before
-    // them.
+    // If a resource shortage kept the buffered appends from being written, search what the file already has. The error
+    // matters only if no match is found there.
     const to = segment.size - segment.bufferedBytes
     if (rejected !== null && (!isResourceShortage(rejected) || from >= to))
       return done(rejected, { position: from, why: 'stopped', detail: '' })

@@ -21,11 +21,14 @@ export interface StoredLog {
 
 /**
  * Owns the segments of one log, and tracks their unwritten and unsynced data. With a journal, the active segment's file
- * may lack recent appends (see `WriteBuffer`), so call `writeBuffered` before reading or changing it.
+ * may lack recent appends (see `WriteBuffer`), so call `writeBuffered` before reading or changing that file.
  *
- * A segment is removed in two steps. First it is *detached* (by truncation or compaction) or *dropped* (below the log
- * start), and its files keep their names. Once crash recovery cannot need them, it is *discarded*: the files are
- * renamed, and deleted after running reads have had time to finish.
+ * A segment is removed in two steps:
+ *
+ * 1. It leaves the log, but its files keep their names. This is called *detaching* for truncation and compaction, and
+ *    *dropping* for segments below the log start.
+ * 2. Once crash recovery no longer needs the files, the segment is *discarded*. Its files are renamed, and deleted
+ *    after reads in progress have had time to finish.
  */
 export class SegmentStore implements BufferedLog {
   readonly #log: StoredLog
@@ -121,8 +124,8 @@ export class SegmentStore implements BufferedLog {
   }
 
   /**
-   * Drops the buffered appends without writing them. The sizes still include them, until the caller truncates or
-   * removes the segment.
+   * Drops the buffered appends without writing them. The segment and log sizes still count their bytes, so the caller
+   * must then truncate or remove the segment.
    */
   discardBuffered(): void {
     if (this.#buffered.bytes === 0) return
@@ -132,9 +135,9 @@ export class SegmentStore implements BufferedLog {
   }
 
   /**
-   * Returns the active segment's file for an append. If another process has shortened the file, it reports the damage,
-   * which the append would otherwise hide from readers. The report comes in a later turn, because it may close the log.
-   * Throws `IoError`.
+   * Returns the active segment's file for an append. If another process has shortened the file, the log is reported as
+   * corrupt, because appending would hide the damage from readers. Reporting may close the log, so it is deferred to a
+   * later turn. Throws `IoError`.
    */
   activeFile(): File {
     const { active } = this
@@ -144,8 +147,8 @@ export class SegmentStore implements BufferedLog {
     const written = active.size - active.bufferedBytes
     if (size < written)
       deps.world.timers.after(0, () => this.#log.reportCorruption(new UnreadableError(active.logPath, size, null)))
-    // Cut off any bytes left by a failed append. The handle that failed refuses further writes, but a reopened file
-    // would append after them.
+    // Remove any partial data left by a failed append. The failed file handle rejects further writes, but if the file
+    // has been reopened, new data would land after the partial data.
     if (file.size > written) file.truncateBlocking(written)
     return file
   }
@@ -172,8 +175,8 @@ export class SegmentStore implements BufferedLog {
   }
 
   /**
-   * Adds the empty segment in which a truncated log continues. The truncation cannot be undone, so during a resource
-   * shortage the file is created later, by the first write. Throws `IoError`.
+   * Adds an empty segment for the appends that follow a truncation. If a resource shortage prevents creating its file,
+   * the first write creates the file instead, because it is too late to undo the truncation. Throws `IoError`.
    */
   continueAt(base: number): void {
     const { deps } = this.#log
@@ -200,12 +203,13 @@ export class SegmentStore implements BufferedLog {
   }
 
   /**
-   * Replaces sealed segments with their compacted segment. `rename` gives its file the name of the first source. Throws
-   * `IoError`.
+   * Replaces sealed segments with the compacted segment `fresh`. The `rename` callback must move the compacted file to
+   * the name of the first source segment. Throws `IoError`.
    */
   replace(sources: readonly Segment[], fresh: Segment, rename: () => void): void {
     const at = this.#segments.indexOf(sources[0] as Segment)
-    // Remove the old files without a delay, or a pass would need free space for the whole log. Running reads restart.
+    // Delete the old files immediately. With the usual delay, a compaction pass would need enough free space for a copy
+    // of the whole log. Reads in progress will restart.
     for (const source of sources) this.#log.deps.remover.discard(this.detach(this.#segments.indexOf(source)).paths)
     rename()
     this.#segments.splice(at, 0, fresh)
@@ -276,7 +280,8 @@ export class SegmentStore implements BufferedLog {
   // Truncation and deletion.
 
   /**
-   * Discards the segments after `last`, and truncates its file. Throws `IoError`, possibly after some of them are gone.
+   * Discards the segments after `last`, and truncates the file of `last` at `position`. May throw `IoError` after
+   * discarding only some segments.
    */
   truncateFiles(last: Segment, position: number): void {
     // Remove the last segment first, so that a crash never leaves a hole between segments.
@@ -342,7 +347,7 @@ export class SegmentStore implements BufferedLog {
     this.renameFiles(segment)
   }
 
-  /** Closes all files. Another log may get their names, so running operations must not use them any more. */
+  /** Closes all files. Operations in progress must stop using them, because a new log may reuse the same paths. */
   close(): void {
     for (const segment of this.#segments) this.closeFiles(segment)
   }

@@ -2,7 +2,8 @@ import { firstIndex } from '@millrace/base'
 import type { SnapshotName } from '../disk/file-names.ts'
 
 /**
- * Thins out old snapshots: the gap between two of them may be up to this many times their distance from the log end.
+ * Controls how sparsely old snapshots are kept. The offset gap between two retained snapshots may be up to this factor
+ * times their distance from the log end.
  */
 const GAP_FACTOR = 4
 
@@ -42,7 +43,8 @@ export class SnapshotFiles {
     const set = new Set(gone)
     let lowest = Infinity
     for (const { endOffset } of set) lowest = Math.min(lowest, endOffset)
-    // Rebuild only the tail of the list. It is short, because files are deleted newest first.
+    // Rebuild the list only from the oldest deleted file on. That part is short, because files are deleted newest
+    // first.
     for (const file of this.files.splice(this.countUpTo(lowest - 1))) if (!set.has(file)) this.files.push(file)
   }
 
@@ -57,8 +59,8 @@ export class SnapshotFiles {
   }
 
   /**
-   * Returns the snapshots to load for the state at `last`: a full snapshot followed by its increments. If a file is
-   * missing, the chain starts with an increment.
+   * Returns the snapshots that must be loaded to get the state at `last`: a full snapshot followed by its increments.
+   * If a file is missing, the result is incomplete, which shows in its first element being an increment.
    */
   chainOf(last: SnapshotFile): SnapshotFile[] {
     const chain = [last]
@@ -82,14 +84,15 @@ export class SnapshotFiles {
   }
 
   /**
-   * Returns the snapshots that can be deleted, newest first.
+   * Returns the snapshots that can be deleted, newest first. These snapshots are kept:
    *
-   * The last snapshot at or below `stableOffset` and all later ones stay, because startup or a truncation may need
-   * them. A few older full snapshots stay too, spaced further apart with age. They are a fallback for damaged files,
-   * and limit a deep truncation to reading a few times as much as it removes. A snapshot below `first`, the log start,
-   * stays only if an increment needs it.
+   * - The last snapshot at or below `stableOffset` and all later ones, because startup or a truncation may need them.
+   * - A few older full snapshots, spaced further apart with age. They are a fallback for damaged files. They also keep
+   *   the replay after a deep truncation proportional to the amount truncated.
    *
-   * `max` bounds the work, because older releases left a snapshot for every segment.
+   * Below the log start offset `first`, a snapshot is kept only if an incremental snapshot depends on it.
+   *
+   * `max` limits the work per call, because older releases left a snapshot for every segment.
    */
   findObsolete(first: number, stableOffset: number, max = Infinity): SnapshotFile[] {
     const { files } = this

@@ -8,8 +8,8 @@ export interface SnapshotJob {
   readonly file: SnapshotFile
   readonly content: Steps<Uint8Array[]>
   /**
-   * The snapshot list, to which the file is added once it has its final name. A snapshot that is written in one turn is
-   * listed before its content is written.
+   * The log's list of snapshots. The new file is added as soon as it has its final name. A small snapshot needs no
+   * temporary name, so it is listed before its content is written.
    */
   readonly files: SnapshotFiles
   /** Called when the write ends, unless it was cancelled or the log was closed or quarantined. */

@@ -62,9 +62,9 @@ export class StateRestore {
   }
 
   /**
-   * Returns the highest snapshot offset to load. For a large state, it prefers a recent snapshot at or below the high
-   * watermark, because startup is often followed by a truncation to there. The observer can undo replayed batches, but
-   * undoing a snapshot would need a slow reload.
+   * Returns the highest snapshot offset that may be loaded. If the producer state is large, a recent snapshot at or
+   * below the high watermark is preferred, because the log is often truncated to the high watermark after startup. The
+   * observer can cheaply undo replayed batches, but a truncation below the loaded snapshot would force a slow reload.
    */
   private preferredEnd(): number {
     const { files, log } = this.deps
@@ -192,8 +192,8 @@ export class StateRestore {
   }
 
   /**
-   * Returns the position of a batch shortly before the offset. The index has no checksum, so this falls back to 0
-   * unless the log confirms the entry.
+   * Returns the file position of a batch shortly before `offset`. The index has no checksum, so its entry is verified
+   * against the batch header. Returns 0 if there is no valid entry.
    */
   private findStartPosition(segment: Segment, offset: number): number {
     let position = 0

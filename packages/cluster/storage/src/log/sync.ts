@@ -40,14 +40,14 @@ export class LogSync implements SyncTarget {
     return store.dirty.size + this.pendingRounds.length === 0 && !store.isDirDirty && truncation.unsynced !== 'restart'
   }
 
-  /** Whether all files and their names are on disk, except for the end of the last segment. */
+  /** Whether all file contents and directory entries are synced, apart from recent appends to the active segment. */
   get isSyncedExceptTail(): boolean {
     const { dirty, active, isDirDirty } = this.log.store
     if (isDirDirty || dirty.size > (dirty.has(active) ? 1 : 0)) return false
     return this.pendingRounds.every(({ onlySegment }) => onlySegment === active)
   }
 
-  /** Syncs a segment in the background once it gets no more appends. */
+  /** Schedules a background sync of the segments that have been rolled. */
   syncRolled(): void {
     this.log.deps.scheduler.syncSoon(this.rolledTarget)
   }
@@ -73,8 +73,8 @@ export class LogSync implements SyncTarget {
   }
 
   /**
-   * Call this after a restart of the log. Until the new files are on disk a crash may restore the old ones, so the
-   * recovery point is 0.
+   * Call this after the log has been emptied and restarted at a new offset. The recovery point stays at 0 until the new
+   * files are synced, because a crash could bring the old files back.
    */
   restarted(): void {
     this.log.truncation.markUnsynced('restart')
@@ -84,7 +84,10 @@ export class LogSync implements SyncTarget {
     this.syncWithoutJournal()
   }
 
-  /** Call this after a delayed truncation was applied to the files. A round that is running does not cover it. */
+  /**
+   * Call this after a delayed truncation has been applied to the files. It invalidates any sync in progress, which may
+   * have missed the change.
+   */
   onTruncationApplied(): void {
     this.fileGeneration++
     this.log.store.markDirDirty()
@@ -92,8 +95,8 @@ export class LogSync implements SyncTarget {
   }
 
   /**
-   * Whether startup could still find truncated records, or a hole in place of old segments. This happens only without a
-   * journal. While it lasts, nothing new is reported as durable.
+   * Whether a crash could still bring back truncated records, or leave a hole where old segments were dropped. This is
+   * possible only without a journal. While it is, no further records are reported as durable.
    */
   private get isUncertain(): boolean {
     const { deps, truncation, store } = this.log
@@ -109,7 +112,8 @@ export class LogSync implements SyncTarget {
   beginSync(): SyncWork {
     const { log } = this
     const lower = this.checkpointTooHigh
-    // Ignore a full disk here. A later round writes the buffered appends, and a checkpoint that needs them fails.
+    // A write error, such as a full disk, can be ignored here, because a later sync round retries the write. A
+    // checkpoint cannot lose the buffered appends, because it fails if they cannot be written.
     if (!log.closed) tryIo(() => log.store.writeBuffered())
     const endOffset = log.writtenEnd
     const waiting = this.waiting
@@ -150,7 +154,10 @@ export class LogSync implements SyncTarget {
     )
   }
 
-  /** Syncs these segments, and the directory if it changed. `ended` gets whether the result is still valid. */
+  /**
+   * Syncs these segments, and the directory if it has changed. `ended` receives false if the sync no longer counts, for
+   * example because the log was truncated meanwhile.
+   */
   private beginRound(
     segments: readonly Segment[],
     last: ((done: Done<void>) => void) | null,
@@ -225,8 +232,8 @@ export class LogSync implements SyncTarget {
 }
 
 /**
- * Syncs the changed index files of a segment. This must happen before its records are treated as synced, because
- * startup trusts their entries. `withRetry` can retry opening a file.
+ * Syncs a segment's changed index files. Startup trusts the index entries of synced records, so this must finish before
+ * the records count as synced. `withRetry` wraps the step that opens each file.
  */
 export function syncIndexes(
   disk: Disk,
@@ -236,7 +243,7 @@ export function syncIndexes(
 ): void {
   const sync = (index: IndexFile, ended: Done<void>): void => {
     let file: File | null = null
-    // Open it for reading, which does not create the file again if the segment was removed meanwhile.
+    // Open the index read-only, so that the file is not recreated if the segment was removed meanwhile.
     const open: Step = (opened) =>
       disk.open(index.path, 'read', (error, found) => {
         if (error === null) file = found

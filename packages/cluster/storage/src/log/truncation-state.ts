@@ -30,7 +30,8 @@ const APPLIED: TruncationPhase = { kind: 'applied' }
 export class TruncationState {
   #phase = APPLIED
   /**
-   * The kind of change that is not synced yet, or null if there is none. A restart takes precedence over a truncation.
+   * The kind of change that is waiting for a sync, or null. If both a restart and a truncation are waiting, the value
+   * is `restart`.
    */
   #unsynced: 'truncation' | 'restart' | null = null
   /** The number of truncations that are not journaled yet. */
@@ -70,8 +71,8 @@ export class TruncationState {
   }
 
   /**
-   * The producer snapshots that cover truncated records and are not removed yet, because of a resource shortage or
-   * because there are too many for one turn.
+   * The producer snapshots that a truncation has invalidated, but whose files still exist. Removal is deferred during a
+   * resource shortage, or if there are too many files for one event loop turn.
    */
   get staleSnapshots(): ReadonlySet<string> {
     return this.#staleSnapshots

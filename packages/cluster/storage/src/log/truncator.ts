@@ -9,16 +9,16 @@ import type { LogReader } from './reader.ts'
 import type { LogSync } from './sync.ts'
 
 /**
- * Truncates a log. The in-memory state changes immediately. The files must wait if startup may expect them to be
- * longer, or this could happen:
+ * Truncates a log. The in-memory state changes immediately. If the truncation reaches down to a checkpointed recovery
+ * point, the files must not change until it is journaled. Otherwise:
  *
- * 1. A checkpoint has the recovery point 100.
- * 2. The files are truncated to 80, and the process dies before the journal records that.
+ * 1. The checkpointed recovery point is 100.
+ * 2. The files are truncated to 80, and the process dies before the journal records the truncation.
  * 3. Startup finds a log that ends below its recovery point, and quarantines it.
  *
- * Such a truncation is *delayed*. The log continues in provisional segments (`.new`), which startup removes, and the
- * files are truncated once the journal has the truncation. After a crash either all files match the recovery point, or
- * the journal has the truncation and every durable append since. `TruncationState` has the phases.
+ * Such a truncation is called *delayed*. While it waits for the journal, appends go to provisional segments (`.new`),
+ * which startup removes. So after a crash, either the files still match the recovery point, or the journal holds the
+ * truncation and every durable append since. `TruncationState` describes the phases.
  *
  * A truncation is also delayed if it removes many segments, or if a resource shortage interrupts it.
  */
@@ -27,7 +27,10 @@ export class LogTruncator {
   private readonly sync: LogSync
   private readonly reader: LogReader
   private readonly deleter: SegmentDeleter
-  /** Numbers the journal entries of delayed truncations. The files are truncated when the last of them is on disk. */
+  /**
+   * The sequence number of the latest journal entry for a delayed truncation. The files are truncated once that entry
+   * is on disk.
+   */
   private lastSequence = 0
 
   constructor(log: ObservedLog, deps: { sync: LogSync; reader: LogReader; deleter: SegmentDeleter }) {
@@ -38,8 +41,8 @@ export class LogTruncator {
   }
 
   /**
-   * Truncates the log. If the offset is inside a gap batch, returns the part of the gap below it. The caller appends
-   * that part, so that the log ends exactly at the offset.
+   * Truncates the log to `offset`. If the offset falls inside a gap batch, the whole batch is removed, and a shorter
+   * gap batch is returned. The caller must append that batch, so that the log ends exactly at `offset`.
    */
   truncate(offset: number): Uint8Array | null {
     if (offset < this.log.logStart) this.truncateFullyAt(offset)
@@ -57,8 +60,8 @@ export class LogTruncator {
     log.offsets.nextGeneration()
     log.epochs.truncateFromEnd(log.endOffset)
     this.sync.truncated()
-    // Write a no-op entry, so that the journal reports the new generation as durable. A `truncate` entry would make a
-    // replay remove records that are only in the segments.
+    // Journal entries of the previous generation no longer advance the durable end, so add a no-op entry that does. A
+    // `truncate` entry would be unsafe, because replaying it would remove records that exist only in the segments.
     this.writeJournal({ op: 'trim', from: log.logStart })
   }
 
@@ -76,8 +79,8 @@ export class LogTruncator {
       this.truncateFullyAt(log.logStart)
       return null
     }
-    // This is the point of no return. A resource shortage before it leaves the log unchanged, and one after it only
-    // delays the truncation.
+    // From here on, the truncation cannot be undone. A resource shortage in the steps above leaves the log unchanged,
+    // while a shortage in the steps below only delays the changes to the files.
     store.discardBuffered()
     if (!mustDelay) last.activate()
     offsets.nextGeneration()
@@ -93,7 +96,8 @@ export class LogTruncator {
     log.tail.truncate(end)
     this.reader.clearPositions()
     this.sync.truncated()
-    // A crash may restore the names of removed segments, so the journal must record that the log restarted here.
+    // If a delayed truncation replaces all segments, journal it as a restart. Recovery then knows to ignore any old
+    // segment files that a crash brings back.
     if (isDelayed && keep === 0 && position === 0) this.writeRestart(removedEpoch)
     else this.writeJournal({ op: lowersHighWatermark ? 'lower' : 'truncate', from: end, removedEpoch })
     log.snapshots?.truncated()
@@ -115,8 +119,8 @@ export class LogTruncator {
   }
 
   /**
-   * Renames an empty log's segment to `base`, for a next batch that begins below the log start. The log start and the
-   * generation do not change, because no record is removed.
+   * Prepares an empty log for a batch that begins at `base`, below the log start, by moving its segment to that offset.
+   * No record is removed, so the log start and the generation do not change.
    */
   beginAtBatch(base: number): void {
     const { log } = this
@@ -129,11 +133,12 @@ export class LogTruncator {
   }
 
   /**
-   * Whether a truncation must reach the journal before it changes the files. It must if the offset is at or below a
-   * recovery point that may be on disk. Startup treats a log that ends below its recovery point as corrupt, and one
-   * that ends exactly there as unchanged. Only the journal entry lowers the recovery point.
+   * Whether a truncation must be journaled before it changes the files. This is required at or below any recovery point
+   * that may have been checkpointed. Without the journal entry, startup would treat a log that ends below its recovery
+   * point as corrupt, and a log that ends exactly there as unchanged.
    *
-   * The end of a large append counts as a recovery point. No recovery point ever covers a provisional segment.
+   * The same applies to the end of a large append. A truncation inside a provisional segment never waits, because no
+   * recovery point covers such a segment.
    */
   private mustWaitForJournal(last: Segment, offset: number): boolean {
     if (last.provisional) return false
@@ -161,8 +166,8 @@ export class LogTruncator {
   }
 
   /**
-   * Begins a delayed truncation: replaces the segments from number `from` on by an empty, provisional one. Throws
-   * `IoError`.
+   * Begins a delayed truncation by replacing the segments at index `from` and above with one empty provisional segment.
+   * Throws `IoError`.
    */
   private replaceFrom(from: number, base: number): void {
     const { store, truncation, logStart } = this.log
@@ -210,7 +215,10 @@ export class LogTruncator {
     })
   }
 
-  /** Returns the callback for the next journal entry. Only the callback of the latest entry truncates the files. */
+  /**
+   * Returns the callback for a delayed truncation's journal entry. The callback truncates the files, unless a newer
+   * entry has been queued by then.
+   */
   private afterJournal(): Done<void> {
     const sequence = ++this.lastSequence
     return (error) => {
@@ -229,8 +237,8 @@ export class LogTruncator {
   }
 
   /**
-   * Truncates, removes and renames the files. May be retried after a failure, and continues in later turns if many
-   * segments are gone.
+   * Applies a delayed truncation to the files. It is safe to retry after a failure. If many segments must be removed,
+   * the work is spread over several event loop turns.
    */
   private applyToFiles(sequence: number): void {
     const { store, offsets, truncation, deps } = this.log
@@ -243,8 +251,8 @@ export class LogTruncator {
     // Truncate dropped segments too: their files keep their names for a while, and may even survive a clean shutdown.
     for (const segment of [...store.dropped, ...store.segments]) if (segment.hasDelayedTruncation) this.shorten(segment)
     for (const segment of store.segments) if (segment.provisional) this.publish(segment)
-    // A checkpoint written during the delay has the old log start. Without a journal to override it, it must be
-    // rewritten.
+    // A checkpoint written while the truncation was delayed holds the old, higher log start. Without a journal,
+    // recovery would use that offset, so the checkpoint must be rewritten.
     if (deps.journal === null && this.log.logStartForCheckpoint > offsets.start) this.sync.markCheckpointTooHigh()
     truncation.onApplied()
     offsets.onTruncationApplied(phase.offset)
@@ -255,11 +263,12 @@ export class LogTruncator {
   }
 
   /**
-   * A segment must be discarded only once, because a new one may get its name:
+   * Discards detached segments, and records the progress so that a retry skips them. Discarding a segment twice could
+   * delete a new segment of the same name:
    *
-   * 1. The old segment 100 is discarded, and a provisional one is renamed to 100.
+   * 1. The old segment 100 is discarded, and a provisional segment is renamed to 100.
    * 2. The next rename fails on a full disk, and `applyToFiles` is retried.
-   * 3. Discarding the old segment 100 again would remove the file of the new one.
+   * 3. Discarding the old segment 100 again removes the new segment's file.
    */
   private discardDetached(segments: readonly Segment[]): void {
     let count = 0

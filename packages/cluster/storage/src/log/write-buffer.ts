@@ -9,8 +9,8 @@ export interface BufferedLog {
 }
 
 /**
- * Buffers appends so that they reach their segment files in fewer, larger writes, which takes a third of the CPU time.
- * After a crash, the journal restores buffered appends.
+ * Buffers appends so that they reach their segment files in fewer, larger writes. This needs a third of the CPU time of
+ * unbuffered writes. After a crash, buffered appends are restored from the journal.
  */
 export class WriteBuffer {
   /** The maximum number of bytes that one log may buffer. */
@@ -49,7 +49,10 @@ export class WriteBuffer {
     this.logs.delete(log)
   }
 
-  /** Writes all buffered appends. Returns the first error: a shortage, which is temporary, or a failure of the disk. */
+  /**
+   * Writes the buffered appends of all logs. Returns the first error, or null. The error may be a temporary resource
+   * shortage or a disk failure.
+   */
   writeBuffered(): IoError | null {
     let rejected: IoError | null = null
     for (const log of this.logs) {

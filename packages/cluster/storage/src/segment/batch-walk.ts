@@ -27,8 +27,8 @@ export interface WalkEnd {
 }
 
 /**
- * Called for each batch. Its header is at `at` in `bytes`; the records follow only if the batch is small. `position` is
- * its place in the file. Return false to stop before this batch.
+ * Called for each batch. `bytes` holds the batch header at index `at`, followed by the records only if the batch is
+ * small. `position` is the batch's position in the file. Return false to stop before this batch.
  */
 export type VisitBatch = (bytes: Uint8Array, at: number, position: number, size: number) => boolean
 

@@ -81,14 +81,16 @@ export function* readListingInSteps(dir: string, entries: readonly DirEntry[]): 
     } else if (snapshot !== null) snapshots.push(snapshot)
     else if (swap !== null) swaps.push(swap)
     else if (suffix === 'index' || suffix === 'timeindex') {
-      // Discard an index without a log file. A power loss can drop a log file's name and keep those of its indexes.
+      // Discard an index whose `.log` file is missing. This can happen if a power loss preserves only some new
+      // directory entries.
       if (!files.has(`${stem}log`) && /^\d+\.$/.test(stem)) provisional.push(name)
     } else if (name.endsWith(DELETED_SUFFIX)) leftovers.push(name)
     else if (UNFINISHED.some((unfinished) => name.endsWith(unfinished))) provisional.push(name)
     yield
   }
   segments.sort((a, b) => a.baseOffset - b.baseOffset)
-  // A log with rescued records stays quarantined, because only a repair restores them.
+  // Keep a log quarantined while it has a file of records rescued from the journal, because only a repair puts those
+  // records back into the log.
   const quarantined = files.has(QUARANTINED) || rescued !== null
   const marks = { quarantined, hasMetadata: files.has(PARTITION_METADATA), hasPurgeMark: files.has(PURGE_MARK) }
   const hasEarlierProducers = files.has(EARLIER_PRODUCERS)

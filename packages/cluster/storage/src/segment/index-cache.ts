@@ -24,8 +24,9 @@ export class IndexCache {
   constructor(disk: Disk, limitBytes: number) {
     this.disk = disk
     this.limitBytes = limitBytes
-    // Allow a few buffers over the limit. The newest indexes are kept whatever their size, and a truncation may load
-    // larger ones for a segment that is already counted.
+    // The cache may exceed its limit by a few buffers, for two reasons. The most recently loaded indexes are kept
+    // regardless of their size. Also, a truncation may reload a cached segment's indexes at a larger size than was
+    // counted.
     trackRetained('the index cache', () => {
       const tables = [...this.loaded.keys()].flatMap(({ index }) => [index.offsets.loaded, index.times.loaded])
       return { views: tables.flatMap((table) => (table ? [table.content] : [])), limitBytes, spareBuffers: 8 }
@@ -46,12 +47,18 @@ export class IndexCache {
     segment.index.unload()
   }
 
-  /** Loads both indexes into memory, and checks them without reading the log. `intervalBytes` is for a rebuild. */
+  /**
+   * Loads a segment's offset and time indexes into memory, and checks them without reading the log. `intervalBytes` is
+   * the index interval to use if they must be rebuilt.
+   */
   load(segment: Segment, intervalBytes: number, done: Done<void>): void {
     this.coalesce(segment, done, (ended) => this.tryLoad(segment, intervalBytes, MAX_ATTEMPTS, ended))
   }
 
-  /** Rebuilds both indexes from the log, because they contradict it. Fails with EIO if the log is damaged. */
+  /**
+   * Rebuilds a segment's offset and time indexes from its batches. Call this when an index disagrees with the log.
+   * Fails with EIO if the log is damaged.
+   */
   rebuild(segment: Segment, intervalBytes: number, done: Done<void>): void {
     this.coalesce(segment, done, (ended) => this.rebuildNow(segment, intervalBytes, MAX_ATTEMPTS, ended))
   }
@@ -126,7 +133,8 @@ export class IndexCache {
     this.rebuilds++
     const { version, offsets } = segment.index
     const fresh = new SegmentIndex('', 0, 0)
-    // The entries in memory were made by this process and are correct, so rebuild only those before them.
+    // Rebuild the index only up to its first in-memory entry. This process created the in-memory entries, so they can
+    // be trusted.
     const written = segment.size - segment.bufferedBytes
     const to = offsets.tail.count > 0 ? Math.min(offsets.tail.int32(0, 4), written) : written
     const request = {

@@ -21,8 +21,8 @@ export class IndexFile {
   /** Whether the file may have extra bytes after its valid entries. */
   private untrimmed: boolean
   /**
-   * Whether a failed write left the file with an invalid size. It must then be rewritten, even if the entries of that
-   * write are truncated later.
+   * Whether a failed write left the file with an invalid size. The next flush must repair the file, even if a
+   * truncation has since removed the entries that failed to be written.
    */
   private torn = false
 
@@ -131,8 +131,8 @@ export class IndexFile {
   }
 
   /**
-   * Appends the in-memory entries. On failure it gives the file an invalid size, so that the next reader does not
-   * mistake it for a complete index.
+   * Appends the in-memory entries to the file. If the write fails, the file is deliberately set to an invalid size, so
+   * that it is never mistaken for a complete index.
    */
   private append(file: File, bytes: number): void {
     try {

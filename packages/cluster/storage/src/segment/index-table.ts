@@ -81,8 +81,9 @@ export function pushTimeEntry(table: IndexTable, timestamp: number, relativeOffs
 }
 
 /**
- * Whether offsets and positions increase and fit into a log file of `size` bytes. Position 0 is invalid, because the
- * first batch of a segment never has an entry. A power loss can leave zeros where an entry was not synced.
+ * Whether an offset index is valid: its offsets and positions must increase, and the positions must lie within a log
+ * file of `size` bytes. Position 0 is rejected, because a segment's first batch is never indexed. This catches the
+ * zeros that a power loss can leave in place of unsynced entries.
  */
 export function isOffsetTable(table: IndexTable, size: number): boolean {
   let offset = -1

@@ -128,8 +128,8 @@ class BatchReader {
   }
 
   /**
-   * Returns the size of the next batch. If the buffer holds only part of it, returns the number of bytes to read,
-   * negated.
+   * Returns the size of the next batch if it is fully buffered. A negative result `-n` means that the buffer must first
+   * be refilled to `n` bytes.
    */
   private nextBatchSize(): number {
     const remaining = this.request.size - this.position - this.at

@@ -17,8 +17,8 @@ export class UnreadableError extends CorruptLogError {
 }
 
 /**
- * Fills `into` with bytes that a segment must have. Fails with {@link UnreadableError}, or with an error unrelated to
- * the file, such as a shortage.
+ * Fills `into` from a range that is expected to exist in the segment file. Fails with {@link UnreadableError} if the
+ * range cannot be read in two attempts. Errors unrelated to the file, such as a lack of memory, are passed through.
  */
 export function readSegment(file: Pick<File, 'path' | 'read'>, at: number, into: Uint8Array, done: Done<void>): void {
   const attempt = (isLast: boolean): void =>

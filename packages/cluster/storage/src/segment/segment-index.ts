@@ -17,7 +17,10 @@ import {
  */
 const MIN_ENTRIES = 8
 
-/** The most index entries that can be missing from the files of a synced segment. This holds for every release. */
+/**
+ * The maximum number of trailing entries that the index files of a synced segment can lack. Every release stays within
+ * this limit, so recovery can rely on it.
+ */
 const MAX_UNWRITTEN_ENTRIES = 1024
 
 /**
@@ -41,9 +44,10 @@ export interface IndexedBatch {
 }
 
 /**
- * The sparse indexes of one segment, with the same entries as in Apache Kafka. When more bytes than the interval were
- * written since the last entry, the next batch gets an entry in both: (last offset, position of the batch) and (max
- * timestamp so far, its offset).
+ * The sparse offset and time indexes of one segment, with the same entries as in Apache Kafka. Once more than
+ * `index.interval.bytes` have been written since the last entry, the next batch is indexed. The offset index stores the
+ * batch's last offset and file position. The time index stores the max timestamp so far and the offset at which it
+ * occurred.
  */
 export class SegmentIndex {
   readonly offsets: IndexFile
@@ -52,11 +56,14 @@ export class SegmentIndex {
   maxTimestamp = -1
   /** The last offset of the first batch with the max timestamp, relative to the base offset. */
   offsetOfMax = 0
-  /** Increases when entries move between memory and files. Results of earlier reads of the files are then invalid. */
+  /**
+   * A counter that increases whenever entries move between memory and the index files. A read of the files is stale if
+   * the counter has changed since the read began.
+   */
   version = 0
   /**
-   * Whether the last write updated the offset index but not the time index. Startup would then resume at the last
-   * offset entry, and miss earlier timestamps.
+   * Whether the last flush wrote the offset index but failed to write the time index. In that state, startup would
+   * resume indexing after the last offset entry, and never recreate the missing time entries.
    */
   isTimeIndexBehind = false
   private bytesSince = 0
@@ -73,7 +80,10 @@ export class SegmentIndex {
     return this.offsets.tail.count >= LIMITS.indexSpillEntries
   }
 
-  /** Whether the index files lag so far behind a segment of this size that the next sync must write them. */
+  /**
+   * Whether the next sync must write the index files, because the unwritten entries are too many or cover too much of
+   * the segment. `size` is the segment's current size.
+   */
   lags(size: number): boolean {
     const { tail } = this.offsets
     return this.needsFlush || (tail.count > 0 && size - tail.int32(0, 4) > LIMITS.unindexedBytes)
@@ -141,12 +151,13 @@ export class SegmentIndex {
   }
 
   /**
-   * Returns the last indexed batch that ends at or below the offset and is covered by both indexes. Both files must be
-   * loaded.
+   * Returns the last indexed batch at or below the offset up to which both indexes are known to be complete. Both index
+   * files must be loaded.
    *
-   * After a crash, either file may lack its last entries. A surviving time entry proves that the earlier ones survived
-   * too, but there are no time entries where timestamps do not rise. So entries below the recovery point are also
-   * trusted, except for the last `MAX_UNWRITTEN_ENTRIES`.
+   * After a crash, either file may lack its last entries. The time index is certainly complete up to its last entry,
+   * but that entry can be far back, because no entries are added while timestamps do not rise. A second rule covers
+   * this case: below the recovery point, at most the last `MAX_UNWRITTEN_ENTRIES` entries can be missing. The later of
+   * the two positions is returned.
    */
   lookupAfterCrash(relativeOffset: number): IndexedPosition {
     const { times, offsets } = this
@@ -161,8 +172,8 @@ export class SegmentIndex {
   }
 
   /**
-   * Returns a relative offset up to which all records are older than `timestamp`. Returns -1 if there is no such entry,
-   * and null if the index must be loaded first.
+   * Returns a relative offset up to which all records are older than `timestamp`. Returns -1 if no time index entry is
+   * that old, and null if the index must be loaded first.
    */
   offsetBeforeTime(timestamp: number): number | null {
     const count = this.times.countUpTo(timestamp - 1, 0, true)
@@ -171,8 +182,9 @@ export class SegmentIndex {
   }
 
   /**
-   * Returns the last indexed batch before the running max timestamp reaches `timestamp`. This can be far beyond
-   * `offsetBeforeTime` if the maximum stayed flat for long. Returns null if the index must be loaded first.
+   * Returns the last indexed batch before the segment's timestamps first reach `timestamp`. The time index has no
+   * entries while the max timestamp stays the same, so this batch can be far beyond `offsetBeforeTime`. Returns null if
+   * the index must be loaded first.
    */
   lookupBeforeRise(timestamp: number): IndexedPosition | null {
     const { times } = this
@@ -207,8 +219,8 @@ export class SegmentIndex {
   }
 
   /**
-   * Marks both files for the next sync. An earlier process may have changed them and died before it synced them, and
-   * then a power loss would restore their old content.
+   * Includes both index files in the next sync. An earlier process may have left unsynced changes in them, which a
+   * power loss would undo.
    */
   markDirty(): void {
     this.offsets.markDirty()
@@ -221,8 +233,9 @@ export class SegmentIndex {
   }
 
   /**
-   * Drops the entries after `kept`, whose batch is `keptBytes` long. The caller then indexes the following batches
-   * again. Both files must be loaded, and stay unchanged until `trim`.
+   * Drops the index entries after `kept`, so that the caller can reindex the batches that follow. `keptBytes` is the
+   * size of the batch that `kept` points to. Both index files must be loaded. The files on disk do not change until
+   * `trim` is called.
    */
   rewind(kept: IndexedPosition, keptBytes: number): void {
     this.version++
@@ -243,8 +256,8 @@ export class SegmentIndex {
   }
 
   /**
-   * Restores the indexing state as of the last indexed batch. A time entry holds the max timestamp up to and including
-   * its batch.
+   * Restores the indexing state as of the last indexed batch. The last time index entry supplies the max timestamp,
+   * because each entry holds the maximum so far.
    */
   resume(bytesSince: number, lastTime: number, lastTimeOffset: number): void {
     this.bytesSince = bytesSince

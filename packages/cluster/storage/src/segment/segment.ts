@@ -58,7 +58,10 @@ export interface BatchBoundary {
   readonly gapEpoch?: number
 }
 
-/** The last batch covered by the index files: its end, its size, and the time index entry in effect there. */
+/**
+ * Describes the last batch in the index files: where it ends, its size, and the segment's max timestamp up to that
+ * batch.
+ */
 export interface IndexedEnd extends BatchBoundary {
   readonly size: number
   readonly maxTimestamp: number
@@ -66,8 +69,8 @@ export interface IndexedEnd extends BatchBoundary {
 }
 
 /**
- * One segment: a log file and its indexes. At first only its name and size are known. It is `loaded` once the state for
- * further appends has been read, too.
+ * One segment: a log file and its indexes. Initially only the file name and size are known. The state needed for
+ * appends is read on demand, which sets `loaded`.
  */
 export class Segment implements FileOwner {
   readonly baseOffset: number
@@ -88,14 +91,20 @@ export class Segment implements FileOwner {
   /** Whether the segment was removed from its log. Reads in progress can still finish. */
   removed = false
   loaded = false
-  /** Counts truncations. As long as it is unchanged, the log file only grows. */
+  /**
+   * The number of times that the segment was truncated. While this number stays the same, the file's existing bytes do
+   * not change.
+   */
   truncations = 0
   /**
-   * The number in a provisional segment's file name, or null for a regular segment. A segment is provisional until the
-   * preceding truncation is journaled, and startup removes such files.
+   * The unique number in a provisional segment's file name, or null for a regular segment. A provisional segment takes
+   * the appends that follow a truncation, until that truncation is journaled. Startup deletes provisional files.
    */
   private provisionalNumber: number | null = null
-  /** Whether the segment is truncated only in memory. Its files follow once the truncation is journaled. */
+  /**
+   * Whether the segment has been truncated only in memory. Its files are truncated once the journal has recorded the
+   * truncation.
+   */
   hasDelayedTruncation = false
   /** Whether the segment may contain compressed batches. This is assumed for files written by another process. */
   compressed = true
@@ -105,8 +114,8 @@ export class Segment implements FileOwner {
   lastTimestamp: number | null = null
   private indexedTimestamp: { readonly timestamp: number; readonly version: number } | null = null
   /**
-   * The largest record timestamp, found when the segment had `size` bytes; null until `MaxTimestampScanner` has read
-   * it.
+   * The result of the last scan by `MaxTimestampScanner`: the largest record timestamp, and the segment's size at the
+   * time. Null if the segment has not been scanned.
    */
   newestRecord: { readonly timestamp: number; readonly size: number } | null = null
   /** The max timestamp of the first batch, from which the segment's age is measured; -1 for none. */
@@ -154,15 +163,16 @@ export class Segment implements FileOwner {
   }
 
   /**
-   * Whether the file handle must stay open. That includes provisional segments, whose files are about to be renamed.
+   * Whether the file handle must stay open, because the segment has unsynced writes or is provisional. A provisional
+   * file is about to be renamed.
    */
   get unsynced(): boolean {
     return this.dirty || this.syncing || this.provisional
   }
 
   /**
-   * The paths of the segment's files. A provisional segment keeps its index in memory, because its index file names
-   * still belong to truncated segments.
+   * The paths of the segment's files. A provisional segment has no index files, because truncated segments may still be
+   * using those file names. Its indexes stay in memory.
    */
   get paths(): readonly string[] {
     return this.provisional ? [this.logPath] : [this.logPath, this.index.offsets.path, this.index.times.path]
@@ -269,8 +279,9 @@ export class Segment implements FileOwner {
   }
 
   /**
-   * Loads the state needed for appends, by reading from the last index entries on. Rebuilds indexes that contradict the
-   * log, which must end at `endOffset`. Returns the leader epoch of the last batch, or -1. Throws `IoError`.
+   * Prepares the segment for appends by scanning the batches after the last index entries. Indexes that disagree with
+   * the batches are rebuilt. The segment must end at `endOffset`. Returns the leader epoch of the last batch, or -1.
+   * Throws `IoError`.
    */
   load(deps: SegmentDeps, endOffset: number): number {
     const file = deps.files.getBlocking(this)
@@ -352,8 +363,8 @@ export class Segment implements FileOwner {
   }
 
   /**
-   * Finds the position at which recovery must begin to check everything from `offset` on. Truncates the indexes there;
-   * the check adds the later entries again. Throws `IoError`.
+   * Returns the position from which recovery must scan to cover all records from `offset` on. The indexes are truncated
+   * to that position, and the scan rebuilds the rest. Throws `IoError`.
    */
   resumeAt(deps: SegmentDeps, offset: number): BatchBoundary {
     const file = deps.files.getBlocking(this)
@@ -371,7 +382,7 @@ export class Segment implements FileOwner {
     return end
   }
 
-  /** Reads how far the index files cover the segment, synchronously. Returns null if they cannot be used. */
+  /** Synchronously finds the last batch that the index files cover. Returns null if the index files are unusable. */
   readIndexedEnd(disk: Disk): IndexedEnd | null {
     return tryRead(() => withFile(disk, this.logPath, 'read', (file) => this.indexedEnd(disk, file)))
   }
@@ -530,8 +541,9 @@ export function totalBytes(segments: readonly Segment[]): number {
 }
 
 /**
- * Returns a problem if a segment's first batch does not start at the offset in the file name, or else null. A torn
- * write cannot cause this, so it means damage. In a compacted segment, the first batch can be a gap.
+ * Returns an error message if a segment's first batch does not start at the offset in the file name, or null otherwise.
+ * A mismatch means corruption. A torn write cannot cause one, and neither can compaction, which leaves a gap batch in
+ * place of removed records.
  */
 export function firstBatchProblem(header: Uint8Array, baseOfName: number): string | null {
   if (header.length < BATCH_HEADER_BYTES || wholeBatchBytes(header, 0) === MALFORMED) return null
@@ -541,7 +553,7 @@ export function firstBatchProblem(header: Uint8Array, baseOfName: number): strin
 
 /** The point from which a segment is indexed again. */
 interface ResumePoint {
-  /** An offset relative to the base offset. Index entries up to it are kept. */
+  /** The offset up to which index entries are kept, relative to the segment's base offset. */
   readonly at: number
   /** The index files may lack their last entries. */
   readonly afterCrash?: boolean

@@ -6,8 +6,8 @@ import type { LogSlice, ReadMemory } from '../types.ts'
 const SLAB_BYTES = 1024 * 1024
 const MIN_SLABS = 8
 /**
- * Reads are served without a copy only if they cover at least this fraction of their slabs. Otherwise a slow reader
- * could hold far more memory than it has read.
+ * The minimum fraction of a slab that a read must cover to borrow the slab instead of copying from it. A borrowed slab
+ * stays in memory as a whole, so a slow reader could otherwise hold far more memory than it has read.
  */
 const LENT_SHARE = 1 / 4
 /** The min size of an append. */
@@ -119,7 +119,8 @@ export class TailCache {
       slab.used += batch.length
     }
     slab.refCount++
-    // Bound the queue's length too, because the slot of a removed append stays until all older appends are gone.
+    // Limit the queue's length as well as the cached bytes. A truncated append frees its bytes, but keeps its queue
+    // slot until all older appends are evicted.
     if (this.appends - this.oldest > this.limitBytes / MIN_BYTES) this.evictOldest()
     const sequence = this.appends
     const chunk: Chunk = { tail, slab, at, end: slab.used, baseOffset: from, endOffset: to, sequence }
@@ -162,7 +163,7 @@ export class TailCache {
       if (spare !== undefined) this.allocated -= spare.bytes.length
       else if (this.evictOldest()) continue
       else if (this.current !== null) this.forgetCurrent()
-      // Everything left is pinned, so the cache exceeds its limit until it is unpinned.
+      // All remaining slabs are pinned, so let the cache exceed its limit until they are unpinned.
       else break
     }
     return this.allocate(bytes)
@@ -207,8 +208,8 @@ export class TailCache {
   }
 
   /**
-   * Frees a slab for reuse. If readers still borrow it, it is replaced instead, so that slow readers do not shrink the
-   * cache.
+   * Returns a slab to the free list. A slab that readers are still borrowing is dropped from the cache instead. A new
+   * slab can then take its place, so slow readers do not reduce the cache's capacity.
    */
   private recycle(slab: Slab): void {
     slab.used = 0
@@ -225,7 +226,10 @@ export class LogTail {
   private head = 0
   /** The cache's append count at the time of this log's last read. */
   private lastReadSequence = 0
-  /** Whether one of this log's appends was evicted with no read since it was added. */
+  /**
+   * Whether the log appears to have no readers. This is set when an append is evicted, and the log was never read while
+   * that append was cached.
+   */
   private unread = false
 
   constructor(cache: TailCache) {
@@ -233,7 +237,7 @@ export class LogTail {
   }
 
   /**
-   * Caches an append only if the log has been read recently. Use it for appends that only readers need in the cache.
+   * Caches an append only if the log has been read recently. Use `add` instead if the journal needs the cached copy.
    */
   offer(batches: readonly Uint8Array[], baseOffset: number, endOffset: number): void {
     if (!this.unread) this.add(batches, baseOffset, endOffset)
@@ -264,8 +268,8 @@ export class LogTail {
   }
 
   /**
-   * Lends the reader the slabs behind `parts`, which come from consecutive chunks. Returns false if the reader needs a
-   * copy instead.
+   * Tries to let the reader use `parts` without copying, by marking their slabs as borrowed. The parts must come from
+   * consecutive chunks. Returns false if they must be copied instead.
    */
   private lend(from: number, parts: readonly Uint8Array[], memory: ReadMemory): boolean {
     if (memory.addLoan === undefined) return false

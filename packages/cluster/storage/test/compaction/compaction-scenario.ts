@@ -87,7 +87,10 @@ export class CompactionLife {
   private opened: Opened & { readonly world: NarrowWorld }
   private reports: ObservedReports
   private history = new History()
-  /** The histories before truncations. A crash may restore them until the truncation is on disk. */
+  /**
+   * The log's history as it was before each recent truncation. A crash can restore such a history if the truncation has
+   * not reached the disk.
+   */
   private former: History[] = []
   private readonly rareKeys: string[] = []
   private durableOffset = 0
@@ -139,8 +142,8 @@ export class CompactionLife {
 
   /** Runs `count` random steps, followed by a full check. */
   run(count: number): void {
-    // For most seeds, send all decompression to the worker thread path, which is the only one that `NarrowWorld` can
-    // fail.
+    // For most seeds, force all decompression onto the worker thread path, because `NarrowWorld` can inject failures
+    // only there.
     using _ = overrideLimits(this.seed % 4 === 0 ? {} : { backgroundInflateBytes: 0 })
     const total = this.steps.reduce((sum, [weight]) => sum + weight, 0)
     for (let i = 0; i < count; i++) {
@@ -296,9 +299,9 @@ export class CompactionLife {
   }
 
   /**
-   * Updates the model after a crash. Durable records must have survived. Records after them are read from the log,
-   * because the crash may have undone truncations; they are not compacted yet. If there are no such records, the log is
-   * not read, so that a compaction can precede its first read.
+   * Updates the model after a crash. Durable records must have survived, so the model keeps them. Any later records are
+   * taken from the log, because the crash may have undone truncations. Compaction has not touched those records yet. If
+   * there are none, the log is left unread, to test compaction before a log's first read.
    */
   private takeHistory(): void {
     const { log, durableOffset } = this
@@ -344,8 +347,8 @@ export class CompactionLife {
   }
 
   /**
-   * Checks reads and searches against the model. A concurrent compaction may remove a record and its tombstone during
-   * the check, so only a mismatch that persists counts.
+   * Checks reads and searches against the model. A concurrent compaction can cause a false mismatch by removing a
+   * record and its tombstone mid-read, so the check is retried before it fails.
    */
   private check(): void {
     let problem: string | null = ''

@@ -24,7 +24,8 @@ export interface ProducerObserver extends BatchObserver {
 }
 
 /**
- * A simple model of the broker's observer: a list of all batches with a producer, from which it computes everything.
+ * A simple model of the broker's producer state. It lists every batch that has a producer ID, and answers all queries
+ * from that list.
  */
 export class TransactionList implements ProducerObserver {
   firstOpenOffset = Infinity

@@ -167,7 +167,8 @@ describe('startup', () => {
     expect(one.mentions('backup')).toBe(1)
   })
 
-  // Before the first checkpoint, startup cannot tell the original directory from its copy.
+  // At age 0 there is no checkpoint yet, so startup cannot tell the original directory from the copy and opens one more
+  // log.
   it.each([
     { age: 0, opened: 4 },
     { age: 20_000_000, opened: 3 },

@@ -75,7 +75,8 @@ describe.each([['fsync'], ['pagecache']] as const)('a log that restarts at offse
         run.log.read(from, 1000, 100, (error, { parts }) => {
           if (error === null) found.push(...parts.map((batch) => leaderEpoch(batch, 0)))
         })
-      // Record an empty search result as epoch 1, the new log's epoch, so that it also fails the test.
+      // The test fails if a read of the old log sees epoch 1, which belongs to the new log. Map an empty search result
+      // to 1, so that it fails the test too.
       run.log.offsetForTimestamp(0, (error, hit) => error === null && found.push(hit?.leaderEpoch ?? 1))
       run.world.run(delayUs)
       run.directory.delete(run.log)

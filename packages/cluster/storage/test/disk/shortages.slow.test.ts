@@ -343,7 +343,8 @@ describe('a rename that fails until the process dies', () => {
       refuse(world, 'ENOSPC', /append|write/)
       world.run(61_000_000)
       refuse(world, 'ENOSPC', /rename/, /log$|new$/)
-      // Recovery scans from the start of this segment, so it does not see the epoch of the batch before it.
+      // Truncate just after a segment's start. Recovery then scans from that start, and never sees the leader epoch of
+      // the preceding batch.
       const { baseOffset } = log.inspection.segments.at(-2) as LogInspection['segments'][number]
       log.truncate(baseOffset + 1)
       world.awaitCall<void>((done) => directory.checkpoint(done))

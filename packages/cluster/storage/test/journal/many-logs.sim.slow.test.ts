@@ -19,8 +19,8 @@ interface Writer {
 }
 
 /**
- * Several logs that share a journal. As in a broker, a writer whose log admits nothing waits for `caughtUp` before
- * trying again.
+ * Simulates several logs that share a journal. As in a broker, a writer that hits backpressure waits for `caughtUp`
+ * before it tries again.
  */
 class ManyLogs {
   readonly writers: Writer[] = []
@@ -62,7 +62,7 @@ class ManyLogs {
     else world.run(random.below(60) ** 2)
   }
 
-  /** Stops the writers and ends the directory in one of the `ENDINGS` ways, without draining its queues first. */
+  /** Stops the writers, then terminates the log directory as specified by `ending`. Queued I/O is not drained first. */
   end(ending: (typeof ENDINGS)[number]): void {
     const { world, directory } = this.opened
     const fail = (calls: RegExp, code: IoErrorCode): void => {

@@ -45,7 +45,10 @@ function durableOffset(): Living {
   return run
 }
 
-/** Creates the same log as `durableOffset`, and truncates it while journal writes fail. */
+/**
+ * Creates a log with `durableOffset()`, then truncates it while journal writes fail, so that the truncation stays
+ * delayed.
+ */
 function refused(): Living {
   const run = durableOffset()
   run.world.disk.fault = (operation) => (operation === 'write' ? 'ENOSPC' : undefined)
@@ -154,8 +157,8 @@ it('a truncation during a checkpoint of the journal brings no records back that 
     append(run, 5, 2)
     run.world.until(() => run.reports.generation === run.log.generation && run.reports.durableEnd === 55)
     const { journal } = run.directory as unknown as { readonly journal: Journal }
-    // Start creating another log. The checkpoint waits for that, which lets the truncation happen before the
-    // checkpoint's sync.
+    // Hold up the checkpoint by starting to create another log. This lets the truncation happen before the checkpoint
+    // syncs the segments.
     const other = {
       topic: 'topic',
       topicId: TOPIC_ID,
@@ -217,8 +220,8 @@ describe('a truncation below the recovery point', () => {
     log.truncate(17)
     append(run, 20, 2)
     world.step()
-    // The first truncation is being journaled. Applying it to the files must wait for the second one, whose journal
-    // write fails.
+    // Truncate again while the first truncation is being journaled, and make the second journal write fail. The files
+    // must not change until both truncations are journaled.
     log.truncate(30)
     append(run, 1, 3)
     const { writes } = world.disk

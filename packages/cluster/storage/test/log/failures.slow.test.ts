@@ -10,8 +10,8 @@ function fresh(seed = 1): ReturnType<typeof openDirectory> & ReturnType<typeof c
 }
 
 /**
- * The file with the log sizes at a clean shutdown. Older releases did not write it, and without it damage is found only
- * when a file is used.
+ * The file that records the log sizes at a clean shutdown. Older releases did not write it. If it is missing, damage
+ * goes unnoticed at startup and is found only when the damaged file is used.
  */
 const SIZES = '/data/log-size-checkpoint'
 

@@ -38,7 +38,9 @@ function aged(count = SEGMENTS): Opened & { log: PartitionLog } {
   return { ...opened, log }
 }
 
-/** Runs the action and ten more seconds. Returns the highest number of disk calls made in a single callback. */
+/**
+ * Runs `act`, then ten seconds of simulated time. Returns the highest number of disk calls made in a single callback.
+ */
 function maxCallsPerTurn(world: SimWorld, act: () => void): number {
   let calls = 0
   let max = 0

@@ -40,8 +40,8 @@ describe.each([1, 2].slice(0, inject('depth')))('a reader of a backlog with larg
       from = slice.nextOffset
       if (slice.bytes + (sizes[from] ?? Infinity) <= MAX_BYTES) shortReads++
     }
-    // Allow some waste: a read stops at the end of its segment, and a read without a loaded index also fetches the
-    // start of a batch that does not fit.
+    // Allow for some short reads, because a read stops at the end of its segment. Allow for some extra bytes too,
+    // because until the index is loaded, a read may include the start of a batch that does not fit.
     const segments = world.disk.paths().filter((path) => path.endsWith('.log')).length
     expect(shortReads).toBeLessThan(2 * segments)
     expect(readBytes / sizes.reduce((sum, size) => sum + size)).toBeLessThan(1.15)

@@ -177,7 +177,7 @@ describe('a search by time', () => {
     /** The file position of the second batch. */
     const SECOND = batchAt({ at: 0, bytes: 200 }).length
 
-    /** A log of several segments that was stopped and opened again, after `damage` was done to one of its files. */
+    /** Creates a log with several segments, closes it, applies `damage` to the file at `path`, and reopens the log. */
     function damaged(path: string, damage: (content: Uint8Array) => void): Opened & { log: PartitionLog } {
       const opened = openDirectory(new SimWorld(5), { tailCacheBytes: 0 })
       const { log } = createLog(opened)

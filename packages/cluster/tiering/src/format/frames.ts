@@ -10,8 +10,8 @@ const FRAME_CHARACTERS = 256 * 1024
 export type Frame<Kind> = readonly [kind: Kind, content: Uint8Array | string]
 
 /**
- * The frame format of one object type. A frame's kind is stored as its index in the list of kinds, and the final frame
- * uses the next free number.
+ * The frame format of one object type. A frame's kind is stored as its index in `kinds`. The final frame has the kind
+ * `kinds.length`.
  */
 export class FrameFormat<Kind extends string> {
   private readonly noun: string

@@ -28,8 +28,8 @@ export interface AbortedRange {
 }
 
 /**
- * The index of a segment object, or of some of its blocks. It is searched in its stored form, so loading it creates no
- * objects.
+ * The index of a segment object, or of a range of its blocks. Searches work directly on the encoded bytes, so loading
+ * an index allocates nothing per entry.
  */
 export class SegmentIndex {
   private readonly start: Boundary
@@ -130,8 +130,8 @@ export function encodeBlocks(blocks: readonly Block[]): Uint8Array {
 }
 
 /**
- * Encodes the table of aborted transactions. Each entry also stores the lowest first offset of itself and all later
- * entries, which lets a search stop early.
+ * Encodes the table of aborted transactions. Each entry also stores the minimum `firstOffset` from that entry to the
+ * end of the table. A search can stop once this minimum is beyond its range.
  */
 export function encodeAborted(aborted: readonly AbortedRange[]): Uint8Array {
   const table = new Uint8Array(aborted.length * ENTRY_BYTES)

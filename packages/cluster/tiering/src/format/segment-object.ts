@@ -85,7 +85,10 @@ export class SegmentObjectWriter {
     return { trailer, segment: { ...span, indexBytes: trailer.length, lastEpoch: last.leaderEpoch } }
   }
 
-  /** Adds the batches from `from` on that belong to one block, and returns where they end. */
+  /**
+   * Adds batches to one block, starting at byte `from` of `part`, until the block is full or `part` ends. Returns the
+   * position after the last added batch.
+   */
   private fillBlock(part: Uint8Array, from: number): number {
     const last = this.blocks.at(-1)
     const block = last !== undefined && this.fits(last, part, from) ? last : this.beginBlock(part, from)

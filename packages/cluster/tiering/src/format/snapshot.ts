@@ -28,15 +28,18 @@ export interface SavedSchema {
 }
 
 /**
- * The content of a snapshot other than the metadata image. Times are wall times, and 0 means that the part was never
- * read successfully.
+ * The content of a snapshot, apart from the metadata image. Each part has the wall time at which it was read, or 0 if
+ * it was never read successfully.
  */
 export interface SavedState {
   readonly takenMs: number
   /** When the offsets of all groups were last read. */
   readonly groupsMs: number
   readonly schemasMs: number
-  /** The default retention settings for topics. They are saved because they may come from the nodes' properties. */
+  /**
+   * The cluster's default retention settings for topics. They are saved separately, because defaults from the nodes'
+   * properties are not in the metadata image.
+   */
   readonly retention: Readonly<Record<string, string>>
   readonly ends: readonly SavedOffset[]
   readonly offsets: readonly SavedGroupOffset[]

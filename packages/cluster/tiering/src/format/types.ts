@@ -38,8 +38,8 @@ export interface ManifestPage extends RemoteSpan {
 }
 
 /**
- * The segments of a partition in the order of their offsets: first those of `pages`, then `segments`. They never
- * overlap.
+ * Lists a partition's uploaded segments in offset order. Older segments are listed in the separate objects that `pages`
+ * refers to, and the newest directly in `segments`. Segments never overlap.
  */
 export interface Manifest extends TieredPartition {
   readonly leaderEpoch: number

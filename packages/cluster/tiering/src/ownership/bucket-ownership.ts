@@ -31,8 +31,8 @@ export interface OwnershipDeps {
 export interface OwnershipProposals {
   proposeClaim(claim: Uuid): void
   /**
-   * Proposes a new generation. NONE means that this broker's metadata image now includes everything that the controller
-   * had decided when the request arrived.
+   * Proposes a new generation. If `done` receives NONE, this broker's metadata has caught up with the controller as of
+   * the request. It does not mean that the proposal was accepted.
    */
   proposeGeneration(generation: number, done: (error: ErrorCode) => void): void
 }
@@ -64,15 +64,15 @@ const SPACING_SHARE = 0.04
 const FLUSH_US = 1_000_000
 
 /**
- * Decides whether this broker may change the bucket.
+ * Decides whether this broker may modify the bucket. Changes require a lease.
  *
- * The broker gets a lease when a listing shows its cluster as the current owner and there is a recent heartbeat. The
- * lease counts from before the listing request. So a restore knows that all leases have expired once it has claimed the
- * bucket and seen no heartbeat for 1.5 leases.
+ * The broker gets a lease when a bucket listing shows that its cluster is the owner and has a recent heartbeat. The
+ * lease period starts before the listing is requested. A cluster that claims the bucket for a restore therefore knows
+ * that all old leases have expired once it has seen no heartbeat for 1.5 lease periods.
  *
- * A cluster whose metadata is older than its bucket is fenced. After each change to the bucket, a generation number is
- * raised, first in the metadata and then in the heartbeat. A cluster whose generation is below the heartbeat's gets no
- * lease and never raises its generation, so it stays fenced.
+ * A generation number detects metadata that is older than the bucket. After changing the bucket, a broker raises the
+ * generation, first in the metadata and then in the heartbeat. If the metadata has a lower generation than the
+ * heartbeat, the cluster is fenced: it gets no lease. A fenced cluster never raises its generation, so it stays fenced.
  */
 export class BucketOwnership {
   /** This cluster's claim on the bucket, as of the last successful ownership check. */
@@ -92,7 +92,9 @@ export class BucketOwnership {
   private heartbeatCreatedMs: number | null = null
   /** The generation in which this broker last changed the bucket. Starting the broker counts as a change. */
   private changedGeneration: number | null = null
-  /** The generation in which the last ownership check postponed its heartbeat write, or null if it did not. */
+  /**
+   * If the last ownership check postponed its heartbeat write, the metadata's generation at that time. Null otherwise.
+   */
   private postponedGeneration: number | null = null
   private refusal: Refusal | null = null
   /** The counter to use when recreating a missing claim, so that new snapshots sort last. */
@@ -176,8 +178,8 @@ export class BucketOwnership {
     if (!this.hasHeartbeat) return proceed(null)
     const key = heartbeatKey(token)
     const corrupt = `${key} is corrupt; remove it, unless the controllers were restored from a backup`
-    // If this read fails, the next check starts with a listing, because only a listing can prove that the heartbeat is
-    // gone.
+    // Clear the flag before reading, so that the next check starts with a listing if this read fails. Only a listing
+    // can prove that the heartbeat object is gone.
     this.hasHeartbeat = false
     store.get(
       key,
@@ -193,7 +195,8 @@ export class BucketOwnership {
   /** Lists the bucket's owners. Calls `next` if this cluster is the current owner, and otherwise ends the check. */
   private list(token: Uuid, next: (confirmation: Confirmation) => void): void {
     const { store, world } = this.deps
-    // Read the claim before listing, because the listing may miss a claim that is recorded while it runs.
+    // Read the claim from the metadata before listing the bucket. A claim recorded during the listing might not appear
+    // in the result, and would wrongly seem to be missing.
     const claim = this.deps.image.tierClaim
     const requestedUs = world.clock.monotonicUs()
     listAll(
@@ -215,8 +218,8 @@ export class BucketOwnership {
   }
 
   /**
-   * Compares the metadata's generation with the heartbeat's, and grants a lease unless it is behind. `heartbeat` must
-   * be read before the listing.
+   * Grants a lease unless the metadata's generation is lower than the heartbeat's. The caller must have read
+   * `heartbeat` before it requested the listing.
    */
   private compare(listed: Confirmation, heartbeat: Heartbeat | null): void {
     const { image, world, leaseMs } = this.deps
@@ -227,8 +230,8 @@ export class BucketOwnership {
     this.bucketGeneration = Math.max(this.bucketGeneration, heartbeat?.generation ?? 0)
     if (this.isBehind) return this.catchUp()
     this.refusal = null
-    // Base the removal lease on the length announced in the heartbeat, because a restore uses that to decide how long
-    // to wait.
+    // Derive the removal lease from the lease duration in the stored heartbeat. A restoring cluster uses that duration
+    // to decide how long to wait for old leases.
     const announcedMs = (heartbeat ?? listed.owner.legacyHeartbeats.at(-1))?.leaseMs ?? 0
     const removalUs = Math.min(leaseMs, announcedMs) * 1000 * REMOVAL_LEASE_SHARE
     const isRecent = heartbeat !== null && Math.abs(world.clock.wallMs() - heartbeat.wallMs) < leaseMs / 3
@@ -244,17 +247,18 @@ export class BucketOwnership {
           return this.fail(error)
         }
         if (isRecent) return this.grant(listed)
-        // Confirm ownership with another listing, and bound the lease by the time when the heartbeat was sent. The
-        // write may have been acknowledged long after a restoring cluster saw the heartbeat.
+        // List the owners again to confirm ownership. Limit the lease based on when the heartbeat was sent, not when it
+        // was acknowledged. A restoring cluster starts waiting as soon as it sees the heartbeat, which can be long
+        // before the acknowledgement arrives.
         this.list(listed.owner.token, (again) => this.grant(again, sentUs + (leaseMs * 1000) / 3))
       })
     })
   }
 
   /**
-   * If another broker has just written the heartbeat, grants the lease without writing it again and returns true. A
-   * second ownership check follows soon, and writes the heartbeat unless another broker has recorded a later
-   * generation.
+   * Avoids writing the heartbeat right after another broker has. In that case, grants the lease without a write and
+   * returns true. The write is postponed to a second check shortly afterwards, and is skipped altogether if the
+   * heartbeat's generation has advanced by then.
    */
   private shareHeartbeat(listed: Confirmation, heartbeat: Heartbeat): boolean {
     const { image, world, leaseMs } = this.deps
@@ -271,8 +275,8 @@ export class BucketOwnership {
   }
 
   /**
-   * Lifts the fence after the operator has removed the heartbeat. New restore points must not build on those from the
-   * history that this cluster has lost.
+   * Unfences the cluster after the operator has removed the heartbeat. The cluster stays fenced while the bucket still
+   * has its restore points, because new points must not build on a history that the cluster has lost.
    */
   private liftFence(listed: Confirmation): void {
     const proceed = this.step<Pick<ObjectPage, 'objects'>>(({ objects }) => {
@@ -303,8 +307,8 @@ export class BucketOwnership {
   }
 
   /**
-   * Raises the generation if this broker has changed the bucket since it was last raised. Continues even if no
-   * controller responds, so that heartbeats do not stop.
+   * Raises the generation if this broker has changed the bucket during the current generation. Calls `next` even if no
+   * controller responds, so that heartbeats continue.
    */
   private raiseGeneration(next: () => void): void {
     const { image, world, leaseMs } = this.deps
@@ -345,7 +349,8 @@ export class BucketOwnership {
       { prefix: '', delimited: true },
       this.step(({ commonPrefixes }) => {
         if (!commonPrefixes.some((key) => DATA_PREFIXES.includes(key))) return this.writeClaim({ counter: 1, token })
-        // Another broker of this cluster may have claimed the bucket and written to it since the first listing.
+        // The bucket is not empty. List the owners again before treating it as foreign, because another broker of this
+        // cluster may have just claimed it and written to it.
         listAll(
           store,
           { prefix: OWNERS_PREFIX },
@@ -356,8 +361,8 @@ export class BucketOwnership {
   }
 
   /**
-   * Writes a claim object and then proposes it to the controller. In this order, other brokers can complete the claim
-   * if this one dies.
+   * Writes a claim object to the bucket, then proposes the claim to the controller. Writing first lets other brokers
+   * complete the claim if this broker dies.
    */
   private writeClaim(owner: Owner): void {
     const { store, world } = this.deps
@@ -393,8 +398,8 @@ export class BucketOwnership {
     this.refusal = refusal
     this.lease = this.removalLease = null
     if (isNew) this.deps.world.log.error({ problem: this.problem }, 'this cluster does not own its bucket')
-    // Keep checking unless this cluster was superseded, because a restore into this cluster can still make it the
-    // owner.
+    // Being superseded is final. After any other refusal, keep checking, because a restore into this cluster can still
+    // make it the owner.
     this.checkAfter(refusal === 'superseded' ? Infinity : RETRY_MS)
   }
 

@@ -4,8 +4,9 @@ import { parseObjectKey, parseObjectName } from '../format/keys.ts'
 import type { BucketOwnership, OwnershipDeps } from './bucket-ownership.ts'
 
 /**
- * Wraps a store so that it allows changes only while the cluster owns the bucket and its metadata is up to date.
- * Listings omit objects that the metadata protects with a hold, so that no sweep removes them.
+ * Wraps a store to enforce bucket ownership. Writes and removals are rejected if another cluster owns the bucket, or if
+ * this cluster's metadata is outdated. Listings hide the objects that a restore has marked for keeping (a "hold"), so
+ * that garbage collection does not remove them.
  */
 export function ownedStore({ store, world, image }: OwnershipDeps, ownership: BucketOwnership): ObjectStore {
   let isClosed = false
@@ -38,7 +39,10 @@ export function ownedStore({ store, world, image }: OwnershipDeps, ownership: Bu
   }
 }
 
-/** Whether a hold in the metadata protects this object from sweeps. Objects of deleted topics are never held. */
+/**
+ * Whether a restore has put a hold on this object, which protects it from garbage collection. Holds do not apply to
+ * deleted topics.
+ */
 function isHeld(image: OwnershipDeps['image'], key: string): boolean {
   const object = parseObjectKey(key)
   const origin = object && parseObjectName(object.name)

@@ -6,8 +6,8 @@ export const OWNERS_PREFIX = 'owners/'
 const KEY = /^owners\/(\d{10})-([\w-]{22})(?:\.(\d+)\.(\d+)|\.([\w-]{22}))$/
 
 /**
- * A cluster that has claimed the bucket. The highest counter wins, and each restore uses a higher one. Ties go to the
- * higher token.
+ * A cluster that has claimed the bucket. The current owner is the one with the highest counter, with ties going to the
+ * higher token. Each restore claims the bucket with a counter above all existing ones.
  */
 export interface Owner {
   readonly counter: number

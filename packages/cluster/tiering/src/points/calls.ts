@@ -3,7 +3,10 @@ import type { TierHead } from '@millrace/metadata'
 import type { OffsetRange } from '../upload/task.ts'
 import type { Extent, LogBounds } from './format.ts'
 
-/** The state of a partition that its leader records at a cut, the instant that a restore point captures. */
+/**
+ * The state of a partition at the instant that a restore point captures (the "cut"), as recorded by the partition's
+ * leader.
+ */
 export interface LogSummary extends LogBounds {
   readonly leaderEpoch: number
   /** The last leader epochs of the log, oldest first. */
@@ -57,8 +60,8 @@ export type BrokerCall<Calls extends Record<keyof Calls, (request: never) => Pro
 ) => ReturnType<Calls[Method]>
 
 /**
- * A partition's oldest tier heads that restore points refer to. Their objects, and those of all later heads, must be
- * kept.
+ * The oldest tier heads of a partition that restore points still refer to. Garbage collection must keep every object
+ * that these heads or newer heads refer to.
  */
 export interface KeptHeads {
   readonly topicId: Uuid

@@ -1,5 +1,5 @@
-// A chain is the list of uploaded extents of one log. The functions here only decide which extents to drop. The
-// resulting holes are then uploaded again from the leader's log.
+// An extent is an uploaded range of a log's batches, and a log's extents form its chain. These functions decide which
+// extents to drop from a chain. The leader then uploads the missing ranges again.
 import { LIMITS } from '@millrace/base'
 import { totalSpanBytes } from '../format/manifest.ts'
 import type { LogSummary, LogRange } from './calls.ts'
@@ -7,8 +7,8 @@ import type { Extent } from './format.ts'
 
 const MERGED_EXTENTS = 8
 /**
- * Extents are merged only if the result is at least this many times as large as each of them. This bounds how often a
- * byte is uploaded.
+ * Extents are merged only if the merged extent is at least this many times the size of its largest part. Merging
+ * uploads the data again, so this limits how often each byte is uploaded.
  */
 const MERGE_GROWTH = 4
 
@@ -19,11 +19,12 @@ export interface LogEnd {
 }
 
 /**
- * Returns the extents that a new restore point can reuse. Extents in `sparsePacks`, which are mostly garbage, are
- * dropped and uploaded again.
+ * Returns the extents that a new restore point can reuse. Extents in `sparsePacks` (packs that are mostly garbage) are
+ * dropped, so that they are uploaded again.
  *
- * `source` is the log end at the time an unfinished chain was uploaded. It is needed because such a chain may end
- * before all leader epochs listed in `note`.
+ * A chain is reusable only if its leader epochs show that the log has not diverged from it. `note` lists only recent
+ * epochs, and a partly uploaded chain may end before all of them. In that case, the check uses `source`, the log end at
+ * the time of that upload.
  */
 export function keptExtents(
   chain: readonly Extent[],
@@ -34,15 +35,16 @@ export function keptExtents(
   const isSameHistory = isPrefix(live.at(-1), note) || isPrefix(source, note)
   if (live.length > 0 && !isSameHistory) return []
   if (totalSpanBytes(live) > 2 * note.localBytes) return []
-  // Keep extents below `purgedEnd` even in a sparse pack, unless that part of the log is small. Uploading one of them
-  // again would require uploading all earlier extents too.
+  // Keep extents below `purgedEnd` even if their pack is mostly garbage, because dropping one forces all earlier
+  // extents to be uploaded again (see below). That cost is accepted only if this part of the log is small.
   const isPurged = ({ baseOffset }: Extent): boolean => baseOffset < note.purgedEnd
   const hasSmallBase = totalSpanBytes(live.filter(isPurged)) <= LIMITS.packBytes
   const kept = live
     .slice(0, mergeStart(live, note))
     .filter((extent) => !sparsePacks.has(extent.pack) || (isPurged(extent) && !hasSmallBase))
-  // Drop all extents before a hole below `purgedEnd`. They may hold deleted values or open transactions, whose
-  // tombstones and markers the log can no longer supply.
+  // If a range below `purgedEnd` must be uploaded again, drop all extents before it too. Compaction may have removed
+  // tombstones and transaction markers from that range. The earlier extents would then bring back deleted values, or
+  // leave transactions open.
   const purgedHole = missingRanges(kept, note).findLast(({ from }) => from < note.purgedEnd)
   const result = purgedHole === undefined ? kept : kept.filter(({ baseOffset }) => baseOffset >= purgedHole.below)
   return result.length === chain.length ? chain : result
@@ -81,7 +83,10 @@ function isPrefix(end: LogEnd | undefined, note: LogSummary): boolean {
   return end.endOffset <= note.endOffset && logEnd(note, end.endOffset).lastEpoch === end.lastEpoch
 }
 
-/** Returns the index from which small extents are merged, by uploading them again with the new records. */
+/**
+ * Returns the index of the first small extent to merge, or the chain's length if there is nothing to merge. The extents
+ * from that index on are merged by uploading them again together with the new records.
+ */
 function mergeStart(chain: readonly Extent[], note: LogSummary): number {
   let start = chain.length
   if (chain.at(-1)?.endOffset === note.endOffset) return start

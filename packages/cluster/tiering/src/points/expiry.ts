@@ -9,8 +9,9 @@ import { listPoints, loadPoint } from './reader.ts'
 const ITEMS_PER_STEP = 2000
 
 /**
- * The objects that one bucket owner's retained restore points refer to. A restore point uses only new objects and its
- * predecessor's, so it is enough to read the oldest retained one.
+ * The objects that the retained restore points of one bucket owner refer to. Only the oldest retained point has to be
+ * read. A point can reuse objects only from its predecessor, so an older object that this point does not use is unused
+ * by all later points too.
  */
 export interface References {
   readonly owner: Owner
@@ -28,8 +29,8 @@ export interface ExpiryOptions {
   readonly owner: Owner
   readonly retentionMs: number
   /**
-   * Whether the store is too full for new restore points. If so, those of earlier bucket owners get no extended
-   * retention.
+   * Whether the store is too full for new restore points. The restore points of earlier bucket owners normally get
+   * extra retention time, but not in this case.
    */
   readonly isStoreFull?: boolean
   /** Returns the age of a wall time, which is negative if the time is certainly in the future. */
@@ -37,12 +38,13 @@ export interface ExpiryOptions {
 }
 
 /**
- * Counts the expired restore points. A point expires when its successor is older than the retention period. So any time
- * within that period can be restored, and the newest point always stays. A point dated in the future expires with its
- * successor.
+ * Returns the number of expired restore points. A point expires only when its successor is older than the retention
+ * period. This keeps the whole period restorable, and means that the newest point never expires. A point dated in the
+ * future expires with its successor.
  *
- * Points of earlier owners stay until this owner's first point is older than the retention period. That leaves time to
- * choose another point after a restore, whatever the new cluster's clock and settings are.
+ * The points of earlier bucket owners are kept until the current owner's first point is older than the retention
+ * period. After a restore, the operator thus has time to try a different point, regardless of the new cluster's clock
+ * and settings.
  */
 function expiredCount(points: readonly ListedPoint[], options: ExpiryOptions): number {
   let oldestKept = points[0]
@@ -93,7 +95,10 @@ export async function removeData(
   }
 }
 
-/** Returns the partition's oldest retained head for each owner whose points refer to the topic's remote tier. */
+/**
+ * Returns the partition's oldest tier head that restore points still need, one per bucket owner. Owners whose restore
+ * points do not use the topic's remote tier are skipped.
+ */
 export function oldestHeads(kept: readonly References[], partition: { topicId: Uuid; partition: number }): TierHead[] {
   return kept
     .filter(({ tieredTopics }) => tieredTopics.has(partition.topicId))

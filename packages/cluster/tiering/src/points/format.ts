@@ -18,8 +18,8 @@ export interface Extent {
 }
 
 /**
- * A partition's offsets at the instant of a restore point. They take precedence over the restore point's metadata,
- * which is captured slightly later.
+ * A partition's offsets at the instant of a restore point. If the restore point's metadata image disagrees with these
+ * offsets, the offsets win, because the image is captured slightly later.
  */
 export interface LogBounds {
   readonly topicId: Uuid
@@ -54,7 +54,10 @@ export interface Catalog {
 
 export interface PointHeader {
   readonly base: { readonly name: string; readonly bytes: number } | null
-  /** The default retention settings for topics. They are saved because they may come from the nodes' properties. */
+  /**
+   * The cluster's default retention settings for topics. They are saved separately, because defaults from the nodes'
+   * properties are not in the metadata image.
+   */
   readonly retention: Readonly<Record<string, string>>
   /** The sequence number of the last point that refers to each topic's remote tier. Deleted topics are included. */
   readonly tieredTopics: Readonly<Record<Uuid, number>>
@@ -79,7 +82,10 @@ export function savedLog(bounds: LogBounds, extents: readonly Extent[]): SavedLo
   return { topicId, partition, startOffset, tailOffset, endOffset, head, bytes, extents }
 }
 
-/** Encodes one frame at a time. Logs and extents count as unchanged if they are the same objects as in `base`. */
+/**
+ * Encodes a restore point as a delta against `base`, one frame at a time. Unchanged logs and extents are detected by
+ * object identity.
+ */
 export function encodePoint(header: PointHeader, catalog: Catalog, base: Catalog): Generator<Uint8Array, void> {
   function* frames(): Iterable<Frame<(typeof KINDS)[number]>> {
     yield ['header', JSON.stringify({ format: FORMAT, ...header })]

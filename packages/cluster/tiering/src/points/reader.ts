@@ -149,8 +149,9 @@ export async function* readLogs(
 }
 
 /**
- * Orders the reads so that each pack is downloaded once, when it holds the next extent of every log in it. Rewritten
- * extents can make that impossible, and a pack is then read in several parts.
+ * Orders the pack downloads. Each log must be read in order, so a pack is downloaded once all of its logs have reached
+ * their extents in it. Re-uploaded extents can make such an order impossible, in which case a pack is downloaded in
+ * several parts.
  */
 function* readOrder(logs: readonly SavedLog[]): Iterable<readonly [string, readonly Cursor[]]> {
   const unreached = new Map<string, number>()

@@ -39,8 +39,8 @@ export interface UploadPlan {
    */
   readonly fresh: readonly LogRange[]
   /**
-   * The ranges of old records that are being uploaded again. They get separate packs, because packs shared with new
-   * records would soon be sparse again.
+   * The ranges of old records that are being uploaded again. They go into separate packs. New records are often
+   * replaced soon, which would leave a shared pack mostly garbage again.
    */
   readonly moved: readonly LogRange[]
 }
@@ -261,8 +261,8 @@ export class PointWriter {
       const key = partitionIdKey(note)
       const log = this.logs.get(key) as SavedLog
       assert(missingRanges(log.extents, note).length === 0, 'a restore point lacks records of its cut')
-      // Protect a tiered topic's prefix from purging even if the point has no objects there, because an undelete reuses
-      // the prefix.
+      // Record a tiered topic even if it has no remote segments yet. This keeps its key prefix from being purged after
+      // the topic is deleted, which matters because an undelete reuses the prefix.
       if (log.head !== null || note.isTiered === true) tieredTopics[log.topicId] = this.sequence
       logBytes += log.bytes
       next.set(key, log)

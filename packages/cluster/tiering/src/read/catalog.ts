@@ -34,8 +34,9 @@ export class Catalog {
   }
 
   /**
-   * Runs a task with the current manifest. A new head does not interrupt it, because segments never change. The task
-   * restarts only if an object is missing and a newer head may have dropped it.
+   * Runs a task against the current manifest. Segments are immutable, so the task can continue even if a new tier head
+   * is committed meanwhile. It is restarted only if it finds an object missing and the head has changed, because the
+   * new head may have dropped that object.
    */
   *withSpans<T>(log: RemoteLog, task: (spans: Spans) => Task<T>): Task<T> {
     for (;;) {
@@ -90,8 +91,8 @@ export class Catalog {
   }
 
   /**
-   * Finds the chunk with the first batch that ends above the offset. A chunk consists of the blocks that start in the
-   * same byte range of a segment.
+   * Finds the chunk that contains the offset, or the next chunk if the offset is in a hole. A segment is divided into
+   * fixed-size byte ranges, and a chunk consists of the blocks that start in one such range.
    */
   *chunkAt(log: RemoteLog, offset: number): Task<SegmentPart> {
     const { segment, index } = yield* this.withSpans(log, (spans) => this.segmentAt(log, spans, offset))

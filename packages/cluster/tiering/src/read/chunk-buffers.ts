@@ -11,8 +11,8 @@ const MAX_OVERSIZE = 4 / 3
 const FREE_SHARE = 1 / 4
 
 /**
- * A pool of buffers for chunk downloads. Chunks live so long that only a full garbage collection frees them. Without
- * reuse, reading a backlog would trigger one about every 50 MB.
+ * A pool of buffers for chunk downloads. Chunks are long-lived, so only a full garbage collection can free them.
+ * Without the pool, reading a backlog would trigger a full collection about every 50 MB.
  */
 export class ChunkBuffers {
   /** The free buffers, oldest first. */

@@ -8,7 +8,10 @@ import type { RemoteLog } from './types.ts'
 /** The memory overhead of a `Chunk`, excluding its index. */
 const CHUNK_OBJECT_BYTES = 1024
 
-/** The unit of downloads and of the cache. It has its own part of the index, so reading it needs no other object. */
+/**
+ * A part of a remote segment that is downloaded and cached as a unit. A chunk includes its slice of the segment index,
+ * so it can be read without any other object.
+ */
 export interface Chunk extends SegmentPart {
   readonly log: RemoteLog
   readonly demand: Demand
@@ -149,8 +152,8 @@ export class ChunkCache {
     for (const chunk of this.queued) if (chunk.demand.isAbandoned(nowUs)) this.remove(chunk)
     for (const [log, chunks] of this.byLog) {
       const { logStart, localStart } = log.bounds()
-      // If the local log has every record, drop all of its chunks. Tiered storage may have been disabled, and enabling
-      // it again would upload the same records as new objects.
+      // If all of the partition's records are local, drop all of its cached chunks. Tiered storage may have been
+      // disabled. Re-enabling it would upload the same records as new objects, making these chunks stale.
       const count = log.isOver() || logStart >= localStart ? chunks.length : findChunkIndex(chunks, logStart)
       for (const chunk of chunks.slice(0, count).toReversed()) this.remove(chunk)
     }
@@ -219,8 +222,8 @@ function findChunkIndex(chunks: readonly Chunk[], offset: number): number {
 }
 
 /**
- * Picks the lowest-priority chunks to evict in order to free `bytes`. Returns null if the chunks with a priority under
- * `below` are not enough.
+ * Picks chunks to evict, lowest priority first, until they add up to `bytes`. Only chunks whose priority is less than
+ * `below` qualify. Returns null if they cannot free enough space.
  */
 function selectVictims(
   chunks: ReadonlySet<Chunk>,

@@ -7,8 +7,8 @@ const READ_TIMEOUT_US = 5_000_000
 /** The limit on concurrent reads. On a hung disk each read blocks a thread, and the logs need threads too. */
 const PARALLEL_READS = 2
 /**
- * The disk space that the cache leaves free on top of the logs' reserve. On a small file system, it leaves a tenth
- * instead.
+ * The disk space that the cache leaves free, in addition to the space reserved for logs. It is capped at a tenth of the
+ * file system's size.
  */
 const HEADROOM_BYTES = 2 ** 30
 

@@ -17,12 +17,15 @@ export const CachePriority = { USED: 0, EXPECTED: 1, PINNED: 2 } as const
  * their request, so it expires without an explicit release.
  */
 export class Demand {
-  /** The error for the next read to report. After that, readers wait out the backoff, so that they do not spin. */
+  /**
+   * The error that the next read will report. It is reported only once. Later reads wait for the retry backoff instead,
+   * so that clients do not spin.
+   */
   error: IoError | null = null
   failures = 0
   retryUs = Number.NEGATIVE_INFINITY
   private requestedUs = Number.NEGATIVE_INFINITY
-  /** When a reader was first expected to read the chunk, or null once a reader has reached its end. */
+  /** The time since which readers have wanted the chunk, or null once a reader has read it to the end. */
   private sinceUs: number | null
 
   constructor(nowUs: number) {

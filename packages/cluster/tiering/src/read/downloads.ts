@@ -42,8 +42,8 @@ export class Downloads {
   /** The lookups, by partition and offset. A failed lookup is kept to remember its backoff. */
   private readonly lookups = new Map<string, Lookup>()
   /**
-   * The logs whose readers are woken at the next sweep. Readers that are still waiting then repeat their request, which
-   * keeps their chunks pinned.
+   * The logs whose waiting readers the next periodic sweep will wake. Woken readers repeat their requests, which keeps
+   * their chunks pinned.
    */
   private readonly asking = new Set<RemoteLog>()
   /** The logs with sequential readers, and the time of their latest request. */
@@ -78,7 +78,10 @@ export class Downloads {
     return demand
   }
 
-  /** Reads ahead, but only within the log's share of the cache. More chunks would be evicted before they are read. */
+  /**
+   * Queues chunks for read-ahead, up to the log's share of the cache. Any chunks beyond that share would be evicted
+   * before they are read.
+   */
   readAhead(log: RemoteLog, from: number): void {
     this.competing.set(log, this.nowUs)
     const bytes = Math.max(LIMITS.remoteChunkMemoryBytes, this.deps.files.capacityBytes)
@@ -180,8 +183,8 @@ export class Downloads {
   }
 
   /**
-   * Picks the next chunk to download. Chunks with waiting readers come first, and only those are retried after a
-   * failure.
+   * Picks the next chunk to download. Chunks that a reader is waiting for come before read-ahead. A failed download is
+   * retried only if a reader is waiting for it.
    */
   private nextInQueue(nowUs: number): Chunk | null {
     let ahead: Chunk | null = null

@@ -42,9 +42,7 @@ export class ManifestCache {
     this.cache.get({ key, range: null, decode: (bytes) => decodePage(bytes, key) }, done as Done<Listing>)
   }
 
-  /**
-   * Adds a manifest or page that this broker has written, so that readers need not download it before it is replaced.
-   */
+  /** Caches a manifest or page that this broker has just written, so that readers do not have to download it. */
   put(partition: TieredPartition, name: string, written: Listing): void {
     this.cache.put(objectKey(partition, name), written)
   }

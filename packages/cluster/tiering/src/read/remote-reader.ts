@@ -39,8 +39,8 @@ export interface RemoteReaderDeps {
 }
 
 /**
- * Reads the records that are only in the bucket, for all partitions of a broker. A read never waits for the bucket.
- * Instead, a reader calls `prepare` each time its log is woken, until that returns true.
+ * Serves records that exist only in the bucket, for all partitions of a broker. `read` never waits for a download. A
+ * reader first calls `prepare`, and calls it again on each wake-up until it returns true.
  */
 export class RemoteReader {
   private readonly world: World
@@ -53,8 +53,8 @@ export class RemoteReader {
   private readonly epochSearches: TaskQueue
   private readonly background: TaskQueue
   /**
-   * The last timestamp search of each partition. Some clients retry a whole request if one partition times out, and
-   * these cached results let each retry get further.
+   * Caches the result of each partition's last timestamp search. Some clients retry the whole request if one partition
+   * times out. With the cache, each retry has to search only the partitions that are still missing.
    */
   private readonly lastSearches = new WeakMap<RemoteLog, TimeSearch>()
   private readonly counters: ReadCounters = {
@@ -121,8 +121,8 @@ export class RemoteReader {
 
   /**
    * Returns the records if they are in memory. Otherwise returns null and calls `done` later. The offset must be
-   * between the log start and the local log start. After an EAGAIN error, the disk may still write to the read's
-   * buffer.
+   * between the log start and the local log start. Do not reuse the read's buffer after an EAGAIN error, because a disk
+   * read may still be writing to it.
    */
   read(log: RemoteLog, read: RemoteRead, done: Done<RemoteSlice>): RemoteSlice | null {
     const { offset } = read
@@ -141,7 +141,10 @@ export class RemoteReader {
     return null
   }
 
-  /** Finds the first record with this timestamp or a later one. Null if there is none below the local start. */
+  /**
+   * Finds the first record whose timestamp is at least `timestamp`. Only records below the local log start are
+   * searched. The result is null if none matches.
+   */
   offsetForTimestamp(log: RemoteLog, timestamp: number, done: Done<TimestampHit | null>): void {
     const { logStart, localStart } = log.bounds()
     const last = this.lastSearches.get(log)
@@ -159,17 +162,26 @@ export class RemoteReader {
     this.search(log, (search) => search.firstAt(timestamp), found)
   }
 
-  /** Finds the first record with the max timestamp. Null if no record below the local start reaches `minTimestamp`. */
+  /**
+   * Finds the first record with the highest timestamp below the local log start. The result is null if that timestamp
+   * is less than `minTimestamp`.
+   */
   maxTimestamp(log: RemoteLog, minTimestamp: number, done: Done<TimestampHit | null>): void {
     this.search(log, (search) => search.newest(minTimestamp), done)
   }
 
-  /** Finds the first offset that a later leader epoch has written. Null if it is not in the bucket. */
+  /**
+   * Finds where `epoch` ends: the first offset with a higher leader epoch. The result is null if the bucket has no such
+   * offset.
+   */
   epochEnd(log: RemoteLog, epoch: number, done: Done<number | null>): void {
     this.epochSearches.run(this.createSearch(log).epochEnd(epoch), OPTIONAL_TIMEOUT_US, done)
   }
 
-  /** Estimates the timestamp of a record from the index, in the background; -1 if it has none. */
+  /**
+   * Estimates a record's timestamp from the segment index, in the background. The result is -1 if the index has no
+   * timestamp for the record.
+   */
   estimateTimestamp(log: RemoteLog, offset: number, done: Done<number>): void {
     this.background.run(this.createSearch(log).timeAt(offset), OPTIONAL_TIMEOUT_US, done)
   }

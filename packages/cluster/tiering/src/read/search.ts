@@ -43,12 +43,12 @@ export class RemoteSearch {
     return this.find((spans) => this.findNewest(spans, minTimestamp))
   }
 
-  /** The first offset that a later epoch has written; null if it is not in the bucket. */
+  /** Returns the first offset with a leader epoch above `epoch`, or null if the bucket has no such offset. */
   epochEnd(epoch: number): Task<number | null> {
     return this.catalog.withSpans(this.log, (spans) => this.findEpochEnd(spans, epoch))
   }
 
-  /** The max timestamp of the block with the offset; -1 if it has none. */
+  /** Returns the max timestamp of the block that contains `offset`, or -1 if the block has no timestamps. */
   *timeAt(offset: number): Task<number> {
     const { index } = yield* this.catalog.chunkAt(this.log, offset)
     return index.maxTimestampOf(index.blockAt(offset))
@@ -113,8 +113,8 @@ export class RemoteSearch {
   }
 
   /**
-   * Finds the max timestamp of the spans. Only the span that contains the log start must be read, because its newest
-   * record may be deleted.
+   * Finds the max timestamp in these pages and segments, mostly from their stored maximums. Records must be read only
+   * around the log start, where the stored maximum may belong to a deleted record.
    */
   private *findMaxTimestamp(spans: readonly Span[], minTimestamp: number): Task<number> {
     let max = -1

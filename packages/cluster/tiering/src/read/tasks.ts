@@ -11,7 +11,10 @@ export function* call<T = void>(start: (done: Done<T>) => void): Task<T> {
   return (yield start) as T
 }
 
-/** Runs a task until it returns or throws an `IoError`. Once `stopped` returns an error, calls fail with it. */
+/**
+ * Runs a task until it returns or throws an `IoError`. To abort the task, make `stopped` return an error. All of the
+ * task's calls then fail with that error.
+ */
 export function runTask<T>(task: Task<T>, done: Done<T>, stopped?: () => IoError | null): void {
   let outcome: { error: IoError | null; value: unknown } | null = null
   let isRunning = false
@@ -45,7 +48,8 @@ export interface TaskQueueOptions {
   /** The name of what the tasks read from, for error messages. */
   readonly source: string
   /**
-   * Whether a task's deadline is renewed while the queue makes progress. A timeout then means that the source hangs.
+   * Whether to extend a waiting task's deadline as long as the queue keeps moving. A timeout then indicates a hung
+   * source, not just a long queue.
    */
   readonly renewsDeadline?: boolean
   /**

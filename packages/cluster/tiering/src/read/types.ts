@@ -3,8 +3,8 @@ import type { AbortedRange } from '../format/segment-index.ts'
 import type { TieredPartition } from '../format/types.ts'
 
 /**
- * A partition during one leader epoch, in which the record at a committed offset never changes. Chunks are cached per
- * instance.
+ * A partition during one leader epoch. Committed records cannot change within an epoch, so cached chunks are tied to
+ * this object.
  */
 export interface RemoteLog extends TieredPartition {
   /** Returns the current head and offsets. The offsets from `logStart` up to `localStart` are only in the bucket. */

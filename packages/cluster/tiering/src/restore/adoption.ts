@@ -21,7 +21,8 @@ export interface Adoption {
   readonly leaderEpoch: number
   readonly lastSegment: RemoteSegment | null
   /**
-   * The number of segments newer than `version` that the restore does not adopt, although they may have been committed.
+   * The segments that the restore leaves out although they may have been committed. `segments` is their count. All of
+   * them were written for head versions above `version`.
    */
   readonly unlisted: { readonly segments: number; readonly version: number }
   /** Evidence that uploaded records cannot be restored. */
@@ -35,8 +36,8 @@ export interface Adoption {
 export { RESTORE_GAP }
 
 /**
- * How many times to list a prefix. During a dry run, a live leader may replace a manifest between the listing and its
- * download.
+ * The maximum number of attempts to list and read a partition's objects. Retries are needed in a dry run, where a live
+ * leader may replace a manifest between the listing and the download.
  */
 const MAX_LISTINGS = 5
 const NEAR_VERSIONS = 8
@@ -72,7 +73,10 @@ export async function adopt(bucket: Bucket, known: KnownPartition): Promise<Adop
   }
 }
 
-/** Returns a problem with the objects that this head refers to, or null. It reads no segments. */
+/**
+ * Checks that the objects of a tier head exist, without downloading segments. Returns an error message, or null if all
+ * is well.
+ */
 export async function checkTier(bucket: Bucket, partition: TieredPartition, head: TierHead): Promise<string | null> {
   if (head.manifest === null || head.startOffset >= head.endOffset) return null
   const known = { ...partition, head, leaderEpoch: 0 }
@@ -84,8 +88,8 @@ export async function checkTier(bucket: Bucket, partition: TieredPartition, head
 }
 
 /**
- * Returns a head's intact segments, in order. If its manifest or a page is lost, the same owner's manifests with the
- * nearest versions are used instead.
+ * Returns a tier head's intact segments, in order. If the head's manifest or one of its pages is lost, the segments are
+ * looked up in other manifests of the same bucket owner, closest version first.
  */
 export async function intactSegments(
   bucket: Bucket,
@@ -127,7 +131,8 @@ async function findCandidates(
   const sizes = new Map(objects.map(({ name, bytes }) => [name, bytes]))
   const candidates: Candidate[] = []
   for (const stored of findManifests(objects, known).toReversed()) {
-    // Stop only at a strictly older manifest, because retries can leave several with the same epoch and version.
+    // Stop once an intact manifest has been found and the remaining ones are strictly older. Retries can leave several
+    // manifests with the same epoch and version, and all of those must be examined.
     if (candidates.some((candidate) => candidate.problem === null && byOrigin(candidate, stored) < 0)) break
     candidates.push(await examine(bucket, known, { stored, sizes }))
   }
@@ -209,8 +214,9 @@ function chooseAdoption(known: KnownPartition, objects: readonly Stored[], candi
 }
 
 /**
- * Whether a candidate manifest comes from a failed attempt, so that its objects may be gone. That is the case if it has
- * no records beyond `chosen`, or still lists segments that `chosen` has deleted.
+ * Whether a candidate manifest is left over from a failed attempt, which would explain why some of its objects are
+ * gone. A candidate counts as a leftover if it has no records beyond those of `chosen`, or if it lists old segments
+ * that `chosen` has dropped.
  */
 function isSuperseded(candidate: Candidate, chosen: Candidate): boolean {
   if (candidate === chosen || candidate.manifest === null || chosen.manifest === null) return false
@@ -227,8 +233,8 @@ function candidateEnd({ manifest }: Candidate): number {
 /** Returns the highest version whose unadopted segments are certainly garbage. */
 function settledVersion({ head }: KnownPartition, chosen: Candidate | null): number {
   if (chosen === null) return head?.manifest === null ? head.version : 0
-  // Exclude the chosen version unless the head confirms it, because another manifest of that version may have been the
-  // committed one.
+  // The chosen manifest's version qualifies only if the tier head names that manifest. Otherwise, a different manifest
+  // with the same version may have been committed, and its segments are not garbage.
   return chosen.name === head?.manifest ? chosen.version : chosen.version - 1
 }
 

@@ -5,13 +5,13 @@ import { listPoints } from '../points/reader.ts'
 import type { Bucket } from './bucket.ts'
 
 /**
- * How long heartbeats must have stopped, in lease lengths. It exceeds 1 because a lease can begin up to a third of its
- * length after the last heartbeat.
+ * How many lease periods must pass without a heartbeat before all leases are known to have expired. One period is not
+ * enough, because a lease can begin up to a third of a period after the last heartbeat.
  */
 const SILENT_LEASES = 1.5
 /**
- * How many late heartbeats a takeover tolerates. After the claim, only brokers that were in the middle of a check can
- * write one more.
+ * How many heartbeats from the old cluster a takeover tolerates after writing its claim. A few are expected, because
+ * each broker that was in the middle of an ownership check can write one more.
  */
 const MAX_LATE_HEARTBEATS = 10
 /** The lease length to assume if a heartbeat is corrupt. */
@@ -65,15 +65,15 @@ export class Takeover {
   async claim(attempt: Uuid): Promise<Owner> {
     const { bucket, token } = this.deps
     await this.checkNotOvertaken()
-    // Take the snapshots' owners into account too. A copied bucket may lack the claims, and this cluster's snapshots
-    // must still sort last.
+    // The new counter must exceed those of existing snapshots and restore points too, so that this cluster's objects
+    // sort last. The claims alone are not enough, because a copied bucket may lack them.
     const saved = (await bucket.snapshots()).at(-1)?.owner
     const last = (await bucket.owners()).at(-1)
     const counter =
       Math.max(last?.counter ?? 0, saved?.counter ?? 0, (await listPoints(bucket)).at(-1)?.owner.counter ?? 0) + 1
     await bucket.put(claimKey(last?.token === token ? last : { counter, token }, attempt), new Uint8Array(0))
-    // Wait for removal leases to expire. A cluster whose heartbeats the store rejects looks silent, but removes objects
-    // until it sees the claim.
+    // Wait for removal leases to expire. If the store rejects the old cluster's heartbeats, that cluster appears to be
+    // down, but can still remove objects until it sees the new claim.
     await bucket.sleep(REMOVAL_LEASE_SHARE * longestLeaseMs(await this.otherHeartbeats()))
     for (let late = 0; late < MAX_LATE_HEARTBEATS; late++) {
       await this.confirm()
@@ -92,8 +92,8 @@ export class Takeover {
   }
 
   /**
-   * Rejects if another cluster was restored after this one's first claim. The heads of the earlier attempt are then
-   * outdated.
+   * Rejects if another cluster was restored from the bucket after this cluster first claimed it. The tier heads that
+   * this cluster adopted in its earlier attempt would then be outdated.
    */
   private async checkNotOvertaken(): Promise<void> {
     const { bucket, token } = this.deps

@@ -15,8 +15,8 @@ export interface TierChunk {
 }
 
 /**
- * Reads and verifies the segments of a head, from about its start offset on. Rejects with `IoError` if an object is
- * missing or corrupt.
+ * Reads and verifies a tier head's segments, beginning with the block that contains its start offset. Rejects with
+ * `IoError` if an object is missing or corrupt.
  */
 export async function* readTier(bucket: Bucket, partition: TieredPartition, head: TierHead): AsyncIterable<TierChunk> {
   for await (const segment of listSegments(bucket, partition, head)) {

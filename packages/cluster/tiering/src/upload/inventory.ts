@@ -34,8 +34,8 @@ export class Inventory implements Job {
   }
 
   /**
-   * Returns a partition's object count. If the last listing began before `sinceUs`, it schedules a new one and returns
-   * null.
+   * Returns a partition's object count from the last listing. If that listing began before `sinceUs`, schedules a new
+   * listing and returns null.
    */
   request({ topicId, partition }: TieredPartition, sinceUs: number): PrefixCount | null {
     const { counts, listedUs } = this

@@ -32,7 +32,7 @@ export interface JobOwner {
 /** A job that a runner has accepted. */
 export interface RunningJob {
   readonly job: Job
-  /** Why the job's last task failed, or null if it succeeded or is no longer needed. */
+  /** The error of the job's last task. Null if that task succeeded, or if the failed work is no longer needed. */
   readonly failure: string | null
   /** Queues the job's next task if it is due, unless a task is already queued or running. */
   check(): void

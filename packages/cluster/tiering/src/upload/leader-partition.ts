@@ -26,9 +26,15 @@ export interface LeaderPartition {
   readonly random: Pick<Random, 'uint32'>
   /** Returns the partition's tier head. It may be stale, but includes all commits from earlier leader epochs. */
   head(): TierHead
-  /** The oldest heads that restore points refer to. Their objects must stay, and so must those of all later heads. */
+  /**
+   * Returns the oldest tier heads that restore points refer to. The objects of these heads and of all newer heads must
+   * not be removed.
+   */
   keptHeads?(): readonly TierHead[]
-  /** Whether this log may be a stale copy, whose records may still be replaced by others at the same offsets. */
+  /**
+   * Whether this replica may be outdated, for example because its disk was restored from a backup. Another replica
+   * could then still replace its records, so they must not be uploaded.
+   */
   isSuspect(): boolean
   localStart(): number
   /** Returns the local segments, oldest first. The last is the active segment. */

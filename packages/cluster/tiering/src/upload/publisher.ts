@@ -19,8 +19,8 @@ interface Draft {
   /** The segments uploaded so far. They are reused if a later step fails. */
   readonly segments: RemoteSegment[]
   /**
-   * The commit to propose, set once the manifest is uploaded. It may then take effect at any time, even after an error,
-   * so only the tier head shows whether it did.
+   * The commit to send to the controller, set once the manifest is uploaded. A commit can take effect even after its
+   * request has failed, so the outcome must be read from the tier head.
    */
   proposal: { readonly commit: TierCommit; readonly replaced: readonly Garbage[] } | null
 }
@@ -94,8 +94,8 @@ export class Publisher implements Job {
   private *upload(): Task<Draft> {
     const { led } = this
     const draft: Draft = { base: led.head(), segments: [], proposal: null }
-    // Save the draft before uploading. If the store is too full for a segment, the retry then goes on to write the
-    // manifest, which frees the expired segments.
+    // If the manifest lists expired segments, save the draft before uploading. Should the upload fail on a full store,
+    // the retry finds the draft and skips ahead to writing the manifest, which frees the expired segments.
     if (this.retention.isManifestBehind) this.draft = draft
     const untilUs = led.nowUs() + LINGER_US
     for (let range = this.nextRange(); range !== null; range = this.nextRange()) {
@@ -124,8 +124,9 @@ export class Publisher implements Job {
   }
 
   /**
-   * Removes the segments below the committed start offset, because a store over its quota rejects even a new manifest.
-   * No client reads them, but a restore reports them as missing until the manifest is replaced.
+   * Frees space in a store that is too full to accept even a new manifest, by removing the segments below the committed
+   * start offset. Clients can no longer read those segments. The current manifest still lists them, so a restore
+   * reports them as missing until that manifest is replaced.
    */
   private *freeSpace(): Task {
     const { id } = this.led
@@ -190,8 +191,8 @@ export class Publisher implements Job {
   }
 
   /**
-   * Reads a page's segments, tolerating a lost page. That page stays in the manifest so that uploads continue, and
-   * retention reports it.
+   * Reads the segments of a manifest page, or returns none if the page is lost. A lost page must not block uploads, so
+   * it stays in the manifest. The retention job reports the loss.
    */
   private *readableSegments(page: ManifestPage): Task<readonly RemoteSegment[]> {
     try {
@@ -223,8 +224,8 @@ export class Publisher implements Job {
   }
 
   /**
-   * Finishes a draft once the tier head is newer than the version that it builds on. By then the draft is either
-   * committed or never will be.
+   * Finishes a draft after the tier head has moved past the draft's base version. At that point, the draft has either
+   * been committed or can never be.
    */
   private resolve({ base, segments, proposal }: Draft): void {
     this.draft = null

@@ -49,20 +49,21 @@ export class Sweeper implements Job {
   private readonly inventory: Inventory
   private queue: Garbage[] = []
   /**
-   * Replaced objects that a restore point still needs, oldest first. `version` is that of the head that replaced them.
+   * Obsolete objects that a restore point still needs, oldest first. `version` is the first tier head version that no
+   * longer refers to the object.
    */
   private readonly retained: (Garbage & { readonly version: number })[] = []
   /**
-   * A sweep runs once no restore point needs a tier head older than this version. It finds objects that were kept for
-   * restore points but are not listed in `retained`.
+   * Set if some objects are being kept for restore points without being listed in `retained`. Once no restore point
+   * needs a tier head older than this version, a sweep runs to find and remove those objects.
    */
   private sweepAtVersion: number | null = null
   private sweepAtUs: number
   private requests = 0
   private writingSinceUs: number | null = null
   /**
-   * When the last write to the bucket ended. It is reset to null once a sweep has had the chance to abort any upload
-   * that the write left unfinished.
+   * The time at which the last write to the bucket ended. Any write can leave an unfinished upload behind, so this
+   * stays set until a sweep has been able to abort such uploads.
    */
   private writtenUs: number | null = null
   /** The manifest's page count at the last sweep. It is kept here because a head records only the segment count. */
@@ -84,7 +85,7 @@ export class Sweeper implements Job {
   }
 
   /**
-   * Reports objects that the head of this version no longer refers to. They are removed once no restore point needs
+   * Registers the objects that tier head `version` has made obsolete. They are removed once no restore point needs
    * them.
    */
   replaced(version: number, garbage: readonly Garbage[]): void {
@@ -138,8 +139,8 @@ export class Sweeper implements Job {
   }
 
   /**
-   * Returns the known object count of the prefix if a sweep can start. Returns null if none is due, or it must wait for
-   * the inventory.
+   * Checks whether a sweep can start, and returns the partition's object count for it. Returns null if no sweep is due,
+   * or if the inventory has yet to count the objects.
    */
   private dueSweep(): PrefixCount | null {
     const { led } = this
@@ -215,8 +216,9 @@ export class Sweeper implements Job {
   }
 
   /**
-   * Returns a predicate for the objects that restore points still need. Each head uses only its predecessor's objects
-   * and those of its own version, so reading the oldest retained heads is enough.
+   * Returns a predicate that tells whether restore points still need an object. Only the oldest retained tier heads
+   * have to be read. A newer head refers only to objects inherited from them, or to newer objects, which are recognized
+   * by the version in their name.
    */
   private *keptByPoints(head: TierHead): Task<(name: string) => boolean> {
     let { keptVersion } = this
@@ -226,8 +228,8 @@ export class Sweeper implements Job {
         if (kept.version < head.version) used.push(yield* this.usedNames(kept))
     } catch (error) {
       if (!isLost(error)) throw error
-      // This tier head's objects are damaged, or an earlier leader removed them as expired. Keep all objects, because
-      // there is no way to tell which ones later restore points need.
+      // A retained head cannot be read: its manifest or a page is damaged, or an earlier leader has removed it as
+      // expired. Keep all objects, because there is no way to tell which ones the restore points need.
       keptVersion = 0
     }
     return (name) => {
@@ -238,8 +240,8 @@ export class Sweeper implements Job {
 }
 
 /**
- * Aborts unfinished uploads, which needs separate permissions. A denial is returned instead of thrown, so that the
- * caller can report it without repeating its listing.
+ * Aborts unfinished uploads. This needs an extra bucket permission. An access error is returned instead of thrown, so
+ * that the caller can report it without retrying the whole sweep.
  */
 export function* abortUploads(prefix: string, ageMs: number): Task<IoError | null> {
   try {
@@ -252,13 +254,13 @@ export function* abortUploads(prefix: string, ageMs: number): Task<IoError | nul
 }
 
 /**
- * Whether the head for which an object was written can no longer be committed. Objects of other programs are kept.
+ * Whether an object was written for a tier head version or leader epoch that has passed. Only then can an unreferenced
+ * object be removed, because it can never be committed. Returns false for objects of other programs.
  *
- * It is not enough that the sweeper's head does not refer to the object:
+ * Removing every unreferenced object would lose data:
  * 1. The leader of epoch 4 begins a sweep with head version 7, and its process is paused.
  * 2. The leader of epoch 5 uploads a segment for version 8, commits it, and deletes its local copy.
- * 3. The former leader resumes and lists the segment, which version 7 lacks. It would remove the only copy of these
- *    records.
+ * 3. The former leader resumes, finds that version 7 does not refer to the segment, and removes the only copy.
  */
 function isPast(name: string, current: ObjectOrigin): boolean {
   const origin = parseObjectName(name)
@@ -266,8 +268,8 @@ function isPast(name: string, current: ObjectOrigin): boolean {
 }
 
 /**
- * Removes the garbage under a prefix, and returns the number of removed objects. Listings are unordered, so a first
- * pass removes the manifests, which must not outlive the objects that they list.
+ * Removes the garbage under a prefix, and returns the number of removed objects. Manifests must be removed before the
+ * objects that they list. Listings are unordered, so this takes two passes.
  */
 export function* removeListed(
   prefix: string,

@@ -37,8 +37,8 @@ interface Results {
 export type ResultOf<R extends TierRequest> = R['kind'] extends keyof Results ? Results[R['kind']] : void
 
 /**
- * A pure sequence of steps. It yields a request, and its driver resumes it with the result or throws an `IoError` into
- * it. A request that has failed may still take effect. The driver may abandon a task at any step.
+ * A generator that does no I/O itself. It yields requests, and the driver either resumes it with the result or throws
+ * an `IoError` into it. A failed request may still take effect. The driver may abandon a task at any step.
  */
 export type Task<T = void> = Generator<TierRequest, T, unknown>
 

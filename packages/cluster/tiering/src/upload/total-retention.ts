@@ -4,7 +4,7 @@ import { committedManifest, committedPage, isLost, type Listed } from './committ
 import { deletableEnd, type LeaderPartition, segmentAfter } from './leader-partition.ts'
 import { perform, type Job, type Task } from './task.ts'
 
-/** A segment that seems to have outlived its retention by this much suggests a wrong clock. */
+/** If a segment appears to be this far past its retention time, the wall clock is probably wrong. */
 const OVERDUE_MS = 86_400_000
 
 /** What retention needs to know of a segment. */
@@ -36,7 +36,10 @@ export class TierRetention {
     run: () => this.expireRemote(),
   }
 
-  /** Expires segments that are not uploaded, and everything before them. It works while the bucket is down. */
+  /**
+   * The job that applies retention to segments that have not been uploaded. Expiring such a segment also expires all
+   * earlier records. This job works even while the bucket is down.
+   */
   readonly local: Job = {
     action: 'apply retention to segments that are not uploaded',
     due: () => (this.localTarget() > 0 ? 'controller' : null),
@@ -96,7 +99,10 @@ export class TierRetention {
     return { oldest: null, bytes: 0, start }
   }
 
-  /** Reads a page's segments. A lost page is an error until all of it has expired, and then counts as one segment. */
+  /**
+   * Reads the segments of a manifest page. If the page is lost but its whole range has expired, it is treated as a
+   * single segment, so that retention can drop it. Any other lost page is an error.
+   */
   private *readSegments(page: ManifestPage, head: TierHead, totalBytes: number): Task<readonly Expirable[]> {
     try {
       return yield* committedPage(this.led.id, page)
@@ -115,8 +121,9 @@ export class TierRetention {
   }
 
   /**
-   * Whether the oldest segment is so long overdue that the clock is probably wrong. An earlier leader would already
-   * have deleted that segment, unless retention was lowered or the cluster was down.
+   * Whether the wall clock is probably wrong, because it makes the oldest segment look long overdue for deletion. With
+   * a correct clock, an earlier leader would have deleted that segment already, unless retention was lowered or the
+   * cluster was down.
    */
   private distrustsWallClock(oldest: Expirable | null): boolean {
     return oldest !== null && this.led.isClockNew() && this.isOld(oldest.uploadedMs + OVERDUE_MS)
@@ -163,8 +170,9 @@ function retentionTimestamp({ maxTimestamp, uploadedMs, modifiedMs = uploadedMs 
 }
 
 /**
- * Returns the newest timestamp in a manifest, for retention. Pages store no upload time, so the upload time of the
- * first segment after them serves as an upper bound.
+ * Returns the newest timestamp in a manifest, for retention. A page whose records have no timestamps is dated by upload
+ * time. Pages do not store that time, so the upload time of the first segment after the pages is used as an upper
+ * bound.
  */
 function newestTimestamp({ pages, segments }: Listed): number {
   const pagedMs = segments[0]?.uploadedMs ?? Infinity

@@ -16,7 +16,7 @@ export function scene(seed = 0, leaseMs = LEASE_MS) {
   const claims = new Map<string, string>()
   const generations = new Map<string, number>()
   const broker = (tierOwner = randomUuid(random), to = bucket) => {
-    // The broker's metadata image lags behind the controller until the broker sends it a request.
+    // The broker's view of the generation. It catches up with the controller only when the broker sends a request.
     let generation = 0
     const image = {
       tierOwner,

@@ -102,8 +102,8 @@ function checkSlice(
 }
 
 /**
- * Runs a random search. The log may change meanwhile, so the result must be correct for some start and end offsets that
- * it had during the search.
+ * Runs a random search and checks it against the model. The log may change during the search, so the result is accepted
+ * if it is correct for any start and end offsets that the log had in that time.
  */
 function search({ draw, reader }: Rig, log: ModelLog, searches: { open: number; failed: number }): void {
   const before = { start: log.head.startOffset, count: log.records.length }

@@ -32,7 +32,7 @@ export class ModelCluster implements ModelWorld {
   private readonly leaders: ModelLeader[] = []
   /** The objects that the current head refers to. */
   private used = { keys: new Set<string>(), segments: [] as RemoteSegment[], startOffset: 0 }
-  /** The offset below which the user has deleted records, so they may be lost. */
+  /** The offset below which the user has deleted records. Missing records below it do not count as data loss. */
   private deleted = 0
   private isCalm = false
 
@@ -153,7 +153,10 @@ export class ModelCluster implements ModelWorld {
       this.timestamps.push(Math.floor(this.nowUs / 1000) + skewMs)
   }
 
-  /** Starts a new leader. It sometimes keeps the epoch, as a mode switch or a restart can. */
+  /**
+   * Starts a new leader, sometimes without bumping the leader epoch. That happens in production after a restart or a
+   * change of tiering mode.
+   */
   private elect(mode: ModelLeader['mode']): void {
     const { epoch, localStart } = this.leader
     const isSameEpoch = !this.isCalm && this.draw.chance(20)

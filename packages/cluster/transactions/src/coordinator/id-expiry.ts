@@ -51,9 +51,9 @@ export class IdExpiry {
   }
 
   /**
-   * Checks one ID for expiry, and returns whether it wrote a record. An ID that already looked expired when this
-   * coordinator loaded it gets a new timestamp instead, because the previous coordinator's clock may have been behind.
-   * Committed offsets follow the same rule.
+   * Expires a transactional ID if it has been idle for too long, and returns whether a record was written. If the ID
+   * already looked expired when this coordinator loaded it, the previous coordinator's clock may have been behind. Such
+   * an ID gets a fresh timestamp instead of being removed. Committed offsets follow the same rule.
    */
   private expire({ transactionalId, log, isOpen }: Transaction, out: TimedDecision, earliestMs: number): boolean {
     const { expirationMs } = this.config

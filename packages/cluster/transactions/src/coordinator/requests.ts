@@ -57,8 +57,8 @@ export interface MarkersWritten extends TransactionalProducer {
 }
 
 /**
- * Ends this producer ID's transaction, and revokes its transactional ID for all epochs. Retry the request while the
- * error is retriable.
+ * Ends the producer's transaction and removes its transactional ID, which fences every epoch of this producer ID.
+ * Repeat the request as long as it fails with a retriable error.
  */
 export interface RetireProducer {
   readonly kind: 'retireProducer'
@@ -127,7 +127,9 @@ export interface TransactionView extends TransactionalProducer {
 
 /** The state machine of one partition of `__transaction_state`. */
 export interface TransactionShard extends CoordinatorMachine<TransactionRequest> {
-  /** Returns all transactions. The views change with the state, so do not keep them. */
+  /**
+   * Returns live views of all transactions. Do not store them, because they change as the coordinator's state changes.
+   */
   transactions(): Iterable<TransactionView>
   transaction(transactionalId: string): TransactionView | null
 }

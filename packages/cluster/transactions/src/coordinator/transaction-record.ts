@@ -64,13 +64,13 @@ const VALUE = message({
     clientVersion: ignorable(tagged(2, 1, int16, 0)),
     nextProducerEpoch: ignorable(tagged(3, 1, int16, -1)),
     /**
-     * The epoch before the last change, which identifies a retry after a lost response. It is -1 if that producer is
-     * fenced. This field is Millrace's own, and Kafka skips it.
+     * The producer epoch before the last change, used to recognize a retry after a lost response. It is -1 if the
+     * producer with that epoch has been fenced. This is a Millrace extension, which Kafka ignores.
      */
     replacedEpoch: ignorable(tagged(OWN_TAG, 1, int16, NOT_RECORDED)),
     /**
-     * How long coordinators have seen the transaction open, each by its own clock. This field is Millrace's own, and
-     * Kafka skips it.
+     * How long the transaction has been open, summed over all its coordinators. Each coordinator measures its part with
+     * its own clock. This is a Millrace extension, which Kafka ignores.
      */
     openMs: ignorable(tagged(OWN_TAG + 1, 1, int32, 0)),
   },

@@ -229,8 +229,8 @@ class Shard implements TransactionShard {
   }
 
   /**
-   * Creates the state of an unknown transactional ID. If the request has a producer ID, that producer used the
-   * transactional ID before it expired.
+   * Creates the state for an unknown transactional ID. The request may still carry a producer ID, if the transactional
+   * ID has expired since the producer last used it.
    */
   private create(request: InitProducer, out: TransactionDecisionBuilder): InitProducerIdResult {
     const { transactionalId, timeoutMs, producerId: previousProducerId, producerEpoch: replacedEpoch } = request
@@ -267,8 +267,9 @@ class Shard implements TransactionShard {
   }
 
   /**
-   * Removes a transactional ID after a restore, because its producer may be any number of epochs ahead of the restored
-   * state. If that producer is still running, it gets a new producer ID.
+   * Fences a producer after a restore by removing its transactional ID. Bumping the epoch would not be enough, because
+   * the producer may be any number of epochs ahead of the restored state. If the producer is still running, it has to
+   * obtain a new producer ID.
    */
   private retire(request: RetireProducer, out: TransactionDecisionBuilder): ErrorCode {
     const transaction = this.all.get(request.transactionalId)
@@ -326,8 +327,8 @@ class Shard implements TransactionShard {
     const { status } = transaction.log
     const isEnded = status === CompleteCommit || status === CompleteAbort
     const isRetry = raisesEpoch && (isEnded || transaction.isEnding) && transaction.isRetriedBy(request)
-    // While markers are being written, a different outcome is not an error: the producer may already be ending its next
-    // transaction. It is told to retry.
+    // While markers are being written, tell the producer to retry, even if it requests the opposite outcome. The
+    // request may already be for its next transaction.
     const refusal = isRetry ? ErrorCode.NONE : transaction.validateProducer(request)
     if (refusal !== ErrorCode.NONE) return errorResult(refusal)
     if (transaction.isEnding) return errorResult(ErrorCode.CONCURRENT_TRANSACTIONS)
@@ -335,8 +336,8 @@ class Shard implements TransactionShard {
     if (status === Ongoing) return this.prepare(transaction, end, out)
     const isSameEnd = status === (commit ? CompleteCommit : CompleteAbort)
     if (isSameEnd && (isRetry || !raisesEpoch)) return toInitResult(transaction)
-    // A KIP-890 producer cannot know whether the broker has seen its transaction, so it may abort one that has no
-    // partitions.
+    // Allow a KIP-890 producer to abort even if no transaction is ongoing. Its partitions are added implicitly, so it
+    // cannot know whether the coordinator has heard of the transaction.
     if (raisesEpoch && !isRetry && !commit) return this.prepare(transaction, end, out)
     return errorResult(ErrorCode.INVALID_TXN_STATE)
   }
@@ -374,12 +375,13 @@ class Shard implements TransactionShard {
   }
 
   /**
-   * Requests the transaction markers once the decision is committed, but only if the state is still the same.
-   * Otherwise:
+   * Requests the transaction markers once the decision is committed. The request is dropped if the transaction's state
+   * has changed by then, which prevents this race:
    *
-   * 1. The markers of a commit are slow, so a tick requests them again. That request waits for other IDs' records.
+   * 1. The markers of a commit are slow, so a tick requests them again. The second request is queued behind uncommitted
+   *    records of other transactional IDs.
    * 2. The first markers arrive. The transaction completes, and the producer begins its next one in the same epoch.
-   * 3. The second markers are written, and commit a part of the next transaction.
+   * 3. The second markers are written, and commit part of the next transaction.
    */
   private requestMarkers(transaction: Transaction, out: TransactionDecisionBuilder): void {
     assert(transaction.isEnding, 'markers are requested before the outcome is decided')

@@ -15,7 +15,10 @@ const NAMES: Record<TransactionStatus, TransactionStateName> = {
 /** The `clientVersion` of a client that bumps the epoch at the end of each transaction (KIP-890). */
 export const RAISES_EPOCH = 2
 
-/** A transactional id and its last transaction. Only records of the log change `state`. */
+/**
+ * A transactional ID and its latest transaction. Its `state` changes only when a `__transaction_state` record is
+ * applied.
+ */
 export class Transaction implements TransactionView {
   readonly transactionalId: string
   /** Requests for the next transaction, which begins when all markers of this one are written. */
@@ -74,8 +77,8 @@ export class Transaction implements TransactionView {
   }
 
   /**
-   * Returns how long coordinators have seen the transaction open. This cannot be derived from `startMs`, because their
-   * clocks differ.
+   * Returns how long the transaction has been open, as observed by its coordinators. `startMs` cannot be used for this,
+   * because it may come from a previous coordinator with a different clock.
    */
   openMs(nowMs: number): number {
     return nowMs - this.beganMs
@@ -126,8 +129,8 @@ export class Transaction implements TransactionView {
   }
 
   /**
-   * Whether a request has the producer's current ID and epoch. While a transaction is ending, that may already be the
-   * replacement ID that the producer received with the decision.
+   * Whether a request has the producer's current ID and epoch. When the epochs are exhausted, the EndTxn response gives
+   * the producer a new ID. That ID counts as current even while the markers are still being written.
    */
   matchesProducer({ producerId, producerEpoch }: ProducerIdentity): boolean {
     const { nextProducerId } = this.current
@@ -136,8 +139,8 @@ export class Transaction implements TransactionView {
   }
 
   /**
-   * Whether a request is a retry with the previous ID and epoch, from a producer that missed the response with the new
-   * ones.
+   * Whether a request is a retry from a producer that missed the response with its new ID or epoch, and so still uses
+   * the previous values.
    */
   isRetriedBy({ producerId, producerEpoch }: ProducerIdentity): boolean {
     if (producerEpoch === -1 || producerEpoch !== this.replacedEpoch) return false
@@ -149,8 +152,8 @@ export class Transaction implements TransactionView {
   private get replacedEpoch(): number {
     const { replacedEpoch, clientVersion, producerEpoch, status } = this.current
     if (replacedEpoch !== undefined) return replacedEpoch
-    // Older releases did not store this epoch. It can be inferred from the client version, but only after a transaction
-    // has ended.
+    // Older releases did not store `replacedEpoch`. It can be inferred if a KIP-890 client has just ended a
+    // transaction, because that bumps the epoch by one.
     const isEnded = status !== TransactionStatus.Empty && status !== TransactionStatus.Ongoing
     if (!isEnded || clientVersion !== RAISES_EPOCH) return -1
     return producerEpoch === 0 ? LAST_EPOCH : producerEpoch - 1

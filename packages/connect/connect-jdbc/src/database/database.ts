@@ -159,8 +159,8 @@ export interface Database {
   target(table: TableName): Promise<readonly Column[] | null>
   constraints(table: TableName): Promise<Constraints>
   /**
-   * Returns a token that changes when the table is replaced, and possibly at other times. Null if the database provides
-   * none.
+   * Returns a token for detecting that the table was replaced. The token may also change for other reasons. Returns
+   * null if the database offers no such token.
    */
   identity(table: TableName): Promise<string | null>
   /** Whether the table has a row with the given key. `rows` must contain exactly one key. */

@@ -40,8 +40,8 @@ export function toConstraints(definition: string, dependencies: readonly (readon
 }
 
 /**
- * Selects a table's InnoDB IDs, which change when the table or a partition is created, truncated or rebuilt. The system
- * view requires the PROCESS privilege, and has a different name in MariaDB.
+ * Selects a table's InnoDB ID, or the lowest ID of its partitions. An ID changes when the table or partition is
+ * recreated, truncated or rebuilt. The system view requires the PROCESS privilege, and has a different name in MariaDB.
  */
 export function tableIdSql({ schema, name }: TableName, isMariadb: boolean): string {
   const path = `CONCAT(${schemaSql(schema)}, '/', ${mysql.escape(name)})`

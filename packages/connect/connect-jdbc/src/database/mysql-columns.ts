@@ -130,7 +130,8 @@ export function newType(schema: Schema, keyCollation: string | null): string {
       ? decimalType(schema)
       : (bitsType(schema, MAX_BITS) ?? NAMED_TYPES[schema.name ?? ''])
   if (keyCollation !== null && schema.type === 'string' && type === undefined)
-    // An indexed column needs a maximum length. The default collations would treat "A" and "a" as the same key.
+    // Use VARCHAR, because an indexed column needs a maximum length. Set the collation, because the default would treat
+    // "A" and "a" as the same key.
     return `VARCHAR(255) CHARACTER SET utf8mb4 COLLATE ${keyCollation}`
   if (keyCollation !== null && schema.type === 'bytes' && type === undefined) return 'VARBINARY(255)'
   return type ?? TYPES[schema.type]

@@ -80,9 +80,9 @@ export function buildStatement(
 /**
  * Builds the assignments of `ON DUPLICATE KEY UPDATE`.
  *
- * MySQL updates the row that conflicts on any unique index, even a row with a different key. To prevent that, the first
- * assignment evaluates EXP(1000) if the keys differ, which fails as out of range. Other failing expressions would raise
- * their error before the keys are compared.
+ * MySQL applies the update after a conflict on any unique index, so it could overwrite a row with a different key. To
+ * prevent that, the first assignment deliberately fails if the keys differ, by evaluating the out-of-range EXP(1000).
+ * Other ways to force an error do not work, because MySQL raises them before it compares the keys.
  */
 function changeSql(key: readonly WrittenColumn[], [first, ...others]: readonly WrittenColumn[]): string {
   const isSame = key.map(({ column, name }) =>

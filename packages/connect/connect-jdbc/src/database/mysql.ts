@@ -174,8 +174,8 @@ class MysqlDatabase implements Database {
   }
 
   /**
-   * Deletes all rows. InnoDB checks foreign keys after each row, so it cannot delete rows that reference each other.
-   * The checks are therefore suspended for a self-referencing table that no other table references.
+   * Deletes all rows. InnoDB checks foreign keys row by row, so the DELETE would fail if rows reference each other. For
+   * a self-referencing table, the checks are therefore suspended, provided that no other table references it.
    */
   async empty(table: TableName): Promise<void> {
     const referrers = (await queryRows(this.connection, referencingTablesSql(table))).map(([name]) => String(name))

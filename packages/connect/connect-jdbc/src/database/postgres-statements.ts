@@ -42,8 +42,9 @@ export function writeSql(database: Database, { action, table, columns, keyLength
 }
 
 /**
- * Builds the action of `ON CONFLICT`. Under some collations, a different key can cause the conflict. To detect that
- * even when there is nothing to update, the action assigns a key column to itself.
+ * Builds the action of `ON CONFLICT`. Under some collations, a row with a different key can cause the conflict. The
+ * WHERE clause skips such a row, and the caller notices the lower row count. That needs an UPDATE, so if there are no
+ * other columns to set, a key column is set instead.
  */
 function conflictSql(key: readonly WrittenColumn[], others: readonly WrittenColumn[]): string {
   const loose = key.filter(({ column }) => column.isLoose)
@@ -70,8 +71,9 @@ export function toColumnArrays({ columns, rows }: Pick<Write, 'columns' | 'rows'
 }
 
 /**
- * Selects a table's `Constraints` as JSON, including those of its partitions. A partition's foreign keys use table
- * names that the sink does not know, so their internal triggers count as unknown effects.
+ * Selects a table's `Constraints` as JSON, including those of its partitions. The sink cannot interpret a partition's
+ * foreign keys, because it does not know the partition's table name. The internal triggers of those keys therefore set
+ * `hasUnknownEffects`.
  */
 export const CONSTRAINTS = `
   SELECT json_build_object(

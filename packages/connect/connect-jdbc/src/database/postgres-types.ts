@@ -21,7 +21,10 @@ const TYPES: Readonly<Record<Exclude<Schema['type'], 'array'>, string>> = {
   struct: 'JSONB',
 }
 
-/** The maximum length of a bit string in PostgreSQL. Sources report the maximum integer for unbounded bit strings. */
+/**
+ * The maximum length of a bit string in PostgreSQL. A schema can exceed it, because source connectors report the
+ * largest integer as the length of an unbounded bit string.
+ */
 const MAX_BITS = 83_886_080
 
 const NAMED_TYPES: Readonly<Record<string, string>> = {

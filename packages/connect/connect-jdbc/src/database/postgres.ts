@@ -64,7 +64,10 @@ const SESSION = `SET TIME ZONE 'UTC'; SET DateStyle = 'ISO'; SET IntervalStyle =
 const UNLIMITED = `SELECT set_config(name, '0', true) FROM pg_settings
   WHERE name IN ('statement_timeout', 'lock_timeout', 'transaction_timeout', 'idle_in_transaction_session_timeout')`
 
-/** How many statements are sent at once. If one fails, the server also logs an error for each remaining statement. */
+/**
+ * The maximum number of statements sent without waiting for results. It is limited because after one statement fails,
+ * the server logs an error for every remaining statement.
+ */
 const PIPELINE_DEPTH = 256
 /** How long closing a connection may wait for a statement. */
 const CLOSE_MS = 200
@@ -149,7 +152,10 @@ class PostgresDatabase implements Database {
     return JSON.parse(rows[0]?.json as string) as Constraints
   }
 
-  /** Identifies a table by its data files and those of its partitions, which TRUNCATE replaces. */
+  /**
+   * Derives a table's identity from its data files and those of its partitions. TRUNCATE replaces these files, so it
+   * also changes the identity.
+   */
   async identity(table: TableName): Promise<string | null> {
     const sql = `WITH RECURSIVE parts AS (SELECT to_regclass($1)::oid AS oid UNION SELECT inhrelid FROM pg_inherits JOIN parts ON inhparent = parts.oid)
       SELECT to_regclass($1)::oid || '.' || coalesce(min(nullif((SELECT relfilenode FROM pg_class c WHERE c.oid = parts.oid), 0)::bigint), 0) AS id FROM parts`
@@ -268,8 +274,8 @@ const TABLE_KINDS: Readonly<Record<string, readonly string[]>> = {
 
 interface TypeRow {
   /**
-   * The type without its length. A cast to `varchar(3)` would truncate a longer string, whereas the column itself
-   * rejects it.
+   * The type name without its length, for use in casts. A cast to `varchar(3)` would silently truncate a longer string,
+   * which the column should reject instead.
    */
   readonly type: string
   readonly name: string
@@ -313,8 +319,8 @@ const COLUMNS = `
 const INTERVALS_WITH_INFINITY = 170_000
 
 /**
- * Why the columns are being described. Size limits of domains and array elements matter only for writing, and do not
- * affect the source's schemas.
+ * Whether columns are described for reading (the source) or writing (the sink). The size limits of domains and array
+ * elements are included only for writing, so they do not affect the source's schemas.
  */
 type Use = 'read' | 'write'
 

@@ -80,10 +80,11 @@ export class ChangeWriter {
   }
 
   /**
-   * Finds and reports the changes that the database rejects.
+   * Writes the changes that the database accepts, and reports the rest.
    *
-   * A rejected change is not reported at once. A later change to its row may replace it, or the rest of the batch may
-   * resolve the conflict, for example if the source checked a constraint only at the end of a statement.
+   * A rejected change may be set aside and retried before it is reported. A later change to the same row may supersede
+   * it. Later changes may also resolve a constraint violation, for example if the source database checked the
+   * constraint only at the end of a multi-row statement.
    */
   async isolateRejected(changes: readonly Change[]): Promise<void> {
     if (this.options.triesSingly) for (const change of changes) await this.writeOne(change)
@@ -135,15 +136,15 @@ export class ChangeWriter {
   }
 
   /**
-   * Whether later changes in the batch could resolve this rejection. They can resolve a row conflict, but never an
-   * invalid value.
+   * Whether a rejected change is worth retrying after the rest of the batch. Later changes can resolve a foreign key or
+   * unique violation, but cannot fix an invalid value.
    */
   private async canWait({ table, operation, row, oldKeys }: Change, error: Error): Promise<boolean> {
     if (operation !== 'truncate' && (row.keyLength === 0 || this.options.mode === 'insert')) return false
     if (this.database.isRowConflict(error)) return true
     if (!isPartial(row)) return false
-    // A change that omits a large value cannot be written if its row is missing. Let it wait too: it may be a
-    // redelivery, and a later change may already have removed the row.
+    // A change that omits an unchanged large value fails if its row does not exist. Defer that change too. It may be a
+    // redelivery of a change whose row has since been deleted, and the redelivered delete will supersede it.
     return (await this.hasAny(table, [row, ...oldKeys])) === false
   }
 
@@ -157,8 +158,8 @@ export class ChangeWriter {
   }
 
   /**
-   * Retries the waiting changes to the rows that `given` affects. A change that fails again is rejected or merged into
-   * `given`. Returns the change to write.
+   * Before `given` is written, retries the deferred changes to the same rows. If such a change fails again, it is
+   * either merged into `given` or rejected. Returns `given` with any merged changes.
    */
   private async withWaiting(given: Change): Promise<Change> {
     let change = given
@@ -167,8 +168,8 @@ export class ChangeWriter {
       this.waiting.delete(name)
       const error = await this.tryWrite([earlier])
       if (error === null || given.operation === 'truncate') continue
-      // Unless the error was a row conflict, the earlier change may have an invalid value, which must not leak into the
-      // later change.
+      // Merge only if the earlier change cannot pass an invalid value on to the later one. That is the case if it
+      // failed only on a row conflict, or if the later change deletes or fully overwrites the row.
       const canReplace =
         this.database.isRowConflict(error) || given.operation === 'delete' || overwrites(given.row, earlier.row)
       if (names.includes(name) && canReplace) change = supersede(earlier, change)
@@ -206,7 +207,10 @@ export class ChangeWriter {
     }
   }
 
-  /** Gives the row its new key, as the source did. If a row with that key exists, the change was already applied. */
+  /**
+   * Applies a primary key change by updating the key of the existing row, as the source database did. If a row with the
+   * new key exists, the key change has already been applied.
+   */
   private async move({ table, operation, row, oldKeys }: Change): Promise<void> {
     const { database } = this
     const key = extractKey(table, row)

@@ -52,7 +52,10 @@ class JdbcSinkTask implements SinkTask<SinkConfig> {
   private session: Session | null = null
   private progress: Progress | null = null
   private writer!: RecordWriter
-  /** The next offset of each partition, keyed by the partition object that its records share. */
+  /**
+   * The offset after the last stored record of each partition. The map is keyed by object identity, because all records
+   * of a partition share one `TopicPartition` object.
+   */
   private readonly stored = new Map<TopicPartition, number>()
   /** The records that a failed `put` had already stored. They are skipped on redelivery to avoid duplicate inserts. */
   private readonly done = new Set<SinkRecord>()
@@ -120,8 +123,8 @@ class JdbcSinkTask implements SinkTask<SinkConfig> {
   }
 
   /**
-   * Returns the partitions that have key changes and belong to single-partition topics. In other topics, the create
-   * half of a key change may be in a different partition.
+   * Returns the partitions that contain primary key changes and are their topic's only partition. Only there is the
+   * delete of a key change certain to be followed by its create in the same partition.
    */
   private async wholeTopics(records: readonly SinkRecord[]): Promise<ReadonlySet<TopicPartition>> {
     const sources = new Set(this.settings.deletes ? records.filter(isOldKeyHalf).map(({ source }) => source) : [])

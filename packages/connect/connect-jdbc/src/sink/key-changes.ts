@@ -1,6 +1,6 @@
-// Sources write a key change as a delete, a tombstone and a create event, marked by headers. The sink merges them into
-// one step. This preserves what a delete and insert would lose: large values that the records omit, and child rows that
-// reference the row.
+// CDC sources write a primary key change as three records, marked by headers: a delete, a tombstone and a create event.
+// The sink merges them into one update of the key. Deleting and reinserting the row would lose its child rows, and any
+// large values that the records omit.
 import { isDeepStrictEqual } from 'node:util'
 import type { SinkRecord, TopicPartition } from '@millrace/connect'
 import { type ChangeEvent, changeEvent } from './change-event.ts'
@@ -47,7 +47,8 @@ export function joinKeyChanges(
       isOldKeyHalf(record) && event.source === null && isDeepStrictEqual(record.key, first?.record.key)
     const isPair =
       first !== undefined && isNewKeyHalf(record) && (whole.has(record.source) || isSameChange(first, step))
-    // A source that restarts in the middle of a key change writes all of its records again.
+    // Detect a repeated delete. If the source restarts in the middle of a key change, it sends that key change again
+    // from its first record.
     const isRedelivered = first !== undefined && isOldKeyHalf(record) && isSameChange(first, step)
     if (
       isPair ||
@@ -109,8 +110,9 @@ export function incompleteKeyChanges(
     const halves = own.slice(own.findLastIndex((record) => !isOldKeyHalf(record)) + 1)
     const key = halves.at(-1)?.key.value
     const start = halves.findLastIndex((half) => !isDeepStrictEqual(half.key.value, key)) + 1
-    // A source may restart in the middle of one key change and resume at an earlier one. Hold back both key changes,
-    // because only the replayed one reveals that the interrupted one was abandoned.
+    // If the source restarts in the middle of key change B, it may resume at an earlier key change A. Hold back the
+    // deletes of both, so that they end up in the same batch. Seeing A after B is the only sign that B's delete was
+    // abandoned and must not be applied.
     const positions = halves.map(tryParsePosition)
     const last = positions.findLast((position) => position !== null) ?? null
     return halves.slice(positions.findIndex((position, at) => at === start || isBefore(last, position)))

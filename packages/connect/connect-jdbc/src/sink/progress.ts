@@ -36,7 +36,10 @@ interface Applied {
 interface Checkpoint {
   /** The stored progress, or null if the partition has no checkpoint. */
   readonly applied: Applied | null
-  /** A lower bound on the group's committed offset. The sink reads below it only after an offset reset. */
+  /**
+   * A lower bound on the consumer group's committed offset. Receiving a record below this offset means that the group's
+   * offsets were reset.
+   */
   readonly committed: number
 }
 
@@ -92,8 +95,8 @@ export class Progress {
   }
 
   /**
-   * Adopts checkpoints that were written before a topic was migrated. They remain valid up to the end of the copied
-   * records. Queries the cluster.
+   * Adopts checkpoints that were written for the original topic before a migration. Such a checkpoint is still valid
+   * for the offsets that the migration copied. This method sends requests to the cluster.
    */
   async inherit(): Promise<void> {
     for (const [source, { applied, committed }] of this.foreign) {
@@ -225,10 +228,10 @@ export class Progress {
   }
 
   /**
-   * Waits for any commit still in flight from a stalled task or a lost connection.
+   * Waits for any transaction that a stalled task or a lost connection may still commit.
    *
-   * Such a transaction holds a lock on the checkpoint row, so writing that row blocks until it ends. A query would not
-   * block, and cannot lock a row that is still being inserted.
+   * Such a transaction holds a lock on the checkpoint row, so this method blocks by writing that row, and then rolls
+   * back. A SELECT would not work, because it cannot see or lock a row whose insert is uncommitted.
    */
   private async awaitWriters(database: Database, columns: readonly Column[], source: TopicPartition): Promise<void> {
     const rows = [[...this.rowKey(source), 0, '']]
@@ -274,8 +277,9 @@ export class Progress {
   }
 
   /**
-   * Runs a step, and tolerates missing privileges on the progress table. This keeps sinks working that were set up
-   * before the table was introduced.
+   * Runs a step on the progress table. If the table is unusable, for example for lack of privileges, duplicate
+   * detection is turned off instead of failing the task. Sinks that were set up before the table was introduced thus
+   * keep working.
    */
   private async unlessRefused(step: () => Promise<void>): Promise<void> {
     try {
@@ -304,15 +308,17 @@ function after(
   const { record, event } = step
   if (record.offset < last.next && record.timestamp <= last.timestamp) return { applied: last, isDuplicate: true }
   const read = { ...last, next: record.offset + 1, timestamp: Math.max(last.timestamp, record.timestamp) }
-  // A dead letter was never stored, so it is not a duplicate despite its old log position. Keep the current position,
-  // which still applies to the source's own records.
+  // A record that is sent back from the dead letter queue has an old log position, but was never stored, so it is not a
+  // duplicate. Leave the checkpoint's position unchanged, because it is still needed to check the records that come
+  // directly from the source.
   if (isDeadLetter) return { applied: read, isDuplicate: false }
   if (event.source === null && event.operation === 'delete')
     return { applied: { ...read, skipsTombstone: false }, isDuplicate: last.skipsTombstone }
   const found = parseLogPosition(event)
   if (found !== null && isBefore(found, last.position) && !wasOvertaken(last.recent, step, found))
     return { applied: { ...read, skipsTombstone: event.operation === 'delete' }, isDuplicate: true }
-  // The position may move backwards here. After an old change is applied, all later changes must be applied again.
+  // Let the position move backwards if this change is older than the checkpoint. It may overwrite newer data, so the
+  // later changes must be applied again, not skipped as duplicates.
   const position = advancePosition(found, last.position)
   const recent = found === null ? last.recent : withChange(last.recent, step, found)
   return { applied: { ...read, position, recent, skipsTombstone: false }, isDuplicate: false }

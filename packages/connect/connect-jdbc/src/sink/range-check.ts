@@ -96,8 +96,8 @@ function exactCheck(schema: Schema | null, { kind, size, scale = 0 }: Column): R
 }
 
 /**
- * Whether a column can hold a value that is too close to its limit for a float comparison. 64-bit integers are left to
- * the database, which knows whether the column is signed.
+ * Decides whether a value fits its column when it is so close to the column's limit that a floating-point comparison
+ * cannot tell. For 64-bit integers the final check is left to the database, which knows whether the column is signed.
  */
 function holdsAtEdge(value: SqlValue, of: { kind: string; size: number; whole: number; point: number }): boolean {
   if (of.kind === 'decimal') return of.point <= of.whole

@@ -1,5 +1,6 @@
-// A record with an old log position is not always a duplicate: some workers keep writing after a record fails, so that
-// record arrives late. To tell the two cases apart, a partition's checkpoint also lists its most recent changes.
+// A record with an old source log position is usually a duplicate, but not always. Some Connect workers keep producing
+// after a record fails, so that record first arrives after newer ones. To tell late records from duplicates, a
+// partition's checkpoint includes digests of its most recent changes.
 import { crc32 } from 'node:zlib'
 import type { SinkRecord } from '@millrace/connect'
 import type { ParsedRecord } from './key-changes.ts'
@@ -7,7 +8,7 @@ import { isBefore, type LogPosition } from './source-position.ts'
 
 /** The digests of the last changes that the sink has received, in two generations. */
 export interface RecentChanges {
-  /** The digests cover all changes after this position, or the whole partition if it is null. */
+  /** The position after which every change has a digest. Null if the digests go back to the start of the partition. */
   readonly since: LogPosition | null
   readonly older: string
   /** The position of the last change in `older`. */
@@ -18,7 +19,10 @@ export interface RecentChanges {
 export const NO_CHANGES: RecentChanges = { since: null, older: '', olderEnd: null, newer: '' }
 
 const DIGEST_LENGTH = 7
-/** The size limit of one generation of digests. It is small because every transaction writes them. */
+/**
+ * The length at which the `newer` digests replace the `older` ones. It is small because every transaction writes the
+ * digests to the database.
+ */
 const GENERATION_LENGTH = 100 * DIGEST_LENGTH
 
 export function withChange(

@@ -32,7 +32,9 @@ interface Routed extends ParsedRecord {
 interface Batch {
   readonly steps: readonly ParsedRecord[]
   readonly sources: readonly TopicPartition[]
-  /** The table changes that were attempted, with the error if the database rejected them. */
+  /**
+   * The schema changes attempted for this batch. The value is the database's error, or null if the change succeeded.
+   */
   readonly tried: Map<string, Error | null>
   /** Whether the database has rejected a record of this batch. */
   isSuspect: boolean
@@ -85,10 +87,10 @@ export class RecordWriter {
   }
 
   /**
-   * Stores a batch, and rejects the records that cannot be stored. If rejections are not tolerated, nothing is stored,
-   * so a restart duplicates no rows.
+   * Stores a batch, and reports the records that cannot be stored. If the connector is configured to fail on such
+   * records, none of the batch is stored, so that a restart does not duplicate rows.
    *
-   * `whole` lists the partitions that have key changes and belong to single-partition topics.
+   * `whole` lists the partitions that contain primary key changes and are their topic's only partition.
    */
   async store(records: readonly SinkRecord[], whole: ReadonlySet<TopicPartition>): Promise<void> {
     try {
@@ -287,7 +289,7 @@ export class RecordWriter {
     if (hasFailed) this.context.status('storing records again')
   }
 
-  /** Rejects the record if it caused the error, and throws the error otherwise. */
+  /** Reports the record as rejected if the error is the record's fault. Any other error is thrown. */
   private async rejectOrThrow(change: ChangeRecords, error: unknown): Promise<void> {
     if (error instanceof RefusedError) return this.reject(change, error)
     throw error instanceof SetupError ? error : new Interruption((error as Error).message, { cause: error })

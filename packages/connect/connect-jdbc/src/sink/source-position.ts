@@ -28,8 +28,8 @@ export function parseLogPosition({ source, isFromLog }: ChangeEvent): LogPositio
 }
 
 /**
- * Parses a PostgreSQL position. Concurrent transactions are interleaved in the WAL, so changes are ordered by the LSN
- * of the preceding commit.
+ * Parses a PostgreSQL position. A change's own LSN does not give the delivery order, because concurrent transactions
+ * are interleaved in the WAL. Transactions are therefore ordered by the LSN of the preceding commit.
  */
 function walPosition({ sequence, txId }: Fields): Omit<LogPosition, 'ms'> | null {
   const [, committed, inner] = /^\["(\d+)", ?"(\d+)"\]$/.exec(String(sequence)) ?? []
@@ -38,8 +38,8 @@ function walPosition({ sequence, txId }: Fields): Omit<LogPosition, 'ms'> | null
 }
 
 /**
- * Parses a binlog position. After a failover the file offsets belong to another server, so the GTID must confirm the
- * order.
+ * Parses a binlog position. The result includes the GTID, because binlog file offsets from before and after a failover
+ * belong to different servers and cannot be compared.
  */
 function binlogPosition({ file, pos, gtid, server_id: server }: Fields): Omit<LogPosition, 'ms'> | null {
   const [, files, number] = /^(.*)\.(\d+)$/.exec(String(file)) ?? []
@@ -58,8 +58,8 @@ function binlogPosition({ file, pos, gtid, server_id: server }: Fields): Omit<Lo
 const SKEW_MS = 60_000
 
 /**
- * Returns a partition's position after a new change. It keeps the highest time so far, unless that time came from a
- * clock that was ahead and has been corrected.
+ * Returns a partition's source position after a new change. Its timestamp is the highest seen so far. The exception is
+ * a previous timestamp far in the future, which is discarded because it came from a wrong clock.
  */
 export function advancePosition(found: LogPosition | null, last: LogPosition | null): LogPosition | null {
   if (found === null || last === null || last.ms > Math.max(found.ms, Date.now()) + SKEW_MS) return found

@@ -35,8 +35,8 @@ function checkBoolean(value: unknown): void {
 }
 
 /**
- * Strips a time of midnight from values for a date column. Any other time is kept, so that the column is detected as
- * too narrow.
+ * Wraps a conversion for a date column, and strips the time of day if it is midnight. Any other time is left in place,
+ * so that the range check notices that the column would lose it.
  */
 function dayConversion(convert: Convert): Convert {
   return (value) => {
@@ -128,8 +128,8 @@ function instantText({ kind }: Column, zone: string): (instant: Instant) => stri
 }
 
 /**
- * A string with an offset, such as `2024-02-12T10:11:12Z`, is an instant. Other strings are left to the database to
- * parse.
+ * Creates the conversion for time values without a logical type. A string with a UTC offset, such as
+ * `2024-02-12T10:11:12Z`, is converted as an instant. Other strings are passed on for the database to parse.
  */
 function plainTime(column: Column, zone: string): Convert {
   const write = instantText(column, zone)

@@ -25,10 +25,10 @@ interface KeyChange {
 }
 
 /**
- * A group of changes to one table that are written together. Overwritten changes are dropped, each row appears at most
- * once per statement, and deletes run first.
+ * A group of changes to one table that are written together. The changes are reordered: overwritten changes are
+ * dropped, each row appears at most once per statement, and deletes run first.
  *
- * If this reordering is unsafe for a table, each run of changes of the same kind gets its own batch.
+ * If reordering is unsafe for a table, a batch holds only consecutive changes of the same kind.
  */
 export class TableBatch {
   private readonly table: TableName
@@ -119,8 +119,8 @@ export class TableBatch {
   private getKeyChange(row: Row): KeyChange {
     const key = rowKey(row)
     const change = this.changes.get(key) ?? { deleted: null, rows: [] }
-    // Move the entry to the end. The database may treat two different keys as equal, and the latest change must win
-    // then.
+    // Move the entry to the end, so that the map stays in order of last change. If the database treats two different
+    // keys as equal, the latest change then wins.
     this.changes.delete(key)
     this.changes.set(key, change)
     return change
@@ -184,8 +184,8 @@ function byColumns(rows: readonly Row[]): readonly (readonly [Row, readonly Row[
 }
 
 /**
- * Normalizes a key for sorting. Many databases treat `A`, `a` and `ä ` as the same key, so such keys must stay in
- * record order for the last write to win.
+ * Normalizes a key for sorting, by ignoring case, accents and trailing spaces. Many databases treat `A`, `a` and `ä `
+ * as the same key. Such keys must sort as equal, so that they stay in record order and the last write wins.
  */
 function foldKey(key: string): string {
   const small = key.toLowerCase().trimEnd()

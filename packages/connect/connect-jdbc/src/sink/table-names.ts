@@ -45,8 +45,8 @@ export class TableNames {
     if (known !== undefined) return known
     const parts = splitName(this.settings.lowercasesNames ? text.toLowerCase() : text)
     const table = toTableName(parts)
-    // For PostgreSQL, allow a third part, as in shop.public.orders. The first part must be a topic prefix, because
-    // PostgreSQL cannot access other databases.
+    // For PostgreSQL, allow a three-part name such as shop.public.orders. The first part is taken to be a topic prefix
+    // and not a database name, because a PostgreSQL connection cannot access other databases.
     if (parts.length > (this.settings.hasSchemas ? 3 : 2))
       throw new SetupError(
         `"${text}" has too many parts for the name of a table. Set table.name.format, for example to a plain name or to \${source.table}.`,

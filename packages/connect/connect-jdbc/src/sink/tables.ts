@@ -95,8 +95,8 @@ export class Tables {
   }
 
   /**
-   * Runs a DDL statement, and handles two failures: another task may have made the same change concurrently, or a
-   * default from the source may be invalid in this database.
+   * Runs a DDL statement. A failure is ignored if another task has made the same change concurrently. Otherwise the
+   * statement is retried without column defaults, because a default from the source may be invalid in this database.
    */
   private async run(
     database: Database,

@@ -128,14 +128,14 @@ export class Target {
   }
 
   /**
-   * Handles a value that does not fit its column. Throws to widen the column or reject the record, or returns to let
-   * the database round or reject the value.
+   * Handles a value that does not fit its column. Throws if the column must be widened or the record must be rejected.
+   * If this method returns, the value is written as it is, and the database rounds or rejects it.
    */
   private widenOrRound({ field, column, isKey }: BoundField, { wider, isSilent, isRounding = false }: Overflow): void {
     const { table } = this
     const { settings, rounded, wasTried } = this.deps
-    // A rounded key could overwrite or miss a row. That is safe only for plain inserts, where the database rejects a
-    // collision.
+    // A rounded key could match the wrong row, or no row. So keys are rounded only if the sink does nothing but insert,
+    // because the database then rejects a duplicate key.
     const canRound = isRounding && (!isKey || (settings.mode === 'insert' && !settings.deletes))
     const rounds = canRound && settings.rounds
     if (rounds && rounded.has(table, column)) return
@@ -149,7 +149,7 @@ export class Target {
       )
   }
 
-  /** Returns the row's previous key, if the key has changed and the records contain all of its columns. */
+  /** Returns the row's previous key, if the key has changed and the records contain all columns of the previous key. */
   private formerKeys({ event, left }: ParsedRecord, fields: readonly BoundField[], row: Row): readonly Row[] {
     const { before } = event
     if (left === undefined && before === null) return NONE

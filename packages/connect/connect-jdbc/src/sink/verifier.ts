@@ -51,8 +51,8 @@ export class JdbcVerifier implements SinkVerifier {
   private readonly layouts: Layouts
   private readonly targets = new Map<string, Target>()
   /**
-   * For each partition, the highest source log position so far, and the table (if any) whose earlier changes are being
-   * replayed.
+   * The state of each partition. `position` is the highest position in the source database's log that its records have
+   * reached. If the latest record replayed a change from before that position, `repeated` is the table of that change.
    */
   private readonly partitions = new Map<string, { position: LogPosition | null; repeated: string | null }>()
 
@@ -102,8 +102,8 @@ export class JdbcVerifier implements SinkVerifier {
   }
 
   /**
-   * Returns the reason why a table cannot be compared yet, or null. While the source replays changes, the sink may skip
-   * them, so the table is ahead of the topic.
+   * Returns the reason why a table cannot be compared yet, or null. When the source replays old changes, the topic ends
+   * with outdated rows for a while. The sink may skip those changes, so its table would wrongly appear to differ.
    */
   doubtOf(table: string): string | null {
     const isReplaying = [...this.partitions.values()].some(({ repeated }) => repeated === table)
@@ -237,8 +237,8 @@ function estimateSize(value: ReadValue): number {
 }
 
 /**
- * Whether ORDER BY and `>` order a column's values the same way. They do not for a MySQL ENUM, which sorts by number
- * but compares as text. An ENUM appears here as type `text` without `isLoose`.
+ * Whether ORDER BY and `>` agree on the order of a column's values. They disagree for a MySQL ENUM, which ORDER BY
+ * sorts by number but `>` compares as text. An ENUM column is recognized by having the type `text` without `isLoose`.
  */
 function isOrdered({ kind, type, isLoose }: Column): boolean {
   return kind === 'integer' || type === 'uuid' || (kind === 'text' && (isLoose === true || type !== 'text'))

@@ -93,7 +93,10 @@ export class WriteOrder {
   }
 }
 
-/** Whether the change may remove a value that a foreign key points to. A write never changes the key of its row. */
+/**
+ * Whether the change may remove a value that a foreign key points to. An insert or update leaves the row's key intact,
+ * so it counts only if a foreign key points to a column outside that key.
+ */
 function mayAffectChildren({ operation, row }: RowChange, { referenced }: TableOrder): boolean {
   if (operation === 'delete') return referenced.length > 0
   const key = row.columns.slice(0, row.keyLength)

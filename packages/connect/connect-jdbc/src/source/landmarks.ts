@@ -1,6 +1,7 @@
-// A read position is valid only for the table that it came from, or a copy of that table. A changed table identity is
-// not conclusive, because online schema changes, restores and VACUUM FULL change it too. So the source remembers a few
-// rows (landmarks), and looks for them when the identity changes.
+// A read position is valid only for the table that it came from, or for a copy of that table. A replaced table gets a
+// new identity in the database, but so does the same table after an online schema change, a restore or VACUUM FULL. To
+// tell these cases apart, the source remembers a few rows (landmarks), and checks whether they still exist when the
+// identity changes.
 import { hash } from 'node:crypto'
 import type { SourceMap } from '@millrace/connect'
 import type { Column, ReadValue } from '../database/database.ts'
@@ -47,7 +48,10 @@ export function isSameRow(digest: string, other: string): boolean {
   return shared.length > 0 && shared.every((part) => parts.has(part))
 }
 
-/** Returns the offset field that stores the landmarks. The Java connector and earlier versions ignore it. */
+/**
+ * Returns the offset field that stores the landmarks. The Java connector and earlier releases of this connector ignore
+ * the field.
+ */
 export function landmarksOffset(landmarks: Landmarks): SourceMap {
   return landmarks.last === null ? {} : { landmarks: JSON.stringify(landmarks) }
 }

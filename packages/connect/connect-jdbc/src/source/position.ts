@@ -21,8 +21,8 @@ export interface Start {
 export const BEGINNING: Position = { number: null, time: null }
 
 /**
- * The source partition of a table or query. Partitions and offsets have the format of the Java connector, so that
- * either can resume from the other.
+ * Returns the source partition of a table or query. Partitions and offsets have the same format as in the Java
+ * connector, so that each connector can resume from the other's offsets.
  */
 export function toSourcePartition(selection: Selection, isBulk: boolean): SourceMap {
   if (!isTable(selection)) return { query: 'query' }
@@ -73,8 +73,8 @@ export function checkPosition({
 }
 
 /**
- * Returns the last committed position. Also tries the table name without its schema, as older Java connectors stored
- * it.
+ * Returns the last committed position. Also looks under the table name without its schema, which is where older Java
+ * connectors stored their offsets.
  */
 export async function committedPosition(
   { offset }: Pick<SourceContext<SourceConfig>, 'offset'>,
@@ -85,8 +85,8 @@ export async function committedPosition(
     : [toSourcePartition(selection, false)]
   for (const partition of partitions) {
     const found = await offset(partition)
-    // An empty offset means the start of the table. Ignore those written in `bulk` mode, whose partition has no
-    // `protocol`.
+    // An empty offset means the start of the table. But ignore an empty offset whose partition has no `protocol`,
+    // because it was written in `bulk` mode.
     if (found !== null && (Object.keys(found).length > 0 || 'protocol' in partition))
       return { position: parsePosition(found), landmarks: parseLandmarks(found) }
   }

@@ -27,8 +27,8 @@ export interface CheckContext {
 }
 
 /**
- * The distances of the earlier landmarks from the last row, in rows. They are spread out because the newest rows change
- * most often.
+ * How many rows before the last row each additional landmark is. The landmarks are spread out because the newest rows
+ * are the most likely to change.
  */
 const DISTANCES = [1, 16, 256]
 
@@ -74,8 +74,9 @@ export async function checkTable(landmarks: Landmarks, checked: CheckContext): P
   const highest = isCounted ? await rows.edge('last', 'all') : last
   if (highest === null) return fromStart
   if (wholeOf(highest) >= wholeOf(last)) return valid
-  // The last rows were deleted, so their incrementing values may be reused. If different rows now have the lowest
-  // values too, the table was emptied and refilled.
+  // The last rows that were read have been deleted, so new rows may reuse their incrementing values. If the lowest
+  // values have already been reused by different rows, the table was emptied and refilled, and must be read from the
+  // start.
   const lowest = await rows.edge('first', 'all')
   const isRefilled = wholeOf(lowest) <= wholeOf(first) && (await firstUnchanged([first, ...earlier], rows)) === null
   return isRefilled ? fromStart : behind(highest)

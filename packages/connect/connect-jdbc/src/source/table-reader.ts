@@ -32,7 +32,7 @@ interface Version {
 }
 
 const SLOW_LOOKUP_MS = 1_000
-/** The backoff after a slow lookup, in multiples of its duration. */
+/** After a slow landmark lookup, the next lookup waits this many times as long as the slow one took. */
 const SLOW_LOOKUP_BACKOFF_FACTOR = 50
 const HINT_INTERVAL_MS = 60_000
 /** How far in the future a timestamp must be to suggest a wrong time zone rather than clock skew. */
@@ -87,8 +87,8 @@ export class TableReader {
   async hasChanged(database: Database): Promise<boolean> {
     const { selection, seen } = this
     if (seen === null) return false
-    // Read the identity last. Otherwise a missing table's null identity could be paired with the columns of its
-    // replacement.
+    // Read the identity after the columns. In the opposite order, a table that is recreated between the two queries
+    // would appear to have columns but no identity.
     const columns = await database.describe(selection)
     const identity = isTable(selection) ? await database.identity(selection) : null
     return !isDeepStrictEqual(seen, { columns, identity })
@@ -139,8 +139,10 @@ export class TableReader {
   }
 
   /**
-   * Checks the position again, in case the table was replaced between the check and the query. It uses the landmarks
-   * from before the query, because newer ones may come from the new table. Returns whether the position was rewound.
+   * Checks the position again after a query, in case the table was replaced between the first check and the query.
+   * Returns whether the position was rewound.
+   *
+   * `checked` must be the landmarks from before the query, because later landmarks may already come from the new table.
    */
   private async recheck(database: Database, version: Version, checked: Landmarks): Promise<boolean> {
     if (!this.hasLandmarks || !isTable(this.selection)) return false
@@ -215,8 +217,8 @@ export class TableReader {
   }
 
   /**
-   * Sets a hint if rows have future timestamps, because they are not read until that time. The usual cause is a column
-   * that holds local times.
+   * Sets a hint for the user if the table has rows with future timestamps, because such a row is not read until its
+   * timestamp has passed. The usual cause is a column that holds local times.
    */
   private async lookAhead(database: Database, time: string, offsetColumns: OffsetColumns): Promise<void> {
     if (Date.now() < this.hintDueMs) return
@@ -244,7 +246,7 @@ export class TableReader {
     if (moved.length > 0) yield moved
     const checked = this.landmarks
     const zone = comparisonZone(offsetColumns, this.config)
-    /** Each row is held back until the next row shows whether it was the last one with its timestamp. */
+    /** The previous row. It is held back until the next row shows whether more rows have the same timestamp. */
     let held: Row | null = null
     /** The row at the current position. */
     let passed: Row | null = null

@@ -91,8 +91,9 @@ export class Categories {
   }
 
   /**
-   * Detaches a row that has children, then deletes its former parent. Applying these in the wrong order silently loses
-   * the children, whereas most other ordering mistakes cause an error that the sink recovers from.
+   * Detaches a row that has children from its parent, then deletes that parent. A sink that applies the two changes in
+   * the wrong order silently loses the children. Most other ordering mistakes only cause an error, which the sink
+   * recovers from.
    */
   private rescue(): boolean {
     const row = [...this.rows.values()].find(({ id, parent }) => parent !== null && this.subtree(id).length > 1)

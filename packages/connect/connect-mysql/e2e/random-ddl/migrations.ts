@@ -41,8 +41,8 @@ const OPTIONS = [
 export class Migrations {
   private readonly draw: Draw
   /**
-   * Whether the table uses `CONVERT TO` rather than non-ASCII labels. It never uses both, because the server garbles
-   * such labels.
+   * If true, the migrations may use `CONVERT TO CHARACTER SET`. If false, they may use non-ASCII ENUM or SET labels.
+   * They never use both, because the conversion garbles such labels.
    */
   private readonly converts: boolean
   private columns: readonly string[] = []

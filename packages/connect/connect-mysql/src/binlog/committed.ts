@@ -14,17 +14,19 @@ export interface CommittedOptions {
 
 const MAX_BYTES = 32 << 20
 /**
- * The maximum number of buffered events. A byte limit is not enough, because an event takes far more memory than a
- * small row. It is also low enough to spread the events as call arguments.
+ * The maximum number of buffered events. A byte limit alone is not enough, because an event object takes far more
+ * memory than the bytes of a small row. The number must stay low enough to pass all events to one call with `...`.
  */
 const MAX_EVENTS = 50_000
 const OTHER: EventData = Object.freeze({ kind: 'other' })
 
 /**
- * Filters out rolled-back rows. A server logs such rows when it cannot roll back a whole transaction, for example after
- * `CREATE TEMPORARY TABLE` in MariaDB. Only a later `ROLLBACK` or `ROLLBACK TO` reveals them.
+ * Filters out rows that were rolled back. A server writes such rows to the binlog when it cannot undo the whole
+ * transaction, for example after `CREATE TEMPORARY TABLE` in MariaDB. They look like any other rows until a `ROLLBACK`
+ * or `ROLLBACK TO` follows.
  *
- * The row events are replaced with `other` events rather than dropped, because positions count events.
+ * Their events are replaced with `other` events rather than dropped, because a position within a transaction is a count
+ * of events.
  */
 export async function* filterCommitted(
   batches: AsyncIterable<readonly BinlogEvent[]>,
@@ -122,8 +124,8 @@ class Outcome {
   isDone = false
   private rows = 0
   /**
-   * The number of row events before each savepoint. The map can grow large: the binlog does not record releases, and
-   * frameworks give each savepoint a new name.
+   * The number of row events before each savepoint. The map can grow large, because the binlog does not record
+   * `RELEASE SAVEPOINT`, and frameworks give each savepoint a new name.
    */
   private readonly savepoints = new Map<string, number>()
   private readonly rolledBack: { readonly from: number; readonly to: number }[] = []

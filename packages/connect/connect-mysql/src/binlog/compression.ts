@@ -3,8 +3,8 @@ import { createZstdDecompress, inflateRawSync, inflateSync } from 'node:zlib'
 import { ByteReader } from './byte-reader.ts'
 
 /**
- * Decompresses a MariaDB event body (`log_bin_compress`). The format is one byte that gives the size of the length
- * field, the length, and zlib data.
+ * Decompresses a MariaDB event body (`log_bin_compress`). The first byte gives the size of a length field. That field
+ * comes next, followed by the zlib data.
  */
 export function inflate(reader: ByteReader): Buffer {
   reader.skip(reader.u8() & 7)

@@ -41,8 +41,8 @@ export type EventData =
       readonly committedUs: number
       readonly isStandalone: boolean
       /**
-       * MariaDB only: whether the next statement left its table unchanged. This marks the start or failure of a
-       * two-phase `ALTER TABLE`.
+       * MariaDB only: whether the next statement left its table unchanged. This is the case if the statement only logs
+       * that a two-phase `ALTER TABLE` has started or failed.
        */
       readonly isWithoutEffect?: boolean
     }
@@ -83,7 +83,10 @@ const UNDOES_ALTER = 8
 const LOAD_FIELDS_BYTES = 13
 const OTHER: EventData = { kind: 'other' }
 
-/** Decodes the events of one dump. The file's first event indicates whether the others have checksums. */
+/**
+ * Decodes the events of one binlog dump. The first event of a binlog file indicates whether the following events have
+ * checksums.
+ */
 export class EventDecoder {
   private hasChecksums: boolean
   private isMariaDb = false
@@ -106,7 +109,7 @@ export class EventDecoder {
     return { header, data: this.readData(header, new ByteReader(bytes, HEADER_BYTES, end)) }
   }
 
-  /** Reads an event of a compressed transaction, which has no checksum of its own. */
+  /** Reads an event from inside a compressed transaction. Such events have no checksum. */
   readInner(bytes: Buffer): BinlogEvent {
     const reader = new ByteReader(bytes)
     const header = readHeader(reader)
@@ -278,8 +281,8 @@ function readMoreFlags(reader: ByteReader, flags: number): number {
 }
 
 /**
- * Decodes a statement using the client character set from the event's status variables. Statements that the server
- * generates are in UTF-8 regardless.
+ * Decodes a statement with the client's character set, which the event's status variables name. Valid UTF-8 is always
+ * decoded as UTF-8, because the server ignores the client's character set in statements that it generates itself.
  */
 function statementText(bytes: Buffer, status: Buffer, charsets: Charsets | null): string {
   const collation = isUtf8(bytes) ? null : (findVariable(status, CLIENT_CHARSET)?.u16() ?? null)

@@ -1,8 +1,8 @@
 import { getOrInsert } from '@millrace/base'
 
 /**
- * The transactions that a server or connector has executed. MySQL tracks ranges per server, and MariaDB the last
- * transaction per domain.
+ * The transactions that a server or connector has executed. MySQL tracks ranges of transaction numbers for each server.
+ * MariaDB tracks only the last transaction of each replication domain.
  */
 export interface GtidSet {
   add(gtid: string): void

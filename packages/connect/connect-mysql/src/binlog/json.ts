@@ -3,8 +3,8 @@ import { decimalReader } from './decimal.ts'
 import { TYPE } from './table-map.ts'
 
 /**
- * A JSON value whose numbers keep all their digits: the text of a scalar, an array, or an object in MySQL's order of
- * keys.
+ * A parsed JSON value. Scalars are kept as text, so that numbers lose no digits. Objects keep their keys in MySQL's
+ * order.
  */
 export type JsonNode = string | JsonNode[] | Map<string, JsonNode>
 
@@ -42,8 +42,8 @@ const QUERIED_TIME = /"((?:\d{4}-\d\d-\d\d |-?\d?)\d\d:\d\d:\d\d)\.(\d{6})"/g
 const QUERIED_BYTES = /"base64:type\d+:([^"]*)"/g
 
 /**
- * Formats the temporal and binary values in JSON as the binlog reader does. Use this only for comparisons, because a
- * query result does not distinguish them from strings.
+ * Rewrites the temporal and binary values in queried JSON to the format that the binlog reader produces. Use the result
+ * only for comparisons: a query returns these values as strings, so real strings that look like them are rewritten too.
  */
 export function comparedJson(text: string): string {
   return text

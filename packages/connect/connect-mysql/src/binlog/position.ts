@@ -54,7 +54,7 @@ export function toOffset(position: BinlogPosition, { serverId, seconds }: Origin
   }
 }
 
-/** Reads an offset of this connector or of Debezium. Throws if it is neither. */
+/** Parses an offset written by this connector or by Debezium. Throws for any other format. */
 export function parsePosition(offset: SourceMap): BinlogPosition {
   const { file, gtids = null, gtid = null } = offset
   const whole = (key: string, min: number): number => {

@@ -33,8 +33,8 @@ export const TYPE = {
 } as const
 
 /**
- * A column as the binlog describes it. The nullable fields are set only with `binlog_row_metadata=FULL`, or partly with
- * MySQL's `MINIMAL`.
+ * A column as the binlog describes it. The nullable fields need `binlog_row_metadata=FULL`, although MySQL sets some of
+ * them with `MINIMAL` too.
  */
 export interface MappedColumn {
   readonly type: number
@@ -118,8 +118,8 @@ function readMeta(reader: ByteReader, type: number): Typed {
 }
 
 /**
- * Resolves the type code that ENUM, SET and CHAR share. The first metadata byte gives the real type. For a long CHAR,
- * it also holds the two highest bits of the length.
+ * Returns a column's real type. The binlog gives ENUM, SET and CHAR the same type code, and distinguishes them in the
+ * first metadata byte. For a long CHAR, that byte also holds the two highest bits of the length.
  */
 function realType(type: number, { meta }: Typed): Typed {
   if (type !== TYPE.string) return { type, meta }
@@ -199,8 +199,8 @@ function readUnsigned(bits: Buffer, indexes: readonly number[], { unsigned }: Op
 }
 
 /**
- * Reads a default collation, followed by the columns that differ from it. Each is identified by its position in
- * `indexes`.
+ * Reads a default collation, followed by the columns that have a different collation. Each of these columns is
+ * identified by its position in `indexes`.
  */
 function readDefaultCollation(
   reader: ByteReader,

@@ -1,4 +1,7 @@
-/** Forwards batches, and yields an empty one whenever none arrives within `waitMs()`. Null means no timeout. */
+/**
+ * Forwards batches, and yields an empty batch whenever nothing arrives within `waitMs()`. If `waitMs()` returns null,
+ * there is no timeout.
+ */
 export async function* withTicks<Item>(
   batches: AsyncGenerator<readonly Item[], void, void>,
   waitMs: () => number | null,

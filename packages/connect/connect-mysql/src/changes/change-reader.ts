@@ -75,8 +75,8 @@ export class ChangeReader {
   private readonly includesSource: Pattern
   private commitInfo: CommitInfo = { micros: 0, gtid: null, thread: null, query: null }
   /**
-   * Whether the transaction has a microsecond timestamp, as on newer servers. Otherwise each event's timestamp in
-   * seconds is used.
+   * Whether the transaction has a microsecond timestamp, which newer servers log. If false, each event's own timestamp
+   * is used, which has only whole seconds.
    */
   private hasExactTime = false
   /** Whether the next statement in the binlog had no effect. */

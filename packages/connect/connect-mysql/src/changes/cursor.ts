@@ -2,7 +2,8 @@ import type { GtidSet } from '../binlog/gtid-set.ts'
 import { type BinlogPosition, gtidSet, startPosition } from '../binlog/position.ts'
 
 /**
- * How much of a transaction was already delivered: a number of events plus rows of the next event, or just a row count.
+ * How much of a transaction was already delivered. Either `event` counts the complete events and `row` the rows of the
+ * next event, or `rows` counts all delivered rows.
  */
 interface Skipped {
   readonly event: number
@@ -13,9 +14,9 @@ interface Skipped {
 const NOTHING: Skipped = { event: 0, row: 0, rows: 0 }
 
 /**
- * Tracks the binlog position to resume from after a restart. The server can only resend whole transactions, so a
- * position within one counts the processed events and rows, and the cursor determines what to skip when they are
- * replayed.
+ * Tracks the binlog position to resume from after a restart. The server can only resend whole transactions. So the
+ * cursor counts the events and rows that were processed within a transaction, and skips that many when the transaction
+ * is sent again.
  */
 export class LogCursor {
   /** The position after the last delivered row or completed transaction. */
@@ -25,8 +26,8 @@ export class LogCursor {
   private readonly isMariaDb: boolean
   private done: GtidSet | null
   /**
-   * The resume position inside a partially delivered transaction. It applies once: to the transaction with the same
-   * GTID or, without GTIDs, to the next transaction.
+   * The position to resume from, if it is inside a partially delivered transaction. It is used only once, for the
+   * transaction that has its GTID. If it has no GTID, it is used for the next transaction.
    */
   private partial: BinlogPosition | null
   private skipped: Skipped = NOTHING
@@ -107,8 +108,9 @@ export class LogCursor {
   }
 
   /**
-   * Computes how much of a replayed transaction to skip. After a failover or restore, the transaction may consist of
-   * different events, so rows are counted instead. If the offset has no row count, the whole transaction is replayed.
+   * Computes how much of a replayed transaction to skip. This is normally a number of events. After a failover or
+   * restore, the same rows may be split into events differently, so a number of rows is skipped instead. If the offset
+   * then has no row count, nothing is skipped.
    */
   private computeSkipped({ file, pos, gtid, event, row, rows = 0 }: BinlogPosition, end: number | null): Skipped {
     const isHere = end === null || (file === this.base.file && this.base.pos <= pos && pos <= end)

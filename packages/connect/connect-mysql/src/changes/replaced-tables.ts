@@ -28,8 +28,8 @@ export interface Cause {
   /** The binlog position after the statement. */
   readonly coordinates: BinlogCoordinates
   /**
-   * The offset before the statement. All resulting records carry it, so that a restart in between replays the
-   * statement.
+   * The offset before the statement. All records that result from the statement carry this offset, so that a restart
+   * partway through them replays the statement.
    */
   readonly position: SourcePosition
   /** The `source` field of the records. */
@@ -42,8 +42,8 @@ type Records = AsyncGenerator<readonly SourceRecord[], void, void>
  * Resynchronizes a topic with its table after a statement changed rows without logging row events. It emits a truncate
  * event, then the table's current rows.
  *
- * The rows are normally read in chunks while streaming continues. Streaming pauses only for a table without a key, or
- * one that the preceding snapshot missed.
+ * The rows are normally read in chunks while streaming continues. Streaming pauses only if the table has no key, or if
+ * the preceding snapshot missed the table.
  */
 export class ReplacedTables {
   private readonly deps: ReplacedDeps
@@ -81,8 +81,8 @@ export class ReplacedTables {
   }
 
   private async isKeyless(path: Path): Promise<boolean> {
-    // A DDL statement reaches the binlog before its result is visible. Take the metadata lock to wait for it to
-    // complete.
+    // A DDL statement reaches the binlog before the catalog shows its result. Taking the table's metadata lock waits
+    // until the statement has completed.
     await lockMetadata(this.deps.catalog, path)
     const [now] = await readTables(this.deps.catalog, path)
     return now?.shape.key.length === 0
@@ -103,7 +103,8 @@ export class ReplacedTables {
       return
     }
     await setStatus(`reading ${path.join('.')}, because a statement replaced its rows`)
-    // Lock only keyless tables. They need the exact binlog position, which MySQL reports only under a lock.
+    // Lock the table only if it has no key. Reading such a table without duplicates requires the exact binlog position
+    // of the read, which MySQL reports only under a lock.
     const isLocked = !catalog.isMariaDb && withRows && isKeyless
     await using view = await openView(this.deps, { tables: (database) => readTables(database, path), isLocked })
     const isCovered = await this.storeColumns(change, { view, coordinates: cause.coordinates, withRows })
@@ -124,11 +125,11 @@ export class ReplacedTables {
   }
 
   /**
-   * Stores the table's columns as of the snapshot view. Returns whether to skip the table's changes from before the
-   * view, whose rows already reflect them.
+   * Stores the table's columns as the snapshot view sees them. Returns whether streaming should skip the table's
+   * changes between the statement and the view. The rows in the view already include these changes.
    *
-   * They are skipped if their columns are unknown, or if the table has no key by which consumers could detect
-   * duplicates.
+   * The changes are skipped if they cannot be decoded because their columns are unknown, or if the table has no key by
+   * which consumers could detect duplicates.
    */
   private async storeColumns(
     { path, shape: known }: TableChange,

@@ -18,8 +18,8 @@ export interface RereadsDeps extends RowsDeps {
 /** The offset field with the remaining tables and the last key that was written. */
 const FIELD = 'replaced_tables'
 /**
- * The delay before the first chunk. It lets the writes blocked by a table swap, and the migration tool's last
- * statements, finish first.
+ * The delay before the first chunk is read. It gives the migration tool time to run its last statements, and lets the
+ * writes that the table swap blocked complete.
  */
 const DELAY_MS = 500
 const RETRY_MS = 3_000
@@ -36,11 +36,12 @@ export function rereadsAt(offset: SourceMap, log: Logger): IncrementalSnapshot {
 }
 
 /**
- * Rereads replaced tables in chunks while streaming continues. This is an incremental snapshot that uses binlog
- * positions as watermarks instead of signals.
+ * Rereads replaced tables in chunks while streaming continues. This is an incremental snapshot whose watermarks are
+ * binlog positions rather than signals.
  *
- * A chunk reflects all changes streamed so far. After it is read, the current end of the binlog becomes its high
- * watermark. The chunk is held until streaming gets there, and rows that change in the meantime are dropped from it.
+ * A chunk reflects all changes streamed so far. Its high watermark is the end of the binlog just after the chunk was
+ * read. The chunk is held back until streaming reaches that watermark. Rows that change in the meantime are dropped
+ * from the chunk.
  */
 export class Rereads {
   /** The underlying incremental snapshot. The caller must notify it of changed rows and altered tables. */
@@ -52,7 +53,10 @@ export class Rereads {
    * binlog.
    */
   private awaited: BinlogCoordinates | null = null
-  /** When the next step is due, in milliseconds of `performance.now()`; null if it waits for changes. */
+  /**
+   * When the next step is due, on the clock of `performance.now()`. Null while the step is waiting for streaming to
+   * advance.
+   */
   private dueMs: number | null = 0
   private problem: string | null = null
   private written = { table: '', rows: 0 }

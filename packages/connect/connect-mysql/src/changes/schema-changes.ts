@@ -115,7 +115,10 @@ export class SchemaChanges {
     )
   }
 
-  /** The schema changes of a binlog statement, table by table. `coordinates` is the position after it. */
+  /**
+   * Returns the schema changes of a binlog statement, one for each table. `coordinates` is the position after the
+   * statement.
+   */
   async of(sql: string, statement: Statement | null, coordinates: BinlogCoordinates): Promise<readonly SchemaChange[]> {
     if (statement === null || statement.kind === 'drop database') {
       const [, quoted, plain] = OF_DATABASE.exec(sql) ?? []

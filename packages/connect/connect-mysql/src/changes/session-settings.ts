@@ -18,8 +18,9 @@ export interface SettingsDeps {
 const MAX_TEMPORARY = 10_000
 
 /**
- * Detects sessions that log too little for change data capture, and fails with an explanation, because the omitted data
- * is lost. This happens if a session overrides a binlog setting, or was opened before the setting changed.
+ * Detects database sessions that write too little to the binlog for change data capture. The missing data cannot be
+ * recovered, so the task fails with an explanation. Such a session has overridden a binlog setting, or was opened
+ * before the setting was corrected.
  */
 export class SessionSettings {
   private readonly deps: SettingsDeps

@@ -157,7 +157,8 @@ export class Database implements AsyncDisposable {
   /** Closes the connection immediately, and rejects pending operations. */
   destroy(): void {
     this.connection.destroy()
-    // Destroy the socket too. The driver only sends COM_QUIT, which a server does not read while it streams its binlog.
+    // Destroy the socket too. The driver only sends COM_QUIT, and a server that is streaming its binlog does not read
+    // that command.
     this.plain.stream.destroy()
   }
 

@@ -23,8 +23,8 @@ const LOST = new Set([
 /** MariaDB's error number for a killed connection. The driver has no name for it. */
 const CONNECTION_KILLED = 1927
 /**
- * Matches network failures during the TLS handshake by message, because the driver gives them the same code as
- * certificate errors.
+ * Matches the error messages of network failures during the TLS handshake. The error code cannot be used, because the
+ * driver gives these failures the same code as certificate errors.
  */
 const BROKEN_HANDSHAKE = /socket disconnected|ECONNRESET|EPIPE|ETIMEDOUT/
 

@@ -34,8 +34,9 @@ export async function gtidsAt(
 }
 
 /**
- * Returns the GTID set at the start of a binlog file, or null if later transactions may lack GTIDs. MySQL starts a new
- * file when `gtid_mode` changes, so the mode is certain only for its newest file.
+ * Returns the GTID set at the start of a binlog file, or null if transactions after that point may lack GTIDs. On
+ * MySQL, the result is null for every file but the newest: changing `gtid_mode` starts a new file, so older files may
+ * have been written in another mode.
  */
 export async function gtidsBefore(database: Database, file: string): Promise<string | null> {
   if (database.isMariaDb) return gtidsAt(database, { file, position: 4, executed: '' })
@@ -43,7 +44,8 @@ export async function gtidsBefore(database: Database, file: string): Promise<str
   const events = await database.rows<{ Event_type: string; Info: string }>('SHOW BINLOG EVENTS IN ? LIMIT 2', [file])
   const previous = events.find((event) => event.Event_type === 'Previous_gtids')
   if (previous === undefined) return null
-  // Add `gtid_purged`, because the event omits the transactions of a backup that the server was restored from.
+  // Add `gtid_purged`. If the server was restored from a backup, the `Previous_gtids` event omits the transactions in
+  // that backup.
   const { purged } = await database.one<{ purged: string }>('SELECT @@GLOBAL.gtid_purged AS purged')
   return `${previous.Info},${purged}`
 }

@@ -1,5 +1,6 @@
 // Helpers that wait for logged transactions to become visible. A server writes a transaction to the binlog before other
-// sessions can see it. In between, it may sync a disk or wait for a semi-synchronous replica.
+// sessions can see its changes. Between the two steps, the server may sync a disk or wait for a semi-synchronous
+// replica.
 import { type Logger, pause } from '@millrace/connect'
 import { type BinlogPosition, isReached, startPosition } from '../binlog/position.ts'
 import type { Database } from './connection.ts'
@@ -36,16 +37,18 @@ export async function beginView(
     return startPosition(file, position, await gtidsAt(database, { file, position, executed: '' }))
   }
   const position = await currentPosition(database)
-  // Wait only if there are neither GTIDs nor a lock. The GTID set lists only visible transactions, and taking the lock
-  // has already waited for pending commits.
+  // Wait for pending commits, so that the view includes everything before the position. With GTIDs this is unnecessary,
+  // because the GTID set lists only visible transactions. With a lock it is unnecessary too, because taking the lock
+  // has already waited for those commits.
   if (position.gtids === null && !hasLock) await awaitCommits(database, context)
   await begin()
   return position
 }
 
 /**
- * Begins a READ COMMITTED transaction, which sees a table as of the moment it is locked. With REPEATABLE READ, MySQL
- * would take its read view at the first catalog query, and fail if the table is altered before the lock.
+ * Begins a READ COMMITTED transaction, so that a table is read as of the moment it is locked. With REPEATABLE READ,
+ * MySQL would create the read view earlier, at the first catalog query. Reading the table would then fail if it was
+ * altered between that query and the lock.
  */
 export async function beginReadCommitted(database: Database): Promise<void> {
   await database.run('SET TRANSACTION ISOLATION LEVEL READ COMMITTED')
@@ -88,8 +91,8 @@ export async function preparedTransactions(database: Database): Promise<readonly
 }
 
 /**
- * Waits for the currently prepared XA transactions to complete. The wait is limited, because their application may be
- * gone.
+ * Waits for the currently prepared XA transactions to complete. The wait has a timeout, because the application that
+ * prepared them may be gone.
  */
 export async function awaitPrepared(database: Database, context: WaitContext): Promise<void> {
   await waitFor(await completionCheck(() => preparedTransactions(database)), context)
@@ -102,7 +105,10 @@ export async function seesAllLogged(database: Database, context: WaitContext): P
   return waitFor(await completionCheck(() => preparedTransactions(database)), context, SHORT_WAIT_MS)
 }
 
-/** Returns a check for whether MariaDB has committed everything now in its binlog. */
+/**
+ * Returns a function that checks whether MariaDB has committed everything that was in its binlog at the time of this
+ * call.
+ */
 async function commitsUpToEnd(database: Database): Promise<() => Promise<boolean>> {
   const end = await loggedEnd(database)
   return async () => {
@@ -122,15 +128,17 @@ async function waitFor(isDone: () => Promise<boolean>, { signal }: WaitContext, 
   return true
 }
 
-/** Lists transactions now, and returns a function that checks whether all of them have finished. */
+/**
+ * Calls `list` to get the current transactions, and returns a function that checks whether all of those have finished.
+ */
 async function completionCheck(list: () => Promise<readonly string[]>): Promise<() => Promise<boolean>> {
   const first = new Set(await list())
   return async () => first.size === 0 || !(await list()).some((transaction) => first.has(transaction))
 }
 
 /**
- * Returns a function that checks whether the commits now in progress have completed. Without GTIDs, it can only count
- * commits, not identify them.
+ * Returns a function that checks whether the commits now in progress have completed. Without GTIDs, the server reports
+ * only how many commits are in progress, so the check passes only when there are none at all.
  */
 export async function commitsInProgress(database: Database): Promise<() => Promise<boolean>> {
   if (!(await usesGtids(database))) {

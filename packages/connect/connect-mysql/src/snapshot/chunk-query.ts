@@ -31,7 +31,7 @@ function keyColumn({ name, type }: ColumnShape): KeyColumn {
   const { name: kind } = parseType(type)
   if (NUMBERED.includes(kind)) return { compared: `(${column} + 0)`, text: `${column} + 0`, literal: numberLiteral }
   if (NUMBERS.includes(kind)) return { compared: column, text: column, literal: numberLiteral }
-  // Convert FLOAT to DOUBLE first, because its own text form loses digits.
+  // Convert a FLOAT to DOUBLE first, because the server omits digits when it formats a FLOAT as text.
   if (kind === 'float') return { compared: column, text: `${column} + 0E0`, literal: numberLiteral }
   if (BYTES.test(kind)) return { compared: column, text: `HEX(${column})`, literal: (value) => toHex(value, 'hex') }
   return { compared: column, text: column, literal: (value) => `_utf8mb4 ${toHex(value, 'utf8')}` }
@@ -44,7 +44,10 @@ export function amongKeys({ columns, key }: TableShape, keys: readonly RowKey[])
   return `(${parts.map(({ compared }) => compared).join()}) IN (${rows.join()})`
 }
 
-/** Builds the queries that read a table in chunks, sorted by key columns. Only the server compares key values. */
+/**
+ * Builds the queries that read a table in chunks, sorted by key columns. The connector never compares key values
+ * itself, but leaves their order to the server.
+ */
 export class ChunkQuery {
   private readonly columns: readonly ColumnShape[]
   private readonly order: readonly KeyColumn[]

@@ -32,14 +32,20 @@ export interface ChunkDeps {
 
 /** The lock timeout. It is short because streaming is blocked while a chunk waits for its table. */
 export const LOCK_SECONDS = 1
-/** Conflicts with other sessions, which are retried. Any other error makes the snapshot skip the rest of the table. */
+/**
+ * The errors for conflicts with other sessions, after which the chunk is retried. Any other error makes the snapshot
+ * skip the rest of the table.
+ */
 const RETRIABLE: ReadonlySet<string> = new Set(['ER_LOCK_WAIT_TIMEOUT', 'ER_LOCK_DEADLOCK', 'ER_TABLE_DEF_CHANGED'])
 
-/** Writes the signals of incremental snapshots, and reads their rows. */
+/** The database access of incremental snapshots: writes to the signaling table, and reads chunks of rows. */
 export class MySqlChunks implements ChunkSource {
   private readonly deps: ChunkDeps
   private readonly signals: string
-  /** The table of the last chunk. It is reused while unchanged, so that its records share their schemas. */
+  /**
+   * The table definition used for the last chunk. It is reused until the table changes, so that the records of all
+   * chunks share the same schema objects.
+   */
   private table: CapturedTable | null = null
 
   constructor(deps: ChunkDeps) {
@@ -49,7 +55,8 @@ export class MySqlChunks implements ChunkSource {
 
   async insertSignal({ id, type, data }: Signal): Promise<void> {
     await this.deps.database.rows(`INSERT INTO ${this.signals} VALUES (?, ?, ?)`, [id, type, data])
-    // A chunk must include all changes that precede its low watermark.
+    // Wait until earlier commits are visible, because a chunk must include all changes that precede its low watermark
+    // in the binlog.
     await awaitEarlierCommits(this.deps.database, this.deps.context)
   }
 

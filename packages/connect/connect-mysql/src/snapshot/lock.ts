@@ -10,7 +10,7 @@ const DENIED = ['ER_SPECIFIC_ACCESS_DENIED_ERROR', 'ER_ACCESS_DENIED_ERROR', 'ER
 /** Errors to retry: a long transaction blocked the lock, or a table was dropped after it was listed. */
 const RETRIABLE = ['ER_LOCK_WAIT_TIMEOUT', 'ER_NO_SUCH_TABLE', 'ER_BAD_DB_ERROR']
 const FIRST_WAIT_SECONDS = 1
-/** The backoff after a failed attempt, as a multiple of the time for which it blocked writes. */
+/** After a failed attempt to lock, the connector waits this many times as long as the attempt blocked writes. */
 const BACKOFF_FACTOR = 5
 
 /** Blocks writes while a snapshot starts, so that the binlog position and the rows are consistent. */
@@ -26,8 +26,8 @@ export class SnapshotLock {
   }
 
   /**
-   * Locks the captured tables. Writers queue behind a lock request that waits for a long transaction, so each attempt
-   * times out quickly and is retried after a backoff.
+   * Locks the captured tables. While a lock request waits for a long transaction, it blocks all new writers. So each
+   * attempt times out quickly, and is retried after a backoff.
    */
   async take(tables: () => Promise<readonly Path[]>, signal: AbortSignal): Promise<void> {
     const maxSeconds = Math.max(FIRST_WAIT_SECONDS, Math.ceil(this.config['snapshot.lock.timeout.ms'] / 1000))

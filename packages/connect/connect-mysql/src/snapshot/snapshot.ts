@@ -55,7 +55,7 @@ export class Snapshot {
   /** The offset that the snapshot rows carry. It marks the snapshot as incomplete. */
   private offset: SourceMap = {}
   private readonly marked = new MarkedRows<CapturedTable>()
-  /** For each table, the end of the binlog at the time its read finished. */
+  /** For each table, where the binlog ended when the snapshot finished reading that table. */
   private readonly ends = new Map<string, BinlogCoordinates>()
 
   constructor(deps: SnapshotDeps) {
@@ -90,8 +90,8 @@ export class Snapshot {
   }
 
   /**
-   * Whether the statement ran between the start of the snapshot and the end of this table's read. If it replaced the
-   * table, the snapshot may have missed rows.
+   * Whether the statement ran after the snapshot started, but before the snapshot finished reading this table. If such
+   * a statement replaced the table, the snapshot may have missed rows.
    */
   hasMissed(path: Path, statement: BinlogCoordinates): boolean {
     const end = this.ends.get(path.join('.'))
@@ -140,8 +140,9 @@ export class Snapshot {
   }
 
   /**
-   * Returns the position where streaming starts. If an earlier snapshot was interrupted, streaming starts at its
-   * position, so that deletes of the rows it emitted are not missed.
+   * Returns the position where streaming starts. If an earlier snapshot was interrupted, this is the position of that
+   * earlier snapshot. Some of the rows that it emitted may have been deleted since, and streaming must not miss those
+   * deletes.
    */
   private async start(database: Database): Promise<BinlogPosition> {
     const { since, context } = this.deps

@@ -35,7 +35,8 @@ export async function* tableRows(
   path: Path,
   deps: RowsDeps,
 ): AsyncGenerator<readonly TableRow[], void, void> {
-  // Rolling back to this savepoint releases the table's lock, so that it can be altered while later tables are read.
+  // Rolling back to this savepoint releases the table's metadata lock, so that the table can be altered while later
+  // tables are read.
   await database.run('SAVEPOINT millrace')
   let isRejected = false
   try {
@@ -60,7 +61,10 @@ function missingColumnsError(path: Path, cause: Error): Error {
   })
 }
 
-/** Locks a table against DDL, then reads its columns and rows. The lock ensures that they match. */
+/**
+ * Locks a table against DDL, then reads its columns and rows. The lock keeps the columns from changing before the rows
+ * are read.
+ */
 async function* heldRows(
   database: Database,
   path: Path,

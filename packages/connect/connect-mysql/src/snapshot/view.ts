@@ -20,8 +20,8 @@ export interface ViewOptions {
 }
 
 /**
- * A transaction that sees all changes up to a position of the binlog. In MySQL without locks it can also see some later
- * ones.
+ * A transaction that sees all changes up to a binlog position. If it was opened on MySQL without locks, it may also see
+ * some changes after that position.
  */
 export interface View extends AsyncDisposable {
   readonly database: Database

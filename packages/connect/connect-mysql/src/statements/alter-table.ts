@@ -7,8 +7,8 @@ import { splitAtCommas, type Token, Tokens } from './tokens.ts'
 export type Path = readonly [database: string, table: string]
 
 /**
- * A column of a table that is being altered. All clauses refer to it by its original name, so two columns can swap
- * names.
+ * A column of a table that is being altered. All clauses of the statement refer to a column by its original name, which
+ * is why one statement can swap the names of two columns.
  */
 interface DraftColumn {
   /** The column's name before the statement, or null if the statement adds it. */
@@ -100,8 +100,8 @@ function skipColumn(from: Tokens): boolean {
 }
 
 /**
- * The keywords that start a definition other than a column. `period`, `system` and `vector` alone do not count, because
- * they are valid column names.
+ * The keywords that start a definition other than a column. `PERIOD`, `SYSTEM` and `VECTOR` are listed only together
+ * with the next word, because on their own they are valid column names.
  */
 const NO_COLUMN = [
   'INDEX',
@@ -180,7 +180,10 @@ function setKey(draft: Draft, from: Tokens): void {
   for (const column of draft.key) column.now = { ...column.now, isOptional: false }
 }
 
-/** Handles a new unique index. It becomes the table's key if there is none yet and all its columns are NOT NULL. */
+/**
+ * Handles a new unique index. The index becomes the table's key if the table has no key yet and all indexed columns are
+ * NOT NULL.
+ */
 function addUnique(draft: Draft, from: Tokens): void {
   const columns = keyColumns(draft, from)
   if (draft.key.length === 0 && columns.every(({ now }) => !now.isOptional)) draft.key = columns
@@ -222,7 +225,8 @@ function replace(draft: Draft, changed: DraftColumn, from: Tokens): void {
   draft.keys.push(() => {
     if (isKey) addKey(draft, [changed], isPrimary)
     const isOptional = column.isOptional && !draft.key.includes(changed)
-    // A column that is redefined without a character set gets the table's default, not its previous one.
+    // A column that is redefined without a character set loses its previous character set, and gets the table's
+    // default.
     changed.now = { ...changed.now, isOptional, charset: changed.now.charset ?? draft.charset }
   })
 }

@@ -2,7 +2,10 @@ import { hasBinaryDefault, isNumeric } from '../tables/defaults.ts'
 import type { SqlType } from '../tables/sql-type.ts'
 import type { Tokens } from './tokens.ts'
 
-/** Reads the literal after `DEFAULT` as the text of a value of the column's type; null for NULL and expressions. */
+/**
+ * Reads the literal after `DEFAULT`, converts it to the column's type, and returns it as text. Returns null for NULL
+ * and for expressions.
+ */
 export function readDefault(from: Tokens, type: SqlType): string | null {
   if (from.group() !== null || from.skip('NULL')) return null
   if (from.skip('TRUE')) return fromNumber('1', type)
@@ -20,8 +23,8 @@ export function readDefault(from: Tokens, type: SqlType): string | null {
   const word = hasString && /^[bx]$/i.test(token.text) ? `0${token.text}${readStrings(from)}` : token.text
   if (/^0(?:b[01]*|x[\da-f]*)$/i.test(word)) return sign + fromBytes(literalBytes(word), type)
   if (/^[\d.]/.test(word)) return fromNumber(sign + word, type)
-  // A word before a literal names its character set or type. Any other word is a function or column, which MariaDB
-  // allows without parentheses.
+  // If a literal follows, the word names that literal's character set or type. If not, the word is a function or column
+  // name, which MariaDB accepts as a default without parentheses.
   return hasString || (word.startsWith('_') && /^(?:0[bx]|[bx]$)/i.test(from.next?.text ?? ''))
     ? readDefault(from, type)
     : null
@@ -42,7 +45,8 @@ function fromNumber(text: string, type: SqlType): string | null {
   if (type.name === 'bit') return /^\d+$/.test(text) ? hexBytes(BigInt(text).toString(16)).toString('latin1') : null
   // Write the number 0 as '0000', because the string '0' would mean the year 2000.
   if (type.name === 'year' && Number(text) === 0) return '0000'
-  // A numeric ENUM or SET default is ambiguous: depending on the server, it selects labels by position or by name.
+  // Ignore a numeric default of an ENUM or SET, because it is ambiguous. Depending on the server, the number is matched
+  // against the labels' positions or against their text.
   if (type.labels.length > 0) return null
   return text.replace(/^(-?)0*(?=\d)/, '$1').replace(/(?<=^-?)\./, '0.')
 }

@@ -20,7 +20,10 @@ export interface Effect {
   readonly path: Path
   /** The table that supplies the columns, under the name that it had before the statement. */
   readonly from: Path | null
-  /** Derives the new columns from those of `from`; null if they are unknown. */
+  /**
+   * Derives the table's new structure from the structure of the `from` table. Returns null if the new columns are
+   * unknown.
+   */
   readonly shape: (before: TableShape | null) => TableShape | null
   /** Set if the same statement renamed or dropped the table that had this name. */
   readonly isSwap?: true
@@ -86,7 +89,10 @@ function renameEffects(pairs: readonly (readonly [from: Path, to: Path])[]): rea
   )
 }
 
-/** Whether the name first appears as the source of a rename, which means that it had a table before the statement. */
+/**
+ * Whether the statement first mentions this name as the source of a rename. If so, a table with this name existed
+ * before the statement.
+ */
 function isLeftFirst(pairs: readonly (readonly [from: Path, to: Path])[], path: Path): boolean {
   return pairs.flat().findIndex((renamed) => isSamePath(renamed, path)) % 2 === 0
 }

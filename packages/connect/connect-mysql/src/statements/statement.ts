@@ -15,7 +15,7 @@ export type Statement =
   | {
       readonly kind: 'create'
       readonly table: Path
-      /** Whether the statement has `IF NOT EXISTS`. MySQL then logs it even if the table exists. */
+      /** Whether the statement has `IF NOT EXISTS`. MySQL logs such a statement even if the table already existed. */
       readonly isConditional: boolean
       /** Whether the statement is `CREATE OR REPLACE`. */
       readonly isReplacing: boolean

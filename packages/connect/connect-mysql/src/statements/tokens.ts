@@ -20,8 +20,8 @@ const PARTS = new RegExp(
 )
 
 /**
- * Whether the server executes a conditional comment, which begins with `!` and a version, or with `M!` for MariaDB
- * only.
+ * Whether the server executes the SQL inside a conditional comment. Such a comment begins with `!` and a version
+ * number. If it begins with `M!` instead, it is meant only for MariaDB.
  */
 export type RunsComment = (version: number, isMariaDbOnly: boolean) => boolean
 

@@ -81,7 +81,10 @@ export async function readTables(database: Database, onlyTable?: Path): Promise<
   })
 }
 
-/** Returns a text that describes the sort order of the given columns. Merely widening a column does not change it. */
+/**
+ * Returns a text that describes the sort order of the given columns. The text stays the same if a column is merely
+ * widened.
+ */
 export async function describeOrder(database: Database, path: Path, names: readonly string[]): Promise<string> {
   const columns = await database.rows<{
     readonly name: string
@@ -181,7 +184,8 @@ function parseLiteral(type: string, value: string): string | null {
 }
 
 /**
- * Returns the primary key, or else the first unique key on NOT NULL columns. Functional key parts have no column name.
+ * Returns the columns of the primary key, or else of the first unique key on NOT NULL columns. Keys on expressions are
+ * skipped; their parts have no column name.
  */
 function chooseKey(rows: readonly KeyRow[]): readonly string[] {
   const unique = Map.groupBy(rows, ({ key_name: name }) => name)

@@ -57,8 +57,8 @@ export function columnValues(shape: ColumnShape, config: MySqlConfig): ColumnVal
 }
 
 /**
- * Parses a column's default. Returns null for `CURRENT_TIMESTAMP` and zero dates, and undefined if it is absent or
- * unparsable.
+ * Parses a column's default. Returns null for `CURRENT_TIMESTAMP` and zero dates. Returns undefined if there is no
+ * default, or it cannot be parsed.
  */
 function defaultValue(type: SqlType, written: string | null, parse: (text: Buffer) => unknown): unknown {
   if (written === null) return undefined

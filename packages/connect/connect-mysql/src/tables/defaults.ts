@@ -1,8 +1,9 @@
 import type { SqlType } from './sql-type.ts'
 
 /**
- * Normalizes a default to the form that a query would return. The schema history keeps the statement's own spelling,
- * such as `bigint DEFAULT '0.00'`. Returns null for an unrecognized spelling, in which case the field has no default.
+ * Converts a column default to the form that a query would return. This is needed because the schema history stores
+ * defaults as the DDL spelled them, such as `bigint DEFAULT '0.00'`. Returns null for an unrecognized spelling, in
+ * which case the field has no default.
  */
 export function normalizeDefault({ name, sizes, labels }: SqlType, text: string): string | null {
   if (isInteger(name)) return round(text, 0)

@@ -6,8 +6,8 @@ import type { TableShape } from './shape.ts'
 export type BinlogCoordinates = Pick<BinlogPosition, 'file' | 'pos' | 'gtids'>
 
 /**
- * The state of a named table from a given binlog position onward. It is stored with the offsets, so new fields must be
- * optional.
+ * The state of the table with a given name, from a binlog position onward. Versions are stored with the offsets, so new
+ * fields must be optional for old offsets to stay readable.
  */
 export interface Version extends TableShape {
   readonly since: BinlogCoordinates
@@ -18,7 +18,10 @@ export interface Version extends TableShape {
   readonly isExpected?: true
   /** Set if the table was dropped or renamed. */
   readonly isGone?: true
-  /** Set if another connector read the binlog up to here, so the topic may already have rows for this table name. */
+  /**
+   * Set if the table is only assumed to exist, because this connector took over from another connector at this
+   * position. The topic may already have rows from that connector.
+   */
   readonly isAssumed?: true
   /**
    * Set if the table was reread at `since`. The changes between `covers` and `since` are then skipped, because the
@@ -30,7 +33,10 @@ export interface Version extends TableShape {
 export interface SchemaHistoryDeps {
   /** Whether a table is captured. */
   readonly includes: (path: Path) => boolean
-  /** The source partition of the binlog position. Each table's history uses this partition plus the table name. */
+  /**
+   * The source partition under which the binlog position is stored. Each table's history is stored under the same
+   * fields plus the table name.
+   */
   readonly partition: SourceMap
   /** The committed offsets of the connector. */
   readonly offsets: readonly SourcePosition[]
@@ -45,8 +51,8 @@ const MAX_VERSIONS = 20
 const MAX_OTHERS = 100
 
 /**
- * The schema history: the versions of each table, stored with the offsets. It can be ahead of the streaming position,
- * because a restart replays part of the binlog.
+ * The schema history: the versions of each table, stored with the offsets. A restart replays part of the binlog, so the
+ * history may contain versions that streaming has not reached yet.
  */
 export class SchemaHistory {
   private readonly deps: SchemaHistoryDeps
@@ -115,8 +121,9 @@ export class SchemaHistory {
   }
 
   /**
-   * Called when GTID tracking starts. Gives the existing versions an empty GTID set, so that they still sort first
-   * after a failover to a server with different binlog file numbers.
+   * Called when the connector starts to track GTIDs. Gives the existing versions an empty GTID set, which sorts before
+   * all other sets. Their file positions alone would not keep them in order after a failover to a server with different
+   * binlog file numbers.
    */
   beginGtids(coordinates: BinlogCoordinates): void {
     const isEarlier = ({ since }: Version): boolean => since.gtids === null && isReached(since, coordinates)

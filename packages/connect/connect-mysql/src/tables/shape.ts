@@ -17,12 +17,15 @@ export interface ColumnShape {
   readonly isNumbered?: true
 }
 
-/** One version of a table. It is stored with the offsets, so its fields must stay as they are. */
+/**
+ * One version of a table's structure. It is stored with the offsets, so its fields must stay compatible with existing
+ * offsets.
+ */
 export interface TableShape {
   readonly columns: readonly ColumnShape[]
   /** The columns of the primary key, or else of the first unique key on NOT NULL columns. */
   readonly key: readonly string[]
-  /** Set if `key` is known to be the primary key. Changes to it can then be derived from DDL statements alone. */
+  /** Set if `key` is known to be the primary key. Changes to the key can then be derived from DDL statements alone. */
   readonly hasPrimaryKey?: true
   /** The character set of new columns; absent if it is unknown. */
   readonly charset?: string
@@ -64,8 +67,9 @@ function decodeLabels({ labels, collation }: MappedColumn, charsets: Charsets): 
 }
 
 /**
- * Builds a table version from a table map with `binlog_row_metadata=FULL`. The map lacks defaults and unique keys, so
- * these are copied from other versions in which the column has the same type.
+ * Builds a table version from a table map that was logged with `binlog_row_metadata=FULL`. The map lacks defaults and
+ * unique keys, so these come from the `others` versions. A default is copied only if its column still has the same
+ * type.
  */
 export function shapeFromTableMap(map: TableMap, others: readonly TableShape[], charsets: Charsets): TableShape | null {
   if (map.key === null) return null
@@ -93,8 +97,8 @@ export function shapeFromTableMap(map: TableMap, others: readonly TableShape[], 
 export const TEXT = /^(?:char|varchar|tinytext|text|mediumtext|longtext|enum|set)$/
 
 /**
- * Completes a structure derived from DDL with the details that the server chose. If neither the DDL nor the binlog
- * names a character set, it comes from the `current` table.
+ * Completes a table structure that was derived from DDL, by adding the details that the server chose. If neither the
+ * DDL nor the binlog names a column's character set, the one in the `current` table is used.
  */
 export function resolveShape(
   shape: TableShape,
@@ -126,8 +130,9 @@ export function resolveShape(
 }
 
 /**
- * Converts a `TIMESTAMP` default to UTC. DDL gives it in the session's time zone, which the binlog may report only as
- * `SYSTEM`. So the catalog's UTC value is used, unless the default has changed since.
+ * Converts a `TIMESTAMP` default to UTC. The DDL gives the default in the session's time zone, but the binlog may name
+ * that zone only as `SYSTEM`. So this takes the UTC value from the catalog instead, unless the default has changed
+ * since the DDL ran.
  */
 function withUtcDefault(column: ColumnShape, current: TableShape | null): ColumnShape {
   if (parseType(column.type).name !== 'timestamp') return column
@@ -136,8 +141,9 @@ function withUtcDefault(column: ColumnShape, current: TableShape | null): Column
 }
 
 /**
- * Returns the type that the server actually used. It picks the size of `TEXT(n)` and `BLOB(n)`, widens text for a new
- * character set, and turns text with the `binary` character set into a binary type.
+ * Returns the column type that the server actually used, which can differ from the type in the DDL. The server picks
+ * the size of `TEXT(n)` and `BLOB(n)`, widens text for a new character set, and turns text with the `binary` character
+ * set into a binary type.
  */
 function resolveType(written: string, charset: string | null, mapped: MappedColumn): string {
   const type = parseType(written)

@@ -36,11 +36,12 @@ export interface TableChange extends Pick<Effect, 'kind' | 'path'> {
 const UNKNOWN: TableShape = { columns: [], key: [] }
 
 /**
- * Tracks the structure of the captured tables over time, because a binlog row must be decoded with the version at its
- * position.
+ * Tracks the structure of the captured tables over time, because a binlog row must be decoded with the structure that
+ * its table had when the row was written.
  *
- * The table map supplies what `binlog_row_metadata` allows. The rest comes from the schema history, later DDL, and
- * information_schema. Uncaptured tables are tracked too, because they can be renamed to a captured name.
+ * The binlog's table map supplies part of that structure, depending on `binlog_row_metadata`. The rest comes from the
+ * schema history, later DDL, and information_schema. Uncaptured tables are tracked too, because they can be renamed to
+ * a captured name.
  */
 export class TableVersions {
   private readonly deps: VersionsDeps
@@ -64,8 +65,8 @@ export class TableVersions {
   }
 
   /**
-   * Starts from the offset of another connector, which stored no versions. `paths` gives the tables that it may have
-   * captured.
+   * Initializes the history when resuming from the offset of another connector, which stored no table versions. `paths`
+   * returns the tables that the other connector may have captured.
    */
   async takeOver(paths: () => Promise<readonly Path[]>, coordinates: BinlogCoordinates): Promise<void> {
     if (this.history.paths.length > 0) return
@@ -74,8 +75,8 @@ export class TableVersions {
   }
 
   /**
-   * Forgets the uncaptured tables, because DDL statements may have been missed. From here on, only what a snapshot
-   * finds is known.
+   * Called when a snapshot skips part of the binlog. Forgets the uncaptured tables, because the skipped DDL statements
+   * may have changed them. Only the tables that the snapshot finds are known afterwards.
    */
   skipStatements(): void {
     this.history.keepOthers(0)
@@ -133,8 +134,8 @@ export class TableVersions {
   }
 
   /**
-   * Returns a table's version at a position without using a table map. If its columns are unknown, it uses the current
-   * table, never an earlier table with the same name.
+   * Returns a table's version at a position, without using a table map. If the history does not know the columns at
+   * that position, this falls back to the current table, never to an earlier table with the same name.
    */
   async last(path: Path, coordinates: BinlogCoordinates): Promise<TableShape | null> {
     return withColumns(this.history.until(path, coordinates).at(-1)) ?? (await this.deps.current(path))
@@ -156,7 +157,7 @@ export class TableVersions {
     return steps.flatMap(({ effect, last, shape }) => {
       const { kind, path, isSwap } = effect
       const isCertain = last !== undefined && last.isAssumed !== true
-      // With `IF EXISTS` and `IF NOT EXISTS`, a statement is logged even if it had no effect.
+      // Ignore a statement that did nothing because of `IF EXISTS` or `IF NOT EXISTS`. The server logs it anyway.
       if (kind === 'created' && isConditional && isCertain && last.isGone !== true) return []
       if (kind === 'gone' && (last === undefined ? isConditional : last.isGone === true)) return []
       if (!this.deps.includes(path)) return this.followOther(effect, shape, coordinates)
@@ -187,7 +188,9 @@ export class TableVersions {
     return version
   }
 
-  /** Applies an effect to an uncaptured table, which is stored only if its columns are known. */
+  /**
+   * Applies a statement's effect to an uncaptured table. The table stays in the history only if its columns are known.
+   */
   private followOther(
     effect: Effect,
     shape: TableShape | null,
@@ -226,8 +229,8 @@ function candidates(
   map: TableMap,
 ): readonly (TableShape | null)[] {
   if (current === null || expected === null) return [current, expected]
-  // Keep the columns from the statement, because the server may add a display width to `int`. Without a primary key,
-  // take the key from the server, which alone knows which unique index it uses.
+  // Prefer the columns as the statement wrote them, because the server may add a display width to `int`. If there is no
+  // primary key, take the key from the current table, because only the server knows which unique index it uses.
   if (hasSameColumns(current, expected))
     return [expected.hasPrimaryKey ? expected : { ...toShape(expected), key: current.key }, current]
   // Prefer the version derived from DDL, because the current table may be a later version that also fits the table map.
@@ -237,8 +240,8 @@ function candidates(
 }
 
 /**
- * Whether column names, signedness and labels match. The binlog omits this metadata unless `binlog_row_metadata` is
- * `FULL`.
+ * Whether two table versions have the same column names, signedness and ENUM or SET labels. These are the details that
+ * the binlog omits unless `binlog_row_metadata` is `FULL`.
  */
 function hasSameColumns(one: TableShape, other: TableShape): boolean {
   const written = ({ columns }: TableShape): string =>

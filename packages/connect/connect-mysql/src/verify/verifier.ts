@@ -70,8 +70,8 @@ export class MySqlVerifier implements SourceVerifier {
   }
 
   /**
-   * Returns a check for whether the logged transactions are visible yet. The server sends a transaction to replicas
-   * before it commits it in the storage engine.
+   * Returns a function that checks whether the transactions in the binlog are visible to queries yet. They may not be,
+   * because the server sends a transaction to replicas before committing it in the storage engine.
    */
   async visibility(): Promise<Wait> {
     const awaited = 'a transaction in the binlog is not committed yet'

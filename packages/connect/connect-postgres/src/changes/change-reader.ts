@@ -46,7 +46,7 @@ interface HeldChange {
   readonly position: Position
 }
 
-/** Converts the WAL stream to records, starting at a position. It serves one connection. */
+/** Converts the WAL stream to records, starting at a given position. Each connection has its own reader. */
 export class ChangeReader {
   /** Whether the server has requested a status update. */
   isReplyRequested = false
@@ -77,7 +77,8 @@ export class ChangeReader {
     const { config, position } = deps
     this.deps = deps
     this.cursor = new LogCursor(position)
-    // -1 forces an initial offset, which stores the table list even if there is no snapshot record to carry it.
+    // A value of -1 makes the reader report an offset at the start. This stores the table list even if no snapshot
+    // record has carried it.
     this.reportedLsn = position.tables === undefined ? position.committed : -1
     this.tables = new LoggedTables(deps, position)
     this.snapshot = new IncrementalSnapshot(position.progress, deps.log)
@@ -118,7 +119,10 @@ export class ChangeReader {
     this.reportedLsn = -1
   }
 
-  /** Converts chunks to records, up to the limit. If a change fails, returns only the records before it. */
+  /**
+   * Converts chunks to records, up to the LSN set with `stopAt`. If a change cannot be converted, returns only the
+   * records before that change.
+   */
   async read(chunks: readonly Chunk[]): Promise<readonly SourceItem[]> {
     if (this.failure !== null) return []
     const { waiting } = this
@@ -135,8 +139,8 @@ export class ChangeReader {
   }
 
   /**
-   * Returns an offset that moves past changes that produced no records. Null if it was already reported, or inside a
-   * transaction.
+   * Returns the current offset without a record, so that the stored position also moves past changes that produce no
+   * records. Returns null inside a transaction, or if this offset was already reported.
    */
   idlePosition(): SourcePosition | null {
     const { committed } = this.position
@@ -152,7 +156,10 @@ export class ChangeReader {
     return beats.map((beat) => ({ ...beat, endsTransaction: this.commitInfo === null }))
   }
 
-  /** Handles a signal that predates the publication of its table, and is therefore not in the stream. */
+  /**
+   * Handles a signal that is not in the stream, because it was written before the signaling table was added to the
+   * publication.
+   */
   async follow(signal: Signal): Promise<void> {
     await this.applySignal(signal)
     this.cursor.move({ progress: this.snapshot.progress })
@@ -332,8 +339,8 @@ export class ChangeReader {
     const committed = isTransactional ? position.committed : lsn
     const source = this.info.at(commitInfo, { path: ['', ''], committed, lsn, snapshot: 'false' })
     if (isTransactional) return this.add(lsn, (offsets) => this.messages.records({ prefix, content, source }, offsets))
-    // A non-transactional message arrives between transactions. Its LSN marks its end, which may be where a commit
-    // record starts.
+    // A non-transactional message arrives between transactions, and its LSN is the end of the message. Advance exactly
+    // to that LSN and no further, because a commit record may start there.
     this.cursor.advance(lsn)
     const offsets = { sourcePartition: this.deps.partition, sourceOffset: this.cursor.offset }
     const records = this.messages.records({ prefix, content, source }, offsets)

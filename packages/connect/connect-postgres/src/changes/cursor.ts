@@ -44,8 +44,9 @@ export class LogCursor {
   }
 
   /**
-   * Whether an earlier connection already delivered the change that ends at this position. Offsets from older Debezium
-   * versions have no count per LSN, so all changes at that LSN are replayed.
+   * Whether an earlier connection already delivered the change that ends at this position. Several changes can share an
+   * LSN. Offsets from older Debezium versions do not count them, so all changes at the LSN of such an offset are
+   * replayed.
    */
   isDelivered({ change, done }: Pick<Position, 'change' | 'done'>): boolean {
     const { delivered } = this

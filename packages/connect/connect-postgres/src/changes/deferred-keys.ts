@@ -3,7 +3,8 @@
 // copy.
 //
 // If a row moves to a key and away again, the WAL does not show whether another row still has that key. Such a key is
-// called suspect. It gets its delete event, and is then reread from the table.
+// called suspect. The connector emits a delete event for a suspect key, and then looks the key up in the table to
+// restore any row that still has it.
 import { isDeepStrictEqual } from 'node:util'
 import { serialize } from 'node:v8'
 import { getOrInsert } from '@millrace/base'
@@ -22,8 +23,8 @@ interface WrittenKey {
   /** The rows written by this transaction that currently have this key, in the order of their changes. */
   readonly rows: Row[]
   /**
-   * Whether `rows` lists every row with this key. That is known once the transaction has changed the key's original
-   * row.
+   * Whether `rows` lists every row with this key. This becomes true once the transaction changes the row that had the
+   * key before the transaction began.
    */
   isComplete: boolean
 }
@@ -40,7 +41,10 @@ interface ChangedTable {
   readonly events: TableEvents
 }
 
-/** Converts the changes of tables with deferrable keys, so that their topics keep all rows. */
+/**
+ * Converts the changes of tables with deferrable keys to records, so that no row is lost from the topic when two rows
+ * briefly share a key.
+ */
 export class DeferredKeys {
   private readonly topics: TopicTables
   /** What the current transaction has written. The server resends whole transactions, so a restart rebuilds this. */
@@ -54,8 +58,8 @@ export class DeferredKeys {
   }
 
   /**
-   * Returns the records of a change. If a row leaves a key that another row has taken, this emits an update instead of
-   * a delete.
+   * Returns the records of a change. If a row gives up a key that another row has already taken, that key gets an
+   * update with the other row's values instead of a delete.
    */
   records({ path, events }: ChangedTable, change: Change & RowChange): readonly SourceRecord[] {
     const successor = this.track(tableKey(path), events, change)

@@ -19,8 +19,8 @@ export interface LoggedTablesDeps {
     earlier: EarlierKey | undefined,
   ) => Promise<ReadableTable>
   /**
-   * Checks the catalog for whether a table was recently renamed or moved, and so may have rows from before it had this
-   * name.
+   * Queries the catalog to find out whether a table was recently renamed or moved. Such a table may have rows that were
+   * never streamed under its current name.
    */
   readonly wasMoved: (table: LoggedTable) => Promise<boolean>
   readonly includes: (path: readonly [string, string]) => boolean
@@ -83,14 +83,16 @@ export class LoggedTables {
     const { table, name } = description
     const { overlap } = this.deps
     const isRepeated = commitLsn < overlap.lsn
-    // A replay of changes from before the snapshot restores the snapshot's rows only if the topic gets every change. So
-    // record it if a replayed change has a different table name, and thus misses the topic.
+    // Changes from before the snapshot may be replayed after it. The topic ends up with the correct rows only if it
+    // receives all of those changes. A change made under another table name does not reach the topic, so `leave` marks
+    // the topic as out of date.
     if (isRepeated) this.topics.leave(id, name)
     else this.topics.observeChange(id, name, description)
     if (name === null) return table
     if (isRepeated && overlap.newTables.includes(id)) return null
-    // Skip the changes of a replacement table, because its upcoming snapshot includes them. But if truncate events are
-    // disabled, the topic needs every delete.
+    // If this table has replaced the one that filled the topic, skip its changes, because its upcoming snapshot
+    // includes them. The exception is when truncate events are disabled: the topic is then never cleared, so it needs
+    // every delete.
     return this.topics.hasOther(name, id) && (isRepeated || this.hasTruncations) ? null : table
   }
 
@@ -119,7 +121,10 @@ export class LoggedTables {
     return table
   }
 
-  /** Whether any table is still known under an old schema name. Renaming a schema sends no new Relation messages. */
+  /**
+   * Whether any table is still known under an old schema name. This can happen because PostgreSQL sends no new Relation
+   * messages when a schema is renamed.
+   */
   hasOldSchemas(tables: readonly NamedTable[]): boolean {
     return this.withNewSchemas(tables).length > 0
   }
@@ -175,8 +180,8 @@ class EnumLabels {
   }
 
   /**
-   * Records a row's enum labels, and returns whether any is new. Each label is reported only once, because a label that
-   * has since been renamed will never appear in the catalog.
+   * Records a row's enum labels, and returns whether any label is new. A label counts as new only once. Otherwise a
+   * label that has since been renamed, and so is missing from the catalog, would trigger a catalog query for every row.
    */
   add(row: Row | null): boolean {
     let isNew = false

@@ -18,7 +18,7 @@ import {
   unreadTables,
 } from './publication-comment.ts'
 
-/** A table, with the publication that it is in and the one that it should be in. */
+/** A table, with its current publication and the publication that it belongs in. */
 export interface Placement {
   readonly id: number
   readonly path: readonly [string, string]
@@ -60,8 +60,8 @@ interface TableRow extends Pick<Placement, 'id' | 'isPartitioned' | 'present'> {
  * The two publications that the connector manages when `publication.autocreate.mode` is not set. Together they contain
  * exactly the captured tables.
  *
- * PostgreSQL rejects updates and deletes on a table that publishes them without a replica identity. Such tables
- * therefore go into the second publication, which publishes only inserts and truncates.
+ * If a table has no replica identity and its updates and deletes are published, PostgreSQL rejects those statements.
+ * Such tables therefore go into the second publication, which publishes only inserts and truncates.
  */
 export class OwnPublications {
   /** The publication names. The first publishes all changes, and the second only inserts and truncates. */
@@ -112,11 +112,11 @@ export class OwnPublications {
   }
 
   /**
-   * Moves every table into the right publication, before streaming or a snapshot. Locked tables are deferred. Returns
-   * the newly published tables.
+   * Moves every table into the right publication, before streaming or a snapshot starts. Locked tables are left for
+   * later. Returns the newly published tables.
    *
-   * With `marksUnread`, those tables are marked as unread, because an earlier snapshot may have read different tables
-   * under the same names.
+   * With `marksUnread`, the newly published tables are marked as still to be read, because an earlier snapshot may have
+   * read different tables under the same names.
    */
   async assignAll(sql: Client, marksUnread: boolean): Promise<readonly Placement[]> {
     const all = await this.misplaced(sql)
@@ -143,8 +143,8 @@ export class OwnPublications {
   }
 
   /**
-   * Records that a table's rows are being read, and moves it to the right publication if it is `misplaced`. The caller
-   * has locked it.
+   * Records that a table's rows are being read, and moves the table to the right publication if it is in `misplaced`.
+   * The caller must hold a lock on the table.
    */
   async publish(sql: Client, id: number, misplaced: readonly Placement[]): Promise<void> {
     await moveTables(sql, misplaced)
@@ -168,8 +168,8 @@ export interface Publications {
   /** Whether the publications were just created. */
   readonly isNew: boolean
   /**
-   * The LSN at which the connector created the publications, or 0 if it did not. PostgreSQL cannot send changes from
-   * before it.
+   * The LSN at which the connector created the publications, or 0 if the connector did not create them. PostgreSQL
+   * cannot send changes from before this LSN.
    */
   readonly since: number
 }
@@ -180,7 +180,8 @@ export async function findOwnPublications(
   config: PostgresConfig,
   includes: (path: readonly [string, string]) => boolean,
 ): Promise<Publications | null> {
-  // Two connectors on one database may have the same publication.name, so fall back to the slot name, which is unique.
+  // Two connectors on one database may have the same `publication.name`. If another connector already manages that
+  // publication, name ours after the slot, whose name is unique.
   const found: { readonly name: string; readonly comment: string | null | undefined }[] = []
   for (const name of [config['publication.name'], config['slot.name']])
     found.push({ name, comment: await readComment(sql, name) })

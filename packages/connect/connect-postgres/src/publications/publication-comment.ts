@@ -2,8 +2,8 @@ import { type Client, escapeIdentifier, escapeLiteral } from 'pg'
 import { parseLsn } from '../replication/position.ts'
 import { queryWithTimeout } from '../server/connection.ts'
 
-// Connectors store state in the comments of the publications that they create. A comment changes atomically with the
-// tables, and survives a crash.
+// Connectors store state in the SQL comments of the publications that they create. A comment can be changed in the same
+// transaction as the publication's table list, and survives a crash.
 
 const OWNER = 'The tables are chosen by the connector with the slot'
 const CREATED = ', created at '
@@ -35,8 +35,8 @@ export function belongsToSlot(comment: string | null | undefined, slot: string):
 }
 
 /**
- * Records the current LSN in a new publication's comment. It also records the OID, to detect a comment restored from a
- * dump, whose LSN belongs to a different WAL.
+ * Records the current LSN in a new publication's comment. The publication's OID is recorded too: after a restore from a
+ * dump, the OID no longer matches, which shows that the LSN belongs to a different WAL.
  */
 export async function recordCreation(sql: Client, publication: string, text: string): Promise<void> {
   const { rows } = await sql.query<{ origin: string }>(

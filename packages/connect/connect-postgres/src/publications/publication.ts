@@ -36,8 +36,8 @@ export async function preparePublications(
 }
 
 /**
- * Creates the publication if it is missing, and returns whether it did. In `filtered` mode, also sets its tables to the
- * captured ones.
+ * Creates the publication if it is missing, and returns whether it was created. In `filtered` mode, also updates the
+ * publication to contain exactly the captured tables.
  */
 async function ensurePublication(
   sql: Client,

@@ -20,8 +20,8 @@ export interface Position {
   /** The transaction's changes before this LSN have been processed. */
   readonly change: number
   /**
-   * How many changes at the LSN `change` have been processed, since the rows of a COPY share one LSN. Null in offsets
-   * from older Debezium versions.
+   * How many changes have been processed at the LSN in `change`. A count is needed because the rows of a COPY share one
+   * LSN. Null in offsets from older Debezium versions.
    */
   readonly done: number | null
   /** The database that the LSNs belong to. Null in Debezium's offsets. */
@@ -31,7 +31,8 @@ export interface Position {
   /** The fields of an incremental snapshot in progress. */
   readonly progress: SourceMap
   /**
-   * The serialized key columns of the tables whose Relation messages do not identify them. Absent if there are none.
+   * The serialized key columns of tables whose key cannot be derived from their Relation messages. Absent if there are
+   * no such tables.
    */
   readonly keys?: string | null
   /**
@@ -43,7 +44,10 @@ export interface Position {
 const KEYS = 'table_keys'
 const TABLES = 'table_ids'
 
-/** The offset in the format of Debezium, with the identity of the database. `done` is 0 between two transactions. */
+/**
+ * Converts a position to an offset in Debezium's format, and adds the database's identity. The count of processed
+ * changes (`done`) is omitted between transactions, where it is 0.
+ */
 export function toOffset(position: Position): SourceMap {
   const { committed, transaction, change, done, identity, timeMicros, progress, keys, tables } = position
   // This runs for every change, so avoid copying objects.

@@ -58,7 +58,10 @@ export class RowReader {
     )
   }
 
-  /** Reads the columns of the replica identity. The stream has null for all others, whose old values are not known. */
+  /**
+   * Reads an old row that has only the replica identity columns. The stream sends null for all other columns. Those
+   * become `undefined`, because their old values are unknown.
+   */
   identity(reader: ByteReader): Row {
     const row = this.readTuple(reader, null) as Record<string, unknown>
     for (const name of Object.keys(row)) if (row[name] === null) row[name] = undefined

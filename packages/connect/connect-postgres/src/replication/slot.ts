@@ -62,8 +62,8 @@ export async function keepSlot(sql: Client, name: string): Promise<void> {
 }
 
 export async function identifySystem(replication: Client): Promise<Server> {
-  // Check for recovery first. Otherwise, a promotion in between could make a standby's WAL position look like a
-  // primary's.
+  // Check whether the server is a standby before reading its WAL position. In the opposite order, a promotion between
+  // the two queries could make a standby's position look like a primary's.
   const recovery = await replication.query<{ standby: boolean }>('SELECT pg_is_in_recovery() AS standby')
   const isStandby = recovery.rows[0]?.standby === true
   const { rows } = await replication.query<{ systemid: string; timeline: number | string; xlogpos: string }>(
@@ -84,8 +84,8 @@ export interface CreatedSlot {
 }
 
 /**
- * Creates a slot. This waits for all open write transactions, and the server keeps waiting even if the connection is
- * closed.
+ * Creates a slot. The server first waits for all open write transactions, and closing the connection does not cancel
+ * that wait.
  */
 export async function createSlot(
   replication: Client,

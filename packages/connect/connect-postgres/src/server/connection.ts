@@ -16,7 +16,8 @@ const SESSION = [
   'SET standard_conforming_strings = on',
   'SET quote_all_identifiers = off',
   "SET lc_monetary = 'C'",
-  // With many partitions, the planner overestimates the cost of the table search and would JIT-compile it every time.
+  // Disable JIT. With many partitions, the planner overestimates the cost of the query that searches for new tables,
+  // and would compile that query on every run.
   'SET jit = off',
   // Disable the timeouts that this server version has. They are meant for applications, and would abort a long snapshot
   // on every attempt.
@@ -37,8 +38,8 @@ export interface ConnectContext {
 /**
  * Opens a connection. Errors surface through queries, never as events that would crash the process.
  *
- * The connection always closes when the signal is aborted. Otherwise its locks would block migrations, and its slot
- * would block the next task.
+ * The connection always closes when the signal is aborted. If it stayed open, its locks would block migrations, and the
+ * next task could not use the slot.
  */
 export async function connect({ config, signal }: ConnectContext, kind: ConnectionKind): Promise<Client> {
   const client = await negotiateTls(config, kind)

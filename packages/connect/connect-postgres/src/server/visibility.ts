@@ -21,8 +21,8 @@ export async function unseenTransactions(sql: Client): Promise<(transaction: num
 }
 
 /**
- * Returns the transactions that may already be in the WAL but are not visible yet. The query needs no privilege to see
- * other sessions' activity.
+ * Returns the transactions that may already be in the WAL but are not visible yet. The query works even if the user
+ * lacks the privilege to see other sessions' activity.
  */
 export async function committingTransactions(sql: Client): Promise<readonly number[]> {
   const { rows } = await sql.query<{ id: string }>(

@@ -58,7 +58,8 @@ const LOCKED_MS = 5_000
 const REJECTED_MS = 10_000
 const MAX_LOCK_MS = 2_000
 /**
- * The pause after a search, as a multiple of its duration. This keeps searching cheap however many tables there are.
+ * After a search for new tables, the connector pauses this many times as long as the search took. This bounds the load
+ * on the database, however many tables it has.
  */
 const PAUSE_PER_SEARCH = 50
 /**
@@ -77,9 +78,9 @@ const REJECTED = /^(42|3F|53[34]|25006|55000)/
  * Snapshots tables that were created, gained a key or replaced another table after the connector started. It also
  * rereads the suspect keys of `DeferredKeys`. The rows are emitted at their exact WAL position:
  *
- * 1. A search finds changes in the catalog. The WAL is streamed up to that point first, because it may have changes of
- *    earlier tables with the same names.
- * 2. For each table in turn, a snapshot is taken, the WAL is streamed up to it, and the rows are emitted.
+ * 1. A search finds the tables in the catalog. Streaming then catches up with the time of the search, because the WAL
+ *    may still have changes to earlier tables with the same names.
+ * 2. For each table in turn, a snapshot is taken, streaming catches up with that snapshot, and the rows are emitted.
  *
  * Unread tables are recorded in the offset or in the publication's comment, so they are read again after a crash.
  */
@@ -93,8 +94,8 @@ export class AddedTables {
   private foreignKeys = new ForeignKeys([])
   private open: OpenTable | null = null
   /**
-   * Tables whose rows were emitted but may not be in the topics yet. Each is confirmed once the offset passes its
-   * `lsn`.
+   * Tables whose rows were emitted but may not be in the topics yet. A table counts as read once the committed offset
+   * reaches the entry's `lsn`.
    */
   private unconfirmed: readonly { readonly id: number; readonly lsn: number }[]
   private nextSearchMs = 0
@@ -195,7 +196,7 @@ export class AddedTables {
 
   /**
    * Sorts the tables for reading. The signaling table comes last, because its signals can trigger snapshots of the
-   * others.
+   * other tables.
    */
   private inOrder(unread: readonly UnreadTable[]): UnreadTable[] {
     const named = unread.map((entry) => ({ ...entry, path: entry.table.path }))
@@ -214,8 +215,8 @@ export class AddedTables {
     if (wanted === null || (present === whole && !isUnread)) return false
     if (this.isForSignals(table)) return isUnread || present === null
     if (!this.isOld(table) || log.tables.topics.has(tableKey(path))) return true
-    // The table existed at startup and may just have been added to the include list. `no_data` and `never` do not read
-    // such existing rows.
+    // The table already existed at startup, so it may only be new to the include list. Its rows count as initial data,
+    // which the snapshot modes `no_data` and `never` do not read.
     return context.config['snapshot.mode'] !== 'no_data' && context.config['snapshot.mode'] !== 'never'
   }
 
@@ -302,8 +303,8 @@ export class AddedTables {
     log.tables.deferred.clearSuspects(tableKey(open.table.path))
     if (!open.isPartial) {
       log.tables.topics.follow(open.table)
-      // Require an offset past this LSN. The LSN itself does not prove that the last row is stored, because earlier
-      // rows carry it too.
+      // Add 1, so that the table counts as read only when the committed offset has passed this LSN. The table's earlier
+      // rows carry the same LSN, so reaching it does not prove that the last row is stored.
       this.unconfirmed = [...this.unconfirmed, { id: open.table.id, lsn: log.position.committed + 1 }]
     }
     log.noteTables()
@@ -325,8 +326,8 @@ export class AddedTables {
     if (topics.hasFormerRows(name) && !hasTruncations(context.config)) warnings.replaced(name)
     // A pending incremental snapshot chunk may have come from the table that was replaced.
     log.snapshot.onTableReplaced(table.path)
-    // The truncate event cascades in a downstream copy, so reread the dependent tables too. Exclude those with a custom
-    // SELECT, which may not return all rows.
+    // In a downstream database with the same foreign keys, the truncate event also deletes rows of dependent tables, so
+    // reread those tables too. Skip tables with a custom SELECT, which may not return all rows.
     if (topics.has(name) && hasTruncations(context.config))
       for (const path of this.foreignKeys.dependents(table.id))
         if (selectOverride(context.properties, path) === null) topics.release(tableKey(path))
@@ -378,8 +379,8 @@ export class AddedTables {
 }
 
 /**
- * Returns the lock timeout for an attempt. Only attempts 4, 8, 16 and so on wait long. New writers queue behind a
- * waiting lock request, so a long wait succeeds even on a table that is never idle.
+ * Returns the lock timeout for an attempt. A waiting lock request blocks new writers, so most attempts give up quickly.
+ * Attempts 2, 4, 8 and so on wait longer, so that even a table that is never idle is locked eventually.
  */
 function lockMs(attempt: number): number {
   const isPowerOfTwo = (attempt & (attempt - 1)) === 0

@@ -3,8 +3,8 @@ import { escapeIdentifier, escapeLiteral } from 'pg'
 import { whereClause, type PublishedTable, fromClause } from '../tables/published-tables.ts'
 
 /**
- * Builds the queries that read a table in chunks, sorted by key columns. Key values are passed as text, and only the
- * database compares them.
+ * Builds the queries that read a table in chunks, sorted by key columns. The connector passes key values around as
+ * text, and leaves all comparisons to the database.
  */
 export class ChunkQuery {
   private readonly published: PublishedTable

@@ -51,13 +51,16 @@ interface Shape {
 }
 
 interface ChunkDeps extends Pick<StartDeps, 'context' | 'events' | 'publications' | 'sql'> {
-  /** Transactions that the change reader may never see, because they may precede its start position in the WAL. */
+  /**
+   * Transactions that the change reader may never see, because they may have committed before the WAL position at which
+   * the reader started.
+   */
   readonly earlier?: readonly number[]
 }
 
 /**
- * Selects row versions that reveal changes to a table's publications. This is much faster than `pg_publication_tables`,
- * which lists all tables first.
+ * Selects the versions (`xmin`) of the catalog rows for a table's publications. The result changes whenever those
+ * publications change. This is much faster than querying `pg_publication_tables`, which first lists all tables.
  */
 const PUBLICATION_VERSIONS = `
   SELECT xmin::text FROM pg_publication WHERE pubname = ANY ($1)
@@ -67,7 +70,7 @@ const TAB = 0x09
 const WAIT_MS = 1_000
 const LOCK_MS = 200
 
-/** Writes the signals of incremental snapshots, and reads their rows. */
+/** The database access of incremental snapshots: writes to the signaling table, and reads chunks of rows. */
 export class PostgresChunks implements ChunkSource {
   private readonly deps: ChunkDeps
   private readonly signals: string
@@ -140,8 +143,8 @@ export class PostgresChunks implements ChunkSource {
   }
 
   /**
-   * Locks the table that currently has this name. The result is reused while the table is unchanged, so that its
-   * records share their schemas.
+   * Locks the table that currently has this name. The previous result is reused until the table changes, so that the
+   * records of all chunks share the same schema objects.
    */
   private async openTable(sql: Client, name: string): Promise<OpenTable> {
     const { context, events } = this.deps
@@ -169,8 +172,8 @@ export class PostgresChunks implements ChunkSource {
     if (found === undefined) throw new Error(`${name} is not in the publication ${publications.names.join(' or ')}`)
     // The table may have been altered or replaced before the lock was granted.
     if (!(await lock(sql, found))) throw new TableLocked()
-    // The lock does not block changes to publications. Read the shape first, so that the next chunk detects any
-    // concurrent change.
+    // The table lock does not stop the publications from changing. Read their version (in `shape`) before their
+    // content, so that the next chunk detects a change between the two queries.
     const shape = await this.readShape(sql, found)
     const [published] = await publishedTables(sql, publications, found.id)
     if (published === undefined) throw new TableLocked()

@@ -52,7 +52,10 @@ interface CommonDeps {
   readonly log: Logger
   /** The offset of all records but the last. */
   readonly offset: SourceMap
-  /** The OIDs of the tables that get a truncate event, because their topics may have rows of other tables. */
+  /**
+   * The OIDs of the tables that get a truncate event, because their topics may have rows of earlier tables with the
+   * same names.
+   */
   readonly truncated: readonly number[]
   /** An SQL condition that limits the rows to read. It also applies to a select override. */
   readonly condition?: string
@@ -192,8 +195,8 @@ export class Snapshot {
   }
 
   /**
-   * Locks a table and starts reading it. The table may have changed since the snapshot was taken. Returns null if it is
-   * skipped or will be retried.
+   * Locks a table and starts reading it. The table may have changed since the snapshot was taken. Returns null if the
+   * table is skipped or will be retried.
    */
   private async open(chosen: PublishedTable): Promise<OpenTable | null> {
     const { config, events, sql, present, bufferBytes, log } = this.deps
@@ -220,8 +223,8 @@ export class Snapshot {
     const described = await describeTable(present, chosen)
     const table = await readableTable(present, config, described)
     const own = events.table(table)
-    // Older snapshots cannot see the rows of a rewritten table, so read its current rows. Streaming replays the changes
-    // in between.
+    // If the table was rewritten after the snapshot began, the snapshot cannot see its rows, so read the current rows
+    // instead. Streaming later replays the changes made since the snapshot.
     const isRewritten = (await readFileNodes(sql, published)) !== (await readFileNodes(present, published))
     const reading = isRewritten ? await currentReader(this.deps, published) : null
     if (isRewritten && reading === null) {
@@ -295,8 +298,9 @@ export function beginWith(snapshot: string): string {
 }
 
 /**
- * Opens a connection that sees a table's current state. Returns null if a migration is waiting for the snapshot's lock,
- * because the new connection would queue behind it forever.
+ * Opens a second connection, which sees a table's current state. Returns null if a migration is waiting for the
+ * snapshot to unlock the table. The new connection would wait for that migration, and the snapshot for the new
+ * connection, forever.
  */
 async function currentReader(owner: ConnectContext, table: PublishedTable): Promise<Client | null> {
   const reader = await connect(owner, 'sql')

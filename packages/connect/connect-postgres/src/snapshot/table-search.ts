@@ -69,7 +69,7 @@ export class TableSearch {
     return this.topics.differs(tables, options) || this.deps.log.tables.hasOldSchemas(all)
   }
 
-  /** Applies a catalog state. Call this once streaming has reached the position at which it was read. */
+  /** Applies the result of a catalog search. Call this once streaming has reached the WAL position of that search. */
   async apply({ all, tables, options }: CatalogState): Promise<void> {
     const { log, warnings } = this.deps
     for (const name of this.topics.compare(tables, options)) warnings.lostPartition(name)
@@ -120,8 +120,8 @@ export class TableSearch {
   }
 
   /**
-   * Whether the connector may add a table to a `filtered` publication while running. It never adds a table on which
-   * updates would then fail.
+   * Whether the running connector may add a table to a publication in `filtered` mode. A table without a replica
+   * identity is never added, because PostgreSQL would then reject updates to it.
    */
   private mayPublish({ hasIdentity, isPartitioned }: CurrentTable): boolean {
     const { config } = this.deps.context

@@ -15,7 +15,10 @@ export interface TableRequest {
   readonly publish: (() => Promise<void>) | null
 }
 
-/** A connection whose snapshot has exactly those changes to a table that committed before `lsn`. */
+/**
+ * A connection for reading one table. Its snapshot sees all changes to that table that committed before `lsn`, and no
+ * later changes.
+ */
 export interface TableSnapshot {
   readonly reader: Client
   readonly lsn: number
@@ -64,13 +67,14 @@ export async function snapshotTable(
 type Begin = (snapshot: string) => Promise<boolean>
 
 /**
- * Takes the snapshot under a lock that blocks the table's writers for a few milliseconds. Writers hold their locks
- * until their changes are visible, so the snapshot includes every commit to the table that is in the WAL.
+ * Takes the snapshot under a lock that blocks the table's writers for a few milliseconds. The lock is granted only
+ * after the changes of earlier writers have become visible. So every change to the table that is committed in the WAL
+ * is also in the snapshot.
  */
 function underLock(sql: Client, { table, lockMs, publish }: TableRequest, begin: Begin): Promise<number | null> {
   return unlessLocked(sql, async () => {
-    // This transaction holds no locks yet, so a long wait cannot deadlock an application. That is not true for a
-    // partitioned table, which needs many locks.
+    // Allow a long wait only for an unpartitioned table. This transaction then holds no locks while it waits, so it
+    // cannot deadlock with an application. For a partitioned table, it holds some locks while it waits for the rest.
     if (!table.isPartitioned) await sql.query(queryWithTimeout(`SET LOCAL lock_timeout = ${lockMs}`))
     await sql.query(
       queryWithTimeout(`${IDLE_TIMEOUT}; LOCK TABLE ${fromClause(table)} IN SHARE ROW EXCLUSIVE MODE; ${SHORT_LOCKS}`),

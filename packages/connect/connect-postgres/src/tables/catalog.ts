@@ -12,7 +12,7 @@ export interface LoggedColumn {
   readonly isIdentity: boolean
   readonly typeId: number
   readonly modifier: number
-  /** The name that a Type message gives a custom type; for a domain, its base type. */
+  /** The name of the column's custom type, from a Type message. For a domain, this is the name of the base type. */
   readonly typeName?: string | undefined
 }
 
@@ -41,7 +41,9 @@ export interface EarlierKey {
 export interface ReadableTable extends Table {
   /** The column types, in column order. */
   readonly types: readonly ColumnType[]
-  /** Whether rows can share a key within a transaction. Set only if the WAL also has their old values. */
+  /**
+   * Whether two rows can share a key within a transaction. Set only if the WAL also has the old values of changed rows.
+   */
   readonly hasDeferrableKey?: boolean
 }
 
@@ -57,8 +59,9 @@ interface ColumnRow {
 }
 
 /**
- * Selects a table's columns. `pg_get_expr` is called without the table's OID, which defaults do not need. With the OID
- * it would wait behind a migration, which may in turn wait for the connector's snapshot.
+ * Selects a table's columns. `pg_get_expr` gets 0 instead of the table's OID, which is not needed to format defaults.
+ * With the OID, the function would wait for a migration's lock on the table, and that migration may itself be waiting
+ * for the connector's snapshot.
  */
 const COLUMNS = `
   SELECT attname AS name, atttypid AS type, attnotnull AS required, attgenerated <> '' AS generated,
@@ -153,8 +156,8 @@ function toColumn(name: string, type: PostgresType, own: ColumnType, { now, isKe
 }
 
 /**
- * Whether the Relation message identifies the key columns. With REPLICA IDENTITY FULL it does not, because it flags all
- * columns.
+ * Whether the Relation message identifies the key columns. With REPLICA IDENTITY FULL, the message flags every column,
+ * so the key cannot be derived from it.
  */
 export function marksKey({ identity, columns }: LoggedTable): boolean {
   return (identity === 'd' || identity === 'i') && columns.some(({ isIdentity }) => isIdentity)
@@ -177,7 +180,8 @@ function resolveKey(table: LoggedTable, present: Present, earlier: EarlierKey | 
     const published = now.filter((name) => names.has(name) || !present.generated.includes(name))
     const isSame = marked.length === published.length && marked.every((name) => published.includes(name))
     if (!isSame) return marked
-    // Use no key if its generated columns are not published, because the remaining columns are not unique.
+    // If the key has generated columns that are not published, treat the table as keyless, because the remaining key
+    // columns are not unique.
     return published.length === now.length ? now : []
   }
   // Pick a key whose columns all appear in the message, because a key column may have been renamed since.
@@ -186,8 +190,8 @@ function resolveKey(table: LoggedTable, present: Present, earlier: EarlierKey | 
 }
 
 /**
- * Whether the earlier key applies to this change. It does if the change was made before the key was replaced or
- * dropped. Transaction IDs are compared with 32-bit wraparound.
+ * Whether a change must use the previously stored key rather than the key in the catalog. This is the case if the
+ * change was made before the stored key was replaced or dropped. Transaction IDs are compared with 32-bit wraparound.
  */
 function isValid({ transaction, isFirst }: EarlierKey, { key, isGone }: Present): boolean {
   if (isGone || key === undefined) return isGone || isFirst

@@ -38,14 +38,14 @@ const IS_RECENT = (row: string): string =>
   `age(${row}.xmin) BETWEEN 0 AND (SELECT age(catalog_xmin) FROM pg_replication_slots WHERE slot_name = $1)`
 
 /**
- * Joins the catalog row of a system column. That row never changes, so it identifies the command that created the
- * table.
+ * Joins the `pg_attribute` row of one of the table's system columns. That row is never updated, so its `xmin` and
+ * `cmin` identify the command that created the table.
  */
 const CREATION = 'JOIN pg_attribute creation ON creation.attrelid = c.oid AND creation.attnum = -1'
 
 /**
  * Whether a partition was attached rather than created with `PARTITION OF`. Only `ATTACH PARTITION` rewrites the
- * catalog rows of all its columns.
+ * catalog rows of all columns, so this checks that no column still has its original row.
  */
 const WAS_ATTACHED = `NOT EXISTS (SELECT 1 FROM pg_attribute a
   WHERE a.attrelid = c.oid AND a.attnum > 0 AND a.xmin = creation.xmin AND a.cmin = creation.cmin)`

@@ -31,8 +31,8 @@ const COMPUTED: Readonly<Record<string, string>> = {
 const MOMENT = /^\d+-\d\d-\d\d|infinity$/
 
 /**
- * Patterns for values in PostgreSQL's output format. Other literals, such as `('now'::text)::date`, are evaluated for
- * each row, so they are not constant.
+ * Patterns for date and time values in PostgreSQL's output format. Only a default that matches is a constant. Other
+ * literals, such as `('now'::text)::date`, are evaluated for each row.
  */
 const WRITTEN: Readonly<Record<string, RegExp>> = {
   date: MOMENT,

@@ -22,8 +22,8 @@ const FOREIGN_KEYS = `
   WHERE contype = 'f'`
 
 /**
- * The foreign keys of the database. If a downstream copy has them too, truncating a table there also removes the
- * referencing rows, so those rows must be sent again.
+ * The foreign keys of the source database. If a downstream database has the same foreign keys, truncating a table there
+ * also removes the rows that reference it, so the connector must send those rows again.
  */
 export class ForeignKeys {
   private readonly byChild: ReadonlyMap<number, readonly ForeignKey[]>
@@ -51,8 +51,8 @@ export class ForeignKeys {
   }
 
   /**
-   * Returns the tables that a delete from this table cascades to. Tables in a cycle with it are excluded, because they
-   * would be reread endlessly.
+   * Returns the tables that a delete from this table cascades to. Tables that cascade back to this table are excluded,
+   * because the tables would trigger each other's rereads forever.
    */
   dependents(id: number): readonly ForeignKey['childPath'][] {
     const cascading = this.keys.filter(isCascading)

@@ -68,8 +68,8 @@ const COLUMNS = `
   ORDER BY attnum`
 
 /**
- * Describes a table as a Relation message would now, so that its rows have the same keys in the stream and in
- * snapshots.
+ * Describes a table exactly as a Relation message would describe it now. This gives a row the same key in snapshots as
+ * in the stream.
  */
 export async function describeTable(sql: Client, { id, path, columns }: PublishedTable): Promise<LoggedTable> {
   const { rows } = await sql.query<ColumnRow>(COLUMNS, [id])
@@ -91,8 +91,9 @@ export function fromClause(table: Pick<PublishedTable, 'path' | 'isPartitioned'>
 const OTHER_TABLE = 'another table has the name'
 
 /**
- * Returns the WHERE clause for the published rows. It also makes the query fail during planning if the name resolves to
- * another table, because no lock prevents a schema rename.
+ * Returns the WHERE clause that selects the published rows. The clause includes a guard that fails the query during
+ * planning if the table's name now refers to another table. Locking the table cannot rule that out, because its schema
+ * can still be renamed.
  */
 export function whereClause(table: PublishedTable): string {
   const isSame = `${escapeLiteral(qualifiedName(table))}::regclass::oid = ${table.id}::oid`
@@ -100,7 +101,7 @@ export function whereClause(table: PublishedTable): string {
   return table.condition === null ? guard : `${guard} AND (${table.condition})`
 }
 
-/** Whether a query with {@link whereClause} failed because its name resolved to another table. */
+/** Whether a query with {@link whereClause} failed because the table's name now refers to another table. */
 export function isOfOtherTable(error: unknown): boolean {
   return error instanceof DatabaseError && error.message.includes(OTHER_TABLE)
 }

@@ -14,10 +14,10 @@ export class StaleTableName extends LostConnection {
 }
 
 /**
- * Runs DDL on `tables` in the caller's transaction, which must not commit if this rejects.
+ * Runs DDL on `tables` in the caller's transaction. If this function rejects, the caller must not commit.
  *
- * DDL cannot use OIDs, and no lock prevents a schema rename, so the names are verified afterwards. Rejects with
- * {@link StaleTableName} if a name referred to another table, or to none.
+ * DDL refers to tables by name, and a schema rename can redirect a name despite any lock. So the names are checked
+ * against the OIDs afterwards. Rejects with {@link StaleTableName} if a name referred to another table, or to no table.
  */
 export async function runTableDdl(
   sql: Client,

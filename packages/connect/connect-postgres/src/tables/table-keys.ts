@@ -34,8 +34,9 @@ export async function readKeys(sql: Client, tables: readonly number[]): Promise<
 type Keys = Readonly<Record<string, readonly string[]>>
 
 /**
- * Remembers the key columns of tables whose Relation messages do not identify them, as with `REPLICA IDENTITY FULL`.
- * They are stored in offsets, because the catalog has only the current key, and none for a dropped table.
+ * Remembers the key columns of tables whose key cannot be derived from their Relation messages, as with
+ * `REPLICA IDENTITY FULL`. The keys are stored in offsets, because the catalog knows only a table's current key, and
+ * nothing about a dropped table.
  */
 export class StoredKeys {
   /** The serialized keys for the offset, or null if there are none. */

@@ -37,7 +37,10 @@ export class TableWarnings {
     this.former = this.stay(this.former, table, 'a partition was detached or dropped, and its rows stay in the topic')
   }
 
-  /** Warns that a table's deletes were missed, and no truncate event precedes its reread rows. */
+  /**
+   * Warns that deleted rows stay in a table's topic: the deletes were missed, and the table is reread without a
+   * truncate event.
+   */
   missedDeletions(table: string): void {
     this.deleted = this.stay(
       this.deleted,

@@ -5,7 +5,8 @@ type Path = readonly [string, string]
 export type NamedTable = Pick<CurrentTable, 'id' | 'path' | 'partitions'>
 
 /**
- * The state of the topic for one table name:
+ * The state of the topic for one table name. A topic "follows" a table if it has that table's rows and receives its
+ * changes.
  *
  * | entry | meaning |
  * |---|---|
@@ -13,7 +14,8 @@ export type NamedTable = Pick<CurrentTable, 'id' | 'path' | 'partitions'>
  * | `[-id]` | the topic has rows of this table, but no longer follows it |
  * | `[0]` | the topic lacks rows, but has no wrong ones |
  *
- * A topic with suspect keys is stored as `[0, id, ...partitions]`, which earlier releases read as `[0]`.
+ * If the topic may lack the rows of certain keys (see `DeferredKeys`), the entry is stored as `[0, id, ...partitions]`,
+ * which earlier releases read as `[0]`.
  */
 type Entry = readonly [number, ...Partition[]]
 
@@ -35,8 +37,8 @@ export class TopicTables {
   /** The last known name of each followed table, by OID. */
   private readonly names = new Map<number, string>()
   /**
-   * The topics that may lack the rows of certain keys. Offsets do not list those keys, so after a restart all keys are
-   * suspect.
+   * The topics that may lack the rows of certain keys (see `DeferredKeys`). Offsets do not list those keys, so after a
+   * restart every key of such a topic is treated as possibly missing.
    */
   private readonly suspects = new Map<string, SuspectKeys>()
   private written: string | null
@@ -116,7 +118,10 @@ export class TopicTables {
     this.set(name, [id, ...partitions])
   }
 
-  /** Called for each streamed change, with the table's name at that time. `name` is null if it is not captured. */
+  /**
+   * Called for each streamed change. `name` is the table's name at the time of the change, or null if the table is not
+   * captured.
+   */
   observeChange(id: number, name: string | null, { isMoved }: Pick<CurrentTable, 'isMoved'>): void {
     const known = name === null ? undefined : this.entries.get(name)?.[0]
     if (known === id) return
@@ -127,8 +132,8 @@ export class TopicTables {
   }
 
   /**
-   * Notes a table's current name. Returns true if it was renamed, in which case its old topic no longer gets its
-   * changes.
+   * Checks whether a table now has a different name, and returns true if so. The topic for the old name is then marked
+   * as no longer receiving the table's changes.
    */
   leave(id: number, name: string | null): boolean {
     const before = this.names.get(id)

@@ -15,8 +15,8 @@ import { publishedTables } from '../tables/published-tables.ts'
 import { tableKey, TopicTables } from '../tables/topic-tables.ts'
 
 /**
- * Selects the transactions that hold write locks on the tables. Their commits may be in the WAL already, because locks
- * are released only once a commit is visible.
+ * Selects the transactions that hold write locks on the tables. This includes every transaction whose commit is in the
+ * WAL but not yet visible, because locks are released only after that.
  */
 const WRITERS = `
   SELECT DISTINCT virtualtransaction AS id, pid FROM pg_locks JOIN pg_stat_activity USING (pid)

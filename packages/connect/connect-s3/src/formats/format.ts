@@ -3,8 +3,8 @@ import type { Data, Schema } from '@millrace/connect'
 const OPTIONAL_BYTES: Schema = Object.freeze({ type: 'bytes', optional: true })
 
 /**
- * Returns the data to store for a null key or value. If the format needs a schema and there is none, optional bytes are
- * used.
+ * Returns the data to store for a null key or value. If the format needs a schema and the record has none, the schema
+ * is optional `bytes`.
  */
 export function storedNull({ hasSchema }: Format, schema: Schema | null): Data {
   return { schema: schema ?? (hasSchema ? OPTIONAL_BYTES : null), value: null }
@@ -19,15 +19,17 @@ export interface Encoder {
   /** Whether the file can store the offsets of its records. Default: no. */
   readonly storesOffsets?: boolean
   /**
-   * Validates a record, and returns a function that adds it. Throws if the record does not fit. Call the function
-   * before preparing the next record.
+   * Validates a record, and returns a function that adds it to the file. Throws if the record does not fit the format.
+   * Call the returned function before preparing the next record.
    */
   prepare(data: Data): () => void
   /** Encodes the records that were added since the last call. */
   encode(): readonly Uint8Array[]
-  /** Returns the file header. Called just before it is uploaded, with the offsets of the records so far. */
+  /**
+   * Returns the file header. Called just before the header is uploaded, with the offsets of the records added so far.
+   */
   head?(offsets: string | null): readonly Uint8Array[]
-  /** Returns the last bytes of the file. `offsets` covers all its records. */
+  /** Returns the last bytes of the file. `offsets` has the offsets of all records in the file. */
   end(offsets: string | null): readonly Uint8Array[]
 }
 

@@ -30,7 +30,10 @@ interface Layout {
   readonly elements: readonly SchemaElement[]
   readonly columns: readonly string[]
   readonly row: ToParquet
-  /** The Avro schema to store in the file, from which Avro-aware readers and the S3 source recover the full schema. */
+  /**
+   * The Avro schema to store in the file's metadata. Avro-aware readers and the S3 source use it to recover the full
+   * schema of the records.
+   */
   readonly avro: string
 }
 

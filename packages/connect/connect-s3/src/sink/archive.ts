@@ -40,8 +40,8 @@ export async function findArchive(
 }
 
 /**
- * Whether the request was denied or is unsupported. Any other error must not skip the check, because a later upload
- * could overwrite objects that were never seen.
+ * Whether the request was denied or is unsupported. Only these errors let the sink skip its search for an earlier
+ * topic's objects. Skipping is risky, because a later upload could overwrite those objects.
  */
 function isDeniedOrUnsupported(error: S3Error): boolean {
   return !isUnauthenticated(error) && (isUnsupported(error) || error.$metadata?.httpStatusCode === 403)
@@ -56,7 +56,8 @@ async function findMark(
   const { source, topic, offset } = record
   const own = topicIdMark(topicId)
   const inTopic = (root === '' ? '' : root + slash) + topic + slash
-  // Also search from the topic's root: with time-based partitioning, its oldest objects are in the first directories.
+  // Search the record's directory first, then the topic's whole directory. With time-based partitioning, older objects
+  // are in other subdirectories, which come first in the listing.
   for (const Prefix of [inTopic + directory + slash + namePrefix(source, plus), inTopic]) {
     let found: readonly { readonly Key: string; readonly mark: string }[] = []
     // Keep paging, because objects of other partitions can fill many pages before this partition's first object.
@@ -70,13 +71,14 @@ async function findMark(
     if (found.some(({ mark }) => mark === own)) return own
     const [first] = found
     if (first === undefined) continue
-    // Check an object without a suffix first. If this topic was undeleted, it may own those objects, even though the
-    // listing starts with objects of a later topic with the same name.
+    // Prefer an object without a suffix when checking the topic ID. If this topic was deleted and then undeleted, the
+    // listing may start with suffixed objects of another topic that had the name in the meantime, while the unsuffixed
+    // objects are this topic's.
     const { Key } = found.find(({ mark }) => mark === '') ?? first
     const { Metadata = {} } = await client.send(new HeadObjectCommand({ Bucket, Key }))
     const known = Metadata[TOPIC_ID]
-    // Older releases did not store the topic ID. Assume that such objects belong to this topic unless it starts at
-    // offset 0, as a new topic does.
+    // Objects from older releases have no topic ID. Assume that they belong to this topic, unless the sink is starting
+    // at offset 0, which suggests that the topic is new.
     return known === topicId || (known === undefined && first.mark === '' && offset > 0) ? '' : own
   }
   return ''

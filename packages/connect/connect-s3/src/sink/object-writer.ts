@@ -62,7 +62,10 @@ export class ObjectWriter {
     return this.deps.encoder.heldBytes + this.chunkBytes
   }
 
-  /** Whether the object must be finished, because S3's part limit leaves only enough parts for its buffered data. */
+  /**
+   * Whether the object must be finished because it is close to S3's limit on the number of parts. The remaining parts
+   * are reserved for the data that is still buffered.
+   */
   get isFull(): boolean {
     return this.sent.length >= MAX_PARTS - LAST_PARTS
   }
@@ -151,7 +154,10 @@ export class ObjectWriter {
     this.deps.uploads.heldBytes += this.bytes - before
   }
 
-  /** Returns the serialized record offsets, or null if they are consecutive or their gaps do not matter. */
+  /**
+   * Returns the serialized record offsets, from which the source restores the order of interleaved objects. Returns
+   * null if the offsets are consecutive, or no other object was open at the same time.
+   */
   private offsetsText(): string | null {
     const { offsets } = this
     return offsets === null || offsets.isContiguous || !this.deps.isBesideOthers() ? null : String(offsets)

@@ -47,13 +47,13 @@ interface Rotated {
 }
 
 /**
- * Writes the objects of one topic partition. All open objects are rotated together, as one generation, so that
- * everything before one offset is stored and can be committed.
+ * Writes the objects of one topic partition. All open objects are rotated together, as one generation. Every record up
+ * to the end of that generation is then stored, so its end offset can be committed.
  *
  * After a crash, the records since the committed offset are redelivered. An object is named after its first record, so
- * it overwrites the object that started with the same record, even if the two end at different offsets. This prevents
- * duplicates only if at most one uncommitted generation is visible. So each generation is published only after the
- * previous generation's offset is committed.
+ * a rewritten object overwrites its earlier copy, even if the two end at different offsets. But the following
+ * generation could start at a different record than before, and so duplicate records under a new name. Therefore a
+ * generation is published only after the previous generation's offset is committed.
  */
 export class PartitionFiles {
   /** The offset after the last accepted record. */
@@ -96,7 +96,8 @@ export class PartitionFiles {
   }
 
   /**
-   * Returns a record's directory, relative to its topic's. Throws if the record lacks a field that partitioning needs.
+   * Returns a record's directory, relative to the topic's directory. Throws if the record lacks a field that the
+   * partitioner needs.
    */
   chooseDirectory(record: SinkRecord, timeMs = this.deps.timeOf(record)): Directory {
     return this.isKeyOnly(record) ? this.tombstones : this.deps.partitioner(record, timeMs)

@@ -9,14 +9,17 @@ export interface WrittenPart extends RecordPart {
   readonly schema: Schema | null
 }
 
-/** The value, key and header objects for the same records. The records are in the same order in each object. */
+/**
+ * The S3 objects that store one sequence of records: one each for the values, keys and headers. The records are in the
+ * same order in each object.
+ */
 export class RecordObjects {
   readonly writers: readonly ObjectWriter[]
   private readonly schemas: readonly (Schema | null)[]
 
   /**
-   * Takes the parts of the first record, value first, and a writer for each part. The caller must still add that
-   * record.
+   * `parts` are the first record's value, followed by its key and headers if those are stored. `writers` has one writer
+   * per part. The constructor takes only the schemas from `parts`, so the caller must still add the record.
    */
   constructor(parts: readonly WrittenPart[], writers: readonly ObjectWriter[]) {
     this.schemas = parts.map(({ schema }) => schema)

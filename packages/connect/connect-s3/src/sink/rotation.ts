@@ -31,8 +31,9 @@ export class Rotation {
   }
 
   /**
-   * Whether to rotate before a record with this time and directory. Late records never trigger rotation, or a stream
-   * that mixes two hours would produce one object per record.
+   * Whether to rotate the open objects before adding a record with this timestamp and time-based directory. A late
+   * record never triggers a rotation. Otherwise records that alternate between two hourly directories would each get
+   * their own object.
    */
   rotatesBefore({ firstMs, latestDirMs }: Progress, timeMs: number, dirMs: number): boolean {
     return this.intervalMs > 0 && (timeMs - firstMs >= this.intervalMs || dirMs > latestDirMs)

@@ -32,8 +32,8 @@ interface UploadScope {
   readonly config: SinkConfig
   readonly log: Logger
   /**
-   * The extensions of this sink's objects, such as `.keys.avro`. Another sink may store the same topic in another
-   * format.
+   * The file extensions of this sink's objects, such as `.keys.avro`. They distinguish this sink's uploads from those
+   * of another sink that stores the same topic in another format.
    */
   readonly endings: readonly string[]
 }
@@ -64,8 +64,9 @@ class S3SinkTask implements SinkTask<SinkConfig> {
   /** Newly assigned partitions, whose previous owner may have left incomplete uploads. */
   private readonly opened = new Set<TopicPartition>()
   /**
-   * The records already accepted in a failed `put`, which the worker redelivers. They are tracked by identity, because
-   * offsets also repeat after a log truncation.
+   * The records that were added before a `put` failed. The worker passes them again in the retry, where they must be
+   * skipped. They are tracked by object identity rather than by offset, because new records reuse offsets after a log
+   * truncation.
    */
   private taken = new WeakSet<SinkRecord>()
 
@@ -148,7 +149,8 @@ class S3SinkTask implements SinkTask<SinkConfig> {
       const files = this.files.get(source)
       this.files.delete(source)
       this.opened.delete(source)
-      // The records of a deleted topic are neither committed nor read again, so nothing has to wait for their commit.
+      // A deleted topic's offsets will never be committed, and its records will never be redelivered. Treat all offsets
+      // as committed, so that the remaining objects are published without waiting.
       if (isDeleted) files?.commit(Number.POSITIVE_INFINITY)
       if (isLate) await files?.abort()
       return { ...source, offset: isLate ? 0 : ((await files?.close()) ?? 0) }
@@ -193,8 +195,8 @@ class S3SinkTask implements SinkTask<SinkConfig> {
   }
 
   /**
-   * Determines how a partition's objects are named. Does nothing for a record that cannot be stored, because `add`
-   * reports that.
+   * Determines how a partition's objects are named. Does nothing if no directory can be chosen for the record, because
+   * `add` reports that error.
    */
   private async find(record: SinkRecord, files: PartitionFiles): Promise<void> {
     let directory: string
@@ -224,7 +226,7 @@ class S3SinkTask implements SinkTask<SinkConfig> {
     }
   }
 
-  /** Sends the largest buffers until the memory of the task is below its limit. */
+  /** Uploads the largest buffers until the task's memory use is within its limit. */
   private async freeMemory(): Promise<void> {
     const { uploads, context } = this
     while (uploads.bytes > context.bufferBytes) {
@@ -274,7 +276,7 @@ function retriable(message: string): Error {
   return Object.assign(new Error(message), { retriable: true })
 }
 
-/** The number of open objects that must fit in the task's memory with a full part each. This limits the part size. */
+/** The part size is limited so that this many open objects can each buffer a full part within the task's memory. */
 const OPEN_OBJECTS = 32
 
 function objectSettings(context: SinkContext<SinkConfig>): FilesDeps['objects'] {
@@ -295,8 +297,9 @@ function objectSettings(context: SinkContext<SinkConfig>): FilesDeps['objects'] 
 }
 
 /**
- * Aborts the incomplete multipart uploads of these partitions' previous owners. Such uploads are invisible, but still
- * billed. Aborting them also fences a previous owner that is still running, because it can no longer complete them.
+ * Aborts the multipart uploads that previous owners of these partitions left incomplete. Such uploads do not appear as
+ * objects, but are still billed. Aborting them also fences a previous owner that is still running, which can then no
+ * longer complete its uploads.
  */
 async function abortIncompleteUploads(
   partitions: readonly TopicPartition[],

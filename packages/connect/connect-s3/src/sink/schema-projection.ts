@@ -22,12 +22,15 @@ export class KnownSchemas {
   }
 }
 
-/** Whether a record with the schema `own` should be projected to `current`, the schema in use in its directory. */
+/**
+ * Whether a record with the schema `own` should be converted to `current`, the schema that the record's directory is
+ * being written with.
+ */
 export function canProject(own: Schema, current: Schema, compatibility: Compatibility): boolean {
   if (own === current) return true
   if (compatibility === 'NONE' || own.version === undefined || current.version === undefined) return false
-  // Project only between different versions of the same schema. Equal versions prove nothing, because change events
-  // keep their version when a column is added.
+  // Project only between different versions of the same schema. Two schemas with the same version number may still
+  // differ, because change events keep their version when a column is added.
   if (own.name !== current.name) return false
   return compatibility === 'FORWARD' ? own.version > current.version : own.version < current.version
 }

@@ -81,7 +81,8 @@ export class Uploads {
         this.retriableError = null
         return result
       } catch (error) {
-        // Clearing the error is safe: any request that is still being retried sets it again.
+        // This request is no longer retried, so clear the shared error. If another request is still failing, its next
+        // retry sets the error again.
         if (retries.aborted) this.retriableError = null
         if (retries.aborted) throw error
         if (!isRetriable(error)) {

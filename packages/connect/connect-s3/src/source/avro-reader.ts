@@ -80,7 +80,8 @@ function* decodeBlock({ block, count, schema, type, limits }: Block) {
   for (let at = 0; at < count; at++) {
     const { value, offset } = type.decode(block, position) as { readonly value: unknown; readonly offset: number }
     if (offset < 0) throw new Error('a block ends in the middle of a record')
-    // Records of a type such as null take no bytes, so a tiny block could claim any number of them.
+    // Limit the count if records take no bytes, as with the type `null`. A tiny block could otherwise claim to hold any
+    // number of records.
     if (offset === position)
       checkLimit(limits, 'record.max.elements', count, 'a block has more records without any bytes than')
     position = offset

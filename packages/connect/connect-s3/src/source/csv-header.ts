@@ -24,10 +24,11 @@ export function hasHeader(start: Buffer): boolean {
 }
 
 /**
- * Detects the CSV dialect. Unless `given` specifies the separator, it picks one that occurs equally often in the header
- * and the first row, and defaults to a comma.
+ * Detects the CSV dialect. Unless `given` specifies the separator, this picks a separator that occurs equally often in
+ * the header and the first row, or else a comma.
  *
- * A file may mix CRLF and LF line endings. A lone CR ends lines only if it ends the first line.
+ * A file may mix CRLF and LF line endings. A lone CR counts as a line ending only if the first line ends with a lone
+ * CR.
  */
 export function detectDialect(start: Buffer, given: string | null): CsvDialect {
   const text = start.toString('utf8', 0, MAX_PREFIX_BYTES)

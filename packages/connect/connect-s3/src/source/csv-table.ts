@@ -15,8 +15,9 @@ const MAX_KNOWN = 16
 export class CsvTable {
   private readonly names: readonly string[]
   /**
-   * The cached column sets. A column without a header, such as a row index, is included only in rows where it has a
-   * value. The cache key is that column's position.
+   * Caches the columns of the row structs. Rows can differ, because a column without a header, such as a row index, is
+   * included only in rows where it has a value. The cache key is the position of that unnamed column, or undefined for
+   * rows without one.
    */
   private readonly columns = new Map<number | undefined, Columns>()
 

@@ -31,8 +31,8 @@ export type Limits = ConfigOf<typeof LIMIT_KEYS>
 const USUAL_RATIO = 100
 
 /**
- * Throws an error that names the setting if `value` is above it. `what` is the beginning of a sentence, such as "a line
- * is longer than".
+ * Throws if `value` exceeds the setting `name`. `what` is the beginning of the error message, such as "a line is longer
+ * than".
  */
 export function checkLimit(limits: Limits, name: keyof Limits, value: number, what: string): void {
   if (value > limits[name])
@@ -62,7 +62,10 @@ export class PartialLine {
     this.limits = limits
   }
 
-  /** Counts a chunk. `end` is the position after its last line break, or 0 if it has none. */
+  /**
+   * Adds a chunk to the length of the current line, and throws if the line is too long. `end` is the position after the
+   * chunk's last line break, or 0 if the chunk has none.
+   */
   add({ length }: { readonly length: number }, end: number): void {
     this.bytes = end > 0 ? length - end : this.bytes + length
     checkLimit(this.limits, 'record.max.bytes', this.bytes, 'a line has more bytes than')

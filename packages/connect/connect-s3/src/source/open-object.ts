@@ -14,8 +14,9 @@ export type ObjectOffset = Lineage & {
 }
 
 /**
- * Identifies an object across rewrites: it stays the same if the sink overwrites the object with one that starts with
- * the same records. Empty for objects that the sink did not write, and in offsets from older releases.
+ * Identifies an object across rewrites. The lineage stays the same if the sink overwrites an object with a new version
+ * that starts with the same records. It is empty for objects that the sink did not write, and in offsets from older
+ * releases.
  */
 type Lineage = {
   /** The ID of the records' original topic, if the object stores it. */
@@ -118,8 +119,9 @@ function computeLineage(decode: () => StoredRecord | null, { topicId }: ObjectMe
 }
 
 /**
- * Whether an object is a rewrite of the one read before, so that reading can resume in it. Topic IDs take precedence
- * over checksums, because a rewritten record can differ, for example if a transformation adds a timestamp.
+ * Whether an object is a rewritten version of the object that was read before under this name, so that reading can
+ * resume where it stopped. This compares topic IDs if both are known, and otherwise the checksums of the first records.
+ * Checksums are less reliable, because a rewritten record can differ, for example if a transformation adds a timestamp.
  */
 function continues(now: Lineage, before: Lineage): boolean {
   if (now.topicId !== undefined && before.topicId !== undefined) return now.topicId === before.topicId

@@ -79,8 +79,8 @@ export class RowGroupValidator {
     this.rows = Number(group.num_rows)
     this.reserve(this.rows * ROW_BYTES)
     this.columns = group.columns.map(({ meta_data: meta }) => toColumn(meta, schema))
-    // Check the ranges first. S3 rejects or ignores an invalid range, which would look like a failed request rather
-    // than a corrupt file.
+    // Validate the columns' byte ranges before requesting them. S3 rejects or ignores an invalid range, which would
+    // look like a failed request rather than a corrupt file.
     if (this.rows > 0 && !this.columns.every(({ start, end }) => start >= 0 && start < Math.min(end, size)))
       throw new Error('a column is empty or begins outside of the file')
     const columns = group.columns.map((column, at) => ({
@@ -116,8 +116,8 @@ export class RowGroupValidator {
   }
 
   /**
-   * Checks the levels of a version 2 page, and its values if they are uncompressed. Returns true if they are
-   * compressed, in which case `unpack` checks them later.
+   * Checks the repetition and definition levels of a version 2 page. Uncompressed values are checked too. Returns true
+   * if the values are compressed, in which case `unpack` checks them later.
    */
   private checkPageV2(
     column: Column,
@@ -170,8 +170,8 @@ export class RowGroupValidator {
     if (encoding === 'BYTE_STREAM_SPLIT' && size * count > bytes.length)
       throw new Error('a page is shorter than its values')
     if (encoding !== 'RLE' && !DICTIONARY.includes(encoding)) return
-    // hyparquet distinguishes booleans from dictionary indexes by the type in version 1 pages, and by the encoding in
-    // version 2.
+    // Decide whether the page holds booleans or dictionary indexes exactly as hyparquet does: by the column type for a
+    // version 1 page, and by the encoding for a version 2 page.
     if (page.kind === 'newer' ? encoding === 'RLE' : column.meta.type === 'BOOLEAN')
       checkRuns(bytes, { at, width: 1, count, length: null })
     else {

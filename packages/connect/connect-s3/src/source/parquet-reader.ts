@@ -133,8 +133,9 @@ function withRawDecimals(metadata: FileMetaData): FileMetaData {
 /**
  * Rewrites type annotations into forms that hyparquet reads correctly.
  *
- * It recognizes lists and maps only by the older `converted_type` annotation. It also misreads legacy lists whose
- * repeated group is the item itself. Those are read as plain groups, and {@link fromParquet} extracts the items.
+ * hyparquet recognizes lists and maps only by the older `converted_type` annotation. It also misreads legacy lists, in
+ * which the repeated group is the item itself rather than a wrapper. Such lists are read as plain groups, and
+ * {@link fromParquet} extracts the items.
  */
 function withReadableAnnotations(metadata: FileMetaData): FileMetaData {
   const schema = metadata.schema.map((element, at): SchemaElement => {
@@ -164,7 +165,7 @@ function isList({ converted_type, logical_type }: SchemaElement): boolean {
 }
 
 function isMap({ converted_type, logical_type, repetition_type }: SchemaElement): boolean {
-  // Old writers annotate the map itself with MAP_KEY_VALUE, instead of its entries.
+  // MAP_KEY_VALUE belongs on a map's entries, but old writers put it on the map itself.
   return (
     converted_type === 'MAP' ||
     logical_type?.type === 'MAP' ||

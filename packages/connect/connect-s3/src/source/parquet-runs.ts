@@ -6,7 +6,7 @@ export interface Runs {
   /** How many bits a value has. */
   readonly width: number
   readonly count: number
-  /** The length of the runs in bytes, or null if a length prefix precedes them. */
+  /** The length of the encoded runs in bytes, or null if the length must be read from a four-byte prefix. */
   readonly length: number | null
   /** The value to count. */
   readonly wanted?: number
@@ -17,7 +17,8 @@ const MAX_PADDING = 512
 
 /**
  * Validates run-length encoded levels or dictionary indexes. Returns their end position, and how many values equal
- * `wanted`. Throws if a run has more values than its page, because hyparquet would allocate memory for all of them.
+ * `wanted`. Throws if a run declares more values than the whole page has, because hyparquet would allocate memory for
+ * all of them.
  */
 export function checkRuns(bytes: Uint8Array, { at, width, count, length, wanted = -1 }: Runs) {
   const reader = new ThriftReader(bytes, at)

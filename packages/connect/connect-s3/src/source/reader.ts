@@ -39,7 +39,7 @@ export function fileExtension(key: string): string {
 }
 
 /**
- * Streams an object's records in order. Each item is a function that decodes one record, and throws if it is corrupt.
- * It returns null for a row that counts toward the offset but yields no record.
+ * Streams an object's records in order. Each item is a function that decodes one record, and throws if the record is
+ * corrupt. The function returns null for a row that counts toward the offset but yields no record.
  */
 export type Reader = (file: ObjectFile) => AsyncIterable<() => Data | null>

@@ -3,8 +3,8 @@ import type { SourceConfig } from './source-config.ts'
 import { keyPrefix, isInShard, type Shard } from './object-list.ts'
 
 /**
- * Finds the offsets of objects that are gone from the bucket, for example through a lifecycle rule. Otherwise they
- * would be kept forever.
+ * Finds the stored offsets of objects that have been deleted from the bucket, for example by a lifecycle rule, so that
+ * those offsets are not kept forever.
  */
 export class RemovedObjects {
   private readonly context: SourceContext<SourceConfig>
@@ -20,8 +20,8 @@ export class RemovedObjects {
   }
 
   /**
-   * Returns offset removals for the objects missing from two consecutive scans. The second scan avoids rereading
-   * everything if the objects were only briefly missing.
+   * Returns offset removals for the objects that were missing in two consecutive scans. One scan is not enough, because
+   * an object that was only briefly missing would lose its offset and be read again.
    */
   async after(search: ReadonlySet<string>): Promise<readonly SourceRemoval[]> {
     const { 's3.bucket.name': bucket } = this.context.config

@@ -154,8 +154,8 @@ class S3SourceTask implements SourceTask<SourceConfig> {
   }
 
   /**
-   * Warns that tombstones in a separate directory are not restored. Their offsets are unknown, and a misplaced
-   * tombstone would delete a later value.
+   * Warns that tombstones that the sink stored in a separate directory are not restored. Their offsets are unknown, and
+   * a tombstone that is restored out of order could delete a newer value.
    */
   private warnOfTombstones(keys: ReadonlySet<string>): void {
     const { mode, 'directory.delim': slash } = this.context.config
@@ -290,7 +290,8 @@ class S3SourceTask implements SourceTask<SourceConfig> {
       this.close(object)
       return []
     }
-    // Skipping a whole object can lose many records, so `errors.tolerance` alone does not allow it.
+    // Skip an unreadable object only if `behavior.on.error` allows it. `errors.tolerance` alone is not enough, because
+    // skipping a whole object can lose many records.
     if (this.failureMode !== 'warn' || object === undefined) throw withObjectName(error, object)
     const sourceOffset = reached ?? { etag: object.etag, record: 0, complete: true }
     const position = { sourcePartition: this.toSourcePartition(object.key), sourceOffset }

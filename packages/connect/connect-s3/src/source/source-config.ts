@@ -137,7 +137,7 @@ function isEncoding(name: string): boolean {
   }
 }
 
-/** Finds the topic of an object in GENERIC mode; null if it has none. */
+/** Returns a function that maps an object key to its topic in GENERIC mode, or to null if no pattern matches. */
 export function topicsByKey(config: SourceConfig): (key: string) => string | null {
   const pairs = config['topic.regex.list'].map((pair) => {
     const colon = pair.indexOf(':')

@@ -49,9 +49,9 @@ export async function* rejoin({ start, rest }: Peeked): AsyncGenerator<Buffer> {
 }
 
 /**
- * Returns the decompressed content, detecting compression by magic number. It repeats this, because some applications
- * compress files again on upload. Sink objects are decompressed only once, since their first record could look like a
- * magic number.
+ * Returns the decompressed content, detecting compression by magic number. Up to two layers are removed, because some
+ * applications compress files again on upload. Objects that the sink wrote are decompressed only once, because their
+ * first record could look like a magic number.
  */
 export async function readContent(file: ObjectFile): Promise<Chunks> {
   let content: Chunks = await file.stream()

@@ -29,8 +29,8 @@ export const readJson: Reader = async function* (file) {
 }
 
 /**
- * Reads each line as raw bytes. A sink object is decompressed only if its name says so, because its first record may
- * look like a compressed file.
+ * Reads each line as raw bytes. An object that the sink wrote is decompressed only if it has the extension of a
+ * compressed file. The content is not a reliable sign, because the first record may itself look like compressed data.
  */
 export const readBytes: Reader = async function* (file) {
   const content = file.isOfSink && !isNamedCompressed(file.key) ? await file.stream() : await readContent(file)

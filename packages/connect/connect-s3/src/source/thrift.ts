@@ -16,8 +16,8 @@ const MAX_LONG_BYTES = 10
 const MAX_DEPTH = 100
 
 /**
- * Reads Thrift's compact protocol as hyparquet does, but without storing lists. hyparquet preallocates each list at its
- * declared length, so this reader runs first, and throws if the file has fewer elements.
+ * Reads Thrift's compact protocol as hyparquet does, but without storing lists. It runs before hyparquet, and throws if
+ * a list declares more elements than the file contains. hyparquet would allocate memory for the declared length.
  */
 export class ThriftReader {
   private readonly bytes: Uint8Array

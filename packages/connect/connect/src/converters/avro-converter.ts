@@ -22,7 +22,9 @@ export const AVRO_CONFIG = {
   },
 } as const
 
-/** Avro as Confluent's `AvroConverter` writes it, with the schemas in a schema registry. */
+/**
+ * Creates a converter that is compatible with Confluent's `AvroConverter`, and keeps its schemas in a schema registry.
+ */
 export function avroConverter(
   config: RegistrySettings & { readonly 'bytes.with.length': boolean },
   part: ConvertedKey,

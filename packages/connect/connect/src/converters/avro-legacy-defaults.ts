@@ -1,8 +1,8 @@
 // Earlier releases wrote struct, array and map defaults in JsonConverter's format, with bytes and decimals in Base64.
-// Such a default is valid Avro, but has a different meaning there.
+// Such a default is valid Avro, but an Avro reader decodes it to a different value.
 //
-// Wherever the two formats differ, the converter now adds a marker to the field. If a converter wrote a field without
-// the marker, its default is read in the legacy format.
+// Wherever the two formats differ, the converter now adds a marker to the field. In a schema that a converter wrote, a
+// default without the marker is therefore read in the legacy format.
 import { isDeepStrictEqual } from 'node:util'
 import type { Schema } from '../schema.ts'
 import { DataError } from './data-error.ts'
@@ -43,8 +43,8 @@ function isLegacyForm(schema: Schema, value: unknown, json: unknown): boolean {
 }
 
 /**
- * Parses JSON, dropping null fields. Their names may not match the schema, because the legacy format kept names that
- * Avro does not allow.
+ * Parses JSON, and drops the fields that are null. The names of those fields may not match the schema, because the
+ * legacy format kept names that Avro does not allow.
  */
 function parseWithoutNulls(text: string): unknown {
   return JSON.parse(text, (_, item: unknown) => item ?? undefined)

@@ -93,8 +93,8 @@ const VALID = { fields: avroFieldNames, type: avroTypeName }
 const OWN: typeof VALID = { fields: (fields) => fields.map(({ name }) => name), type: (name) => name }
 
 /**
- * Converts a Connect schema to an Avro schema. `keepsNames` preserves names that are invalid in Avro, for schemas that
- * only describe data in another format.
+ * Converts a Connect schema to an Avro schema. `keepsNames` preserves names that are invalid in Avro. Use it if the
+ * Avro schema is only metadata for a file in another format, such as Parquet.
  */
 export function toAvroSchema(schema: Schema, { keepsNames = false } = {}): AvroSchema {
   return optionalAvro(schema, { ...(keepsNames ? OWN : VALID), used: new Map(), nameless: new Map(), namespace: '' })
@@ -107,8 +107,8 @@ function optionalAvro(schema: Schema, names: NamingContext): AvroSchema {
 
 function plainAvro(schema: Schema, names: NamingContext): AvroSchema {
   if (isUnionSchema(schema)) {
-    // Drop the union's name. Different unions cannot share one record type, and readers would mistake the named struct
-    // for an Avro union.
+    // Write a struct that represents a union as an anonymous record. All such structs have the same name, but different
+    // Avro records cannot share a name. Readers would also mistake a record with that name for a real Avro union.
     const { name: _, ...struct } = schema
     return plainAvro(struct, names)
   }
@@ -151,8 +151,9 @@ function toAvroRecord(schema: Schema, more: object, names: NamingContext): AvroS
 }
 
 /**
- * Chooses the Avro record name for a struct. Structs share a record only if their names and fields match. Otherwise a
- * number is appended, starting at 2, as Confluent's converter does for anonymous types.
+ * Chooses the Avro record name for a struct. Structs with the same name and fields share one record type. If a struct
+ * with different fields already has the name, a number is appended, starting at 2, as Confluent's converter does for
+ * anonymous types.
  */
 function recordName(schema: Schema, names: NamingContext): string {
   const given = names.type(schema.name ?? DEFAULT_RECORD_NAME)
@@ -199,8 +200,8 @@ function isFreeName(name: string | undefined, of: string): boolean {
 
 function fieldType(schema: Schema, names: NamingContext): { readonly type: AvroSchema; readonly default?: unknown } {
   const { default: given, optional } = schema
-  // Omit a union's default. It would set one of the union struct's optional fields, and in an Avro default those must
-  // be null.
+  // Omit the default of a struct that represents a union. Such a default sets one of the struct's optional fields, but
+  // an Avro default allows only null for those fields.
   if (given === undefined || given === null || isUnionSchema(schema))
     return { type: optionalAvro(schema, names), ...(optional === true && { default: null }) }
   // Put null last, because Avro requires the default to match a union's first type.
@@ -270,8 +271,9 @@ export function fromAvroSchema(avro: AvroSchema, known = new Map<string, Schema>
   try {
     parseType(parseToWrite(text), parsed)
   } catch (error) {
-    // Tolerate an invalid schema, because schemas stored in Parquet files can have names that Avro forbids. Their
-    // defaults came from a Connect schema, and need no check.
+    // Tolerate an invalid schema, because schemas stored in Parquet files can have names that Avro forbids. The parsed
+    // types are needed only to validate defaults, and the defaults of such schemas are safe because they came from a
+    // Connect schema.
     if (!(error instanceof InvalidSchema)) throw error
   }
   return connectSchema(avro, { schemas: known, parsed }, namespace)
@@ -362,8 +364,8 @@ function listSchema(item: Schema): Schema {
 
 function recordSchema(avro: AvroType, full: string, known: NamedTypes): Schema {
   const { fields = [] } = avro
-  // Match generated record names against the full name. The declared name is not enough, because a registry omits a
-  // nested type's namespace if it equals the enclosing one.
+  // Use the full name to recognize the record names that converters generate. The declared name is not enough, because
+  // a registry omits a nested type's namespace if it equals the enclosing namespace.
   const name =
     isFreeName(full, DEFAULT_RECORD_NAME) || isFreeName(full, MAP_ENTRY) ? full : (ownName(avro) ?? DEFAULT_RECORD_NAME)
   const enclosingNamespace = namespace(full)

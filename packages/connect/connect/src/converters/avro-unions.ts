@@ -13,8 +13,8 @@ const UNION = 'io.confluent.connect.avro.Union'
 export const RECURSIVE: Schema = Object.freeze({ type: 'string', name: 'millrace.avro.Recursive' })
 
 /**
- * Builds the struct for a union. Each field gets its type's simple name, or the full name from `names` if that would be
- * ambiguous.
+ * Builds the struct that represents a union, with one field per type. Each field is named after its type's simple name.
+ * If two types have the same simple name, their fields use the full names in `names`.
  */
 export function unionSchema(types: readonly Schema[], names: readonly string[], optional: boolean): Schema {
   const simple = names.map(simpleName)
@@ -30,8 +30,9 @@ export function isUnionSchema({ type, name }: Schema): boolean {
 }
 
 /**
- * Finds the union field for a value that avsc has decoded, and unwraps the value. If the types are ambiguous, avsc
- * wraps it in an object keyed by the type name.
+ * Finds the field of a union struct that a value decoded by avsc belongs in, and returns the field's name and the
+ * value. If the union's types are ambiguous, avsc has wrapped the value in an object keyed by the type name, and this
+ * function unwraps it.
  */
 export function findUnionMember(
   { fields = [] }: Schema,

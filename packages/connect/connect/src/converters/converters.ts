@@ -98,7 +98,10 @@ export function converterSettings(
   }
 }
 
-/** Creates the configured converter. `registry` holds the options that it inherits from the cluster connection. */
+/**
+ * Creates the configured converter. `registry` has the options for connecting to the schema registry, including those
+ * inherited from the cluster connection.
+ */
 export function converterOf(
   part: ConvertedPart,
   connector: Properties,
@@ -121,8 +124,8 @@ export function converterOf(
 }
 
 /**
- * Wraps a converter so that null is always written as null. Otherwise compaction would keep deleted keys, and a schema
- * would be registered for them.
+ * Wraps a converter so that a null value is always written as a Kafka null. If it were encoded like other values,
+ * compaction would not recognize the tombstone, and the converter would register a schema for it.
  */
 function preservingNull(converter: Converter): Converter {
   return {

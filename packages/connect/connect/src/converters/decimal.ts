@@ -3,8 +3,8 @@ import { DECIMAL, type Schema } from '../schema.ts'
 import { DataError } from './data-error.ts'
 
 /**
- * The maximum number of digits in a decimal. It is based on PostgreSQL, which has the largest limit: 131,072 digits
- * before the point.
+ * The maximum number of digits in a decimal. It matches PostgreSQL, whose limit of 131,072 digits before the decimal
+ * point is the highest among the databases.
  */
 const MAX_DIGITS = 131_072 + decimal.MAX_SCALE
 const MAX_BYTES = Math.ceil((MAX_DIGITS * Math.log2(10) + 1) / 8)

@@ -22,8 +22,8 @@ const TIMES: readonly (readonly [RegExp, Schema, (text: string) => number])[] = 
 ]
 
 /**
- * Infers a header's type from its text, as Kafka Connect does. A value that Kafka Connect would truncate or round stays
- * a string, or gets a wider number type.
+ * Infers a header's type from its text, as Kafka Connect does. But where Kafka Connect would truncate or round the
+ * value, this function keeps it as a string or uses a wider number type.
  */
 export function parseHeader(text: string): Data {
   if (text === 'null') return NOTHING
@@ -109,7 +109,7 @@ export function headerText({ schema, value }: Data): string | null {
   return typeof value === 'string' ? value : partText(schema, value)
 }
 
-/** `SimpleHeaderConverter`: text whose type is inferred when it is read. */
+/** Kafka's `SimpleHeaderConverter`. It writes a header as text, and infers the type when it reads the text back. */
 export const headerConverter: Converter = {
   encode: (_topic, data) => headerText(data),
   decode: (_topic, bytes) =>

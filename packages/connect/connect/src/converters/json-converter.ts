@@ -47,7 +47,8 @@ interface KnownPrefix {
 }
 
 /**
- * JSON as Kafka Connect's `JsonConverter` writes it, with or without `{ "schema": …, "payload": … }` around each value.
+ * A converter that is compatible with Kafka Connect's `JsonConverter`, with or without the
+ * `{ "schema": …, "payload": … }` envelope around each value.
  */
 export class JsonConverter implements Converter {
   private readonly hasSchemas: boolean
@@ -104,8 +105,8 @@ export class JsonConverter implements Converter {
     const end = text.indexOf(MIDDLE)
     if (end < 0 || !text.startsWith(PREFIX)) return
     try {
-      // Check that the schema really ends here, because the payload marker could also occur inside it, for example in a
-      // comment.
+      // Parse the schema to check that it really ends here. The text that introduces the payload could also occur
+      // inside the schema.
       JSON.parse(text.slice(PREFIX.length, end))
     } catch {
       return

@@ -37,7 +37,10 @@ export const JSON_SCHEMA_CONFIG = {
   },
 } as const satisfies ConfigKeys
 
-/** JSON with a JSON schema in a schema registry, as Confluent's `JsonSchemaConverter` writes it. */
+/**
+ * A converter that is compatible with Confluent's `JsonSchemaConverter`, and keeps its JSON schemas in a schema
+ * registry.
+ */
 export class JsonSchemaConverter implements Converter {
   private readonly ids: SchemaIds
   private readonly config: ConfigOf<typeof JSON_SCHEMA_CONFIG>

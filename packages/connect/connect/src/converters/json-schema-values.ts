@@ -89,8 +89,9 @@ interface Strictness {
 }
 
 /**
- * The strictness levels to try, so that the closest match wins. A Connect schema does not record which properties were
- * required.
+ * The rules for matching a JSON object to a union branch, tried from strictest to loosest so that the closest match
+ * wins. `more` allows extra properties, and `fewer` allows missing ones. Loose matches are needed because a Connect
+ * schema does not record which properties were required.
  */
 const FITS: readonly Strictness[] = [
   { more: false, fewer: false },

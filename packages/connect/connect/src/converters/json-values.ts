@@ -273,8 +273,8 @@ function mapDecoder({ keys, values }: Schema, options: ValueOptions): Decoder {
 function anyValue(json: unknown): unknown {
   if (json instanceof LongNumber) {
     const number = Number(json.text)
-    // Use `bigint` only outside the safe range. Each number needs one representation, because source partitions are
-    // compared by value.
+    // Use `bigint` only outside the safe integer range. The same number must always get the same JavaScript type,
+    // because source partitions are compared by value.
     return json.isWhole && !Number.isSafeInteger(number) ? parseInteger(json.text) : number
   }
   if (Array.isArray(json)) return json.map(anyValue)

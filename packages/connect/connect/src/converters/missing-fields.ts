@@ -5,7 +5,8 @@ import { DataError } from './data-error.ts'
 type FieldNamer = (fields: NonNullable<Schema['fields']>) => readonly string[]
 
 /**
- * Throws if the configured registry schema lacks a field of the record, whose values would otherwise be silently lost.
+ * Throws if the record has a field that the configured registry schema lacks. That field's value would otherwise be
+ * silently lost.
  */
 export function checkFields(own: Schema, registered: Schema, fieldNames: FieldNamer): void {
   const path = findMissingField(own, registered, fieldNames)

@@ -77,14 +77,14 @@ interface Decoder extends Reader {
   readonly type: Protobuf.Type
 }
 
-/** A registered .proto file, with cached information about its messages, by name. */
+/** A registered .proto file, with a cache of decoders for its messages, keyed by message name. */
 interface ParsedFile {
   readonly file: ProtobufFile
   readonly find: MessageFinder
   readonly decoders: Map<string, Decoder>
 }
 
-/** Protobuf as Confluent's `ProtobufConverter` writes it, with the schemas in a schema registry. */
+/** A converter that is compatible with Confluent's `ProtobufConverter`, and keeps its schemas in a schema registry. */
 export class ProtobufConverter implements Converter {
   private readonly ids: SchemaIds
   private readonly config: ProtobufConfig

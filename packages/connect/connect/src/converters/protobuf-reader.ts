@@ -112,7 +112,7 @@ class MessageReaders {
     }
   }
 
-  /** Whether an absent field is read as null. Otherwise it gets its type's default value. */
+  /** Whether an absent field is read as null, rather than as its type's default value. */
   private isNullable(field: Field): boolean {
     if (field.repeated || field.map) return false
     if (messageType(field) !== null || isInOneof(field)) return true

@@ -52,7 +52,7 @@ const WRAPPERS_FILE = [
 
 /**
  * Builds the .proto file for a Connect schema, as Confluent's converter does. `known` is the message in the subject's
- * latest version. Its fields keep their numbers, and the numbers of removed fields are not reused.
+ * latest version. Fields that exist in `known` keep their numbers, and the numbers of removed fields are not reused.
  */
 export function buildProto(schema: Schema, options: NullableOptions, known: Type | null = null): ProtoText {
   if (schema.type !== 'struct') return buildWrapper(schema)
@@ -86,7 +86,10 @@ interface Scope {
   readonly definitions: string[]
 }
 
-/** A field of a Protobuf message. Unlike in a struct, the members of a `oneof` are direct fields of the message. */
+/**
+ * A field of a Protobuf message. The members of a `oneof` are direct fields of the message, whereas a Connect schema
+ * nests them in a separate struct.
+ */
 export interface Member {
   readonly name: string
   readonly schema: Schema
@@ -163,7 +166,10 @@ class ProtoWriter {
     return parameters[TYPE] ?? (TYPES[type] as string)
   }
 
-  /** Returns the message name for a nested struct. The message is declared inside the first message that uses it. */
+  /**
+   * Returns the message name for a nested struct. The struct's message type is declared inside the first message that
+   * has a field of that type.
+   */
   private nested(field: string, schema: Schema, scope: Scope): string {
     const given = avroTypeName(schema.name ?? `${UNNAMED}${++this.unnamed}`)
     const own = given.slice(given.lastIndexOf('.') + 1)
@@ -217,7 +223,7 @@ function declareEnum({ name, parameters = {} }: Schema, symbols: readonly [strin
   const full = avroTypeName(parameters[ENUM] || name || 'Enum')
   const own = full.slice(full.lastIndexOf('.') + 1)
   const type = scope.fieldNames.has(own) ? `${own}Enum` : own
-  // Protobuf requires an enum's first value to be 0, its default.
+  // Sort the value 0 first, because Protobuf requires an enum to start with 0, which is the default.
   const sorted = symbols.toSorted(([, a], [, b]) => Number(Number(b) === 0) - Number(Number(a) === 0))
   const values = sorted.map(([key, number]) => `${key.slice(ENUM.length + 1)} = ${Number(number)};`)
   const text = `enum ${type} {\n${values.join('\n')}\n}`
@@ -243,8 +249,8 @@ function upperCamel(name: string): string {
 }
 
 /**
- * Assigns field numbers. A schema converted from Protobuf already has them. Otherwise, existing fields keep their
- * numbers, so that old records stay readable, and new fields are numbered in order.
+ * Assigns Protobuf field numbers. Fields that exist in `known` keep their numbers, so that old records stay readable.
+ * Other fields get their original number if the schema was converted from Protobuf, and are numbered in order if not.
  */
 function assignFieldNumbers(members: readonly Member[], known: Type | null): readonly number[] {
   const reserved = new Set(known === null ? [] : reservedNumbers(known))

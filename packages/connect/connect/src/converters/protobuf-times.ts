@@ -86,7 +86,7 @@ function toNumber(value: unknown, type: string): number {
   throw new DataError(`${describeValue(value)} is not a number, which the type ${type} requires`)
 }
 
-/** The messages of Google and Confluent for the logical types of Kafka Connect, by their full names. */
+/** The Google and Confluent message types that represent Kafka Connect's logical types, keyed by full message name. */
 export const LOGICAL_MESSAGES: Readonly<Record<string, LogicalMessage>> = {
   [TIMESTAMP_MESSAGE]: timestamp,
   [DATE_MESSAGE]: date,

@@ -168,7 +168,8 @@ function integerWriter(type: string): Write {
     if (typeof value !== 'bigint' && !Number.isInteger(value)) return mismatch(value, type)
     const whole = BigInt(value as number)
     const fits = (isUnsigned ? BigInt.asUintN : BigInt.asIntN)(bits, whole) === whole
-    // Accept negative values for unsigned 64-bit fields, because Connect represents the highest values that way.
+    // Accept negative values for unsigned 64-bit fields. Connect has only signed integers, so values of 2^63 and above
+    // appear as negative.
     if (!fits && !(bits === 64 && isUnsigned && BigInt.asIntN(64, whole) === whole)) return mismatch(value, type)
     if (bits === 32 || (Number.isSafeInteger(Number(whole)) && fits)) return Number(whole)
     return {

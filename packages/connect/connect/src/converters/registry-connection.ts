@@ -61,8 +61,9 @@ async function registryConnection(
   const inheriting = sources.filter((key) => /_INHERIT\s*$/i.test(settings[key] ?? ''))
   const sasl = passwordOrToken(connection.sasl) ?? undefined
   const tls = isShared ? connection.tls : withDefaultCas(connection.tls)
-  // If the connection has credentials, handle the `…_INHERIT` settings here. `registryOptions` would reject them,
-  // because it cannot see credentials that were passed in code.
+  // If the cluster connection has credentials, apply the `…_INHERIT` settings here instead of passing them to
+  // `registryOptions`. That function cannot see credentials that were passed in code, so it would reject those
+  // settings.
   const options = await registryOptions(filter(settings, (key) => !sasl || !inheriting.includes(key)))
   if (inheriting.length > 0 && options.auth !== undefined)
     throw new MillraceError(
@@ -76,7 +77,10 @@ async function registryConnection(
   return { ...options, connection: isShared && sources.length === 0 ? { tls, sasl } : { tls } }
 }
 
-/** Returns the TLS options for a third-party registry: also trust the public CAs, and send no client certificate. */
+/**
+ * Returns the TLS options for a third-party registry. They trust the public CAs as well as the cluster's CA, and have
+ * no client certificate.
+ */
 function withDefaultCas(tls: ConnectionOptions['tls']): ConnectionOptions['tls'] {
   const ca = typeof tls === 'object' ? tls?.ca : undefined
   return ca === undefined ? undefined : { ca: [...getCACertificates('default'), ca].flat() }

@@ -13,7 +13,7 @@ const CONFIG = {
   },
 } as const satisfies ConfigKeys
 
-/** Appends the value of each record to a text file: text as it is, anything else as JSON. */
+/** Appends the value of each record to a text file. Strings are written unchanged, and other values as JSON. */
 export const fileSink: SinkConnector<typeof CONFIG> = {
   kind: 'sink',
   name: 'file-sink',

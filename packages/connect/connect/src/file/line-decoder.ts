@@ -61,8 +61,9 @@ export class LineDecoder {
 }
 
 /**
- * Whether an invalid line is damaged UTF-8 rather than Windows-1252. If a logger truncated the line in mid-character,
- * its other non-ASCII characters still decode as UTF-8. Windows-1252 characters rarely do.
+ * Whether a line that is not valid UTF-8 is damaged UTF-8 rather than Windows-1252. A logger can cause such damage by
+ * truncating a line in mid-character, but most of the line's non-ASCII characters then still decode. In Windows-1252
+ * text, hardly any of them decode as UTF-8.
  */
 function isDamagedUtf8(line: Buffer): boolean {
   const beyondAscii = line.toString().replaceAll(/\p{ASCII}+/gu, '')

@@ -25,14 +25,14 @@ export interface SourceRun extends AsyncDisposable {
    */
   readonly offsets: readonly SourcePosition[]
   /**
-   * Waits for the next records. The next call, or `commit`, treats them as written to their topics. Rejects if a task
-   * fails, or after `timeoutMs` (30 s).
+   * Waits for the next `count` records. The records count as written to their topics at the next call of `take` or
+   * `commit`. Rejects if a task fails, or after `timeoutMs` (default 30 s).
    */
   take(count: number, timeoutMs?: number): Promise<readonly SourceRecord[]>
   /** Commits the records that were taken, and notifies the tasks. */
   commit(): Promise<void>
   /**
-   * Stops the tasks. What was taken since the last commit is not committed, as after a crash. Rejects if a task has
+   * Stops the tasks. As after a crash, the records taken since the last commit stay uncommitted. Rejects if a task has
    * failed.
    */
   stop(): Promise<void>

@@ -28,8 +28,8 @@ export interface TaskReports {
 export type Told = TaskReports
 
 /**
- * Validates a configuration as a worker does, and makes the contexts of the tasks. Throws an error that lists the
- * problems.
+ * Validates a configuration as a worker does, and creates a context for each task. An invalid configuration causes an
+ * error that lists the problems.
  */
 export class TaskContexts<Keys extends ConfigKeys> implements TaskReports {
   readonly statuses: string[] = []

@@ -70,8 +70,8 @@ function addReadRoutes({ server, worker }: RouteDeps): void {
 }
 
 /**
- * Omits a connector without a status, instead of failing the whole list. That happens while it is being created or
- * deleted.
+ * Omits a connector that has no status, instead of failing the whole list. A connector can lack a status while it is
+ * being created or deleted.
  */
 function withoutMissing(error: unknown): readonly [] {
   if (error instanceof RestError && error.status === 404) return []
@@ -266,8 +266,8 @@ async function connectorStatus(worker: RestWorker, name: string): Promise<Connec
 }
 
 /**
- * Returns a failure status if the worker is denied its group or internal topics, because the stored statuses are then
- * stale.
+ * Returns a FAILED status if ACLs deny the worker access to its group or internal topics, and otherwise null. The
+ * stored statuses are stale in that case, so they should not be shown.
  */
 function deniedStatus({ denials, secrets, url }: RestWorker): Omit<Status, 'generation'> | null {
   const error = denials.current

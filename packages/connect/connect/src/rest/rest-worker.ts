@@ -35,7 +35,7 @@ export interface RestWorker {
   /** The advertised URL of this worker's REST API. */
   readonly url: string
   readonly assignments: RestAssignments
-  /** Reconfigures the tasks of a connector. It has an effect only on the leader. */
+  /** Reconfigures a connector's tasks. Does nothing unless this worker is the leader. */
   plan(connector: string): void
 }
 

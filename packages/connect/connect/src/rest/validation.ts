@@ -232,7 +232,7 @@ async function connectionProblems(
   }
 }
 
-/** Runs the connector's own validation, for example that its database responds. */
+/** Runs the connector's own validation, which may check, for example, that its database responds. */
 async function connectorProblems(connector: Connector, properties: Properties): Promise<readonly ConfigProblem[]> {
   const { values } = parseConfig(connector.config, properties)
   const signal = AbortSignal.timeout(VALIDATION_MS)

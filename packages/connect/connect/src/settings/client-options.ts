@@ -57,7 +57,10 @@ export function sinkGroupId(connector: string, properties: Properties): string {
   return properties['consumer.override.group.id'] ?? `connect-${connector}`
 }
 
-/** Consumer settings that have an effect, although they are not options of this client. */
+/**
+ * Consumer settings that the worker applies to sinks itself, so they have an effect although they do not map to client
+ * options.
+ */
 const SINK_CONSUMER_KEYS = ['group.id', 'max.poll.records']
 
 /** Returns the connector's client overrides that have no effect. */

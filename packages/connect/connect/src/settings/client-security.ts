@@ -1,5 +1,5 @@
-// The TLS and SASL settings of a worker and its connectors. A setting that would be ignored is an error, because the
-// client would connect as the wrong user or less securely than configured.
+// The TLS and SASL settings of a worker and its connectors. A security setting that cannot take effect is reported as
+// an error. Silently ignoring it could make the client connect as the wrong user, or less securely than configured.
 import { MillraceError, nearestName } from '@millrace/base'
 import { clientConfig, type ConnectionOptions } from '@millrace/client'
 import type { Properties } from '../connector.ts'
@@ -12,8 +12,8 @@ export const CLIENT_ROLES = ['producer', 'consumer', 'admin'] as const
 export type ClientRole = (typeof CLIENT_ROLES)[number]
 
 /**
- * A client's connection options, with the settings that they came from, so that another client can override some of
- * them.
+ * A client's connection options, and the settings that they were built from. The settings are kept so that another
+ * client can inherit them and override a few.
  */
 export interface Login {
   readonly options: ConnectionOptions
@@ -76,8 +76,8 @@ export async function overriddenLogin(base: Login, properties: Properties, prefi
 }
 
 /**
- * Rejects a `bootstrap.servers` override that names another cluster. Otherwise that cluster's credentials would be sent
- * to the worker's cluster.
+ * Rejects a `bootstrap.servers` override that names another cluster. Connectors always use the worker's cluster, which
+ * would then receive the credentials meant for the other cluster.
  */
 function checkSameCluster({ bootstrap }: ConnectionOptions, properties: Properties, prefix: string): void {
   const key = `${prefix}bootstrap.servers`
@@ -89,8 +89,9 @@ function checkSameCluster({ bootstrap }: ConnectionOptions, properties: Properti
 }
 
 /**
- * Finds a security setting with a misspelled prefix, or one that confuses worker and connector prefixes, and describes
- * the problem. `infix` is what must follow the role: `override.` for a connector, and nothing for a worker.
+ * Finds a security setting with the wrong prefix, and describes the problem. The prefix may be misspelled, or have a
+ * worker's form in a connector's settings, or the reverse. `infix` is what must follow `producer.`, `consumer.` or
+ * `admin.`: `override.` for a connector, and nothing for a worker.
  */
 export function misplacedSecurity(
   keys: readonly string[],

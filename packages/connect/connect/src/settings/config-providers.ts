@@ -10,16 +10,16 @@ type Provider = (path: string, key: string) => Promise<string | undefined>
 const PREFIX = 'org.apache.kafka.common.config.provider.'
 
 /**
- * Replaces references such as `${file:/etc/secrets.properties:password}` in the configurations of connectors. The
- * topics and the REST API keep the references, so that the secrets stay on the machines of the workers.
+ * Resolves references such as `${file:/etc/secrets.properties:password}` in connector configurations. The internal
+ * topics and the REST API see only the references, so that the secrets never leave the workers' machines.
  */
 export class ConfigProviders {
   private readonly providers: ReadonlyMap<string, Provider>
   private readonly secrets: Secrets
 
   /**
-   * `settings` are the worker's, such as `config.providers=file` and `config.providers.file.class=…`. Resolved values
-   * are added to `secrets` for redaction.
+   * `settings` are the worker's settings, such as `config.providers=file` and `config.providers.file.class=…`. Each
+   * resolved value is added to `secrets`, so that it is redacted in errors and logs.
    */
   constructor(settings: Properties, secrets: Secrets = SECRETS) {
     this.secrets = secrets
@@ -103,8 +103,8 @@ function createProvider(name: string, settings: Properties): Provider {
 const RESTRICTIVE = ['allowed.paths', 'allowlist.pattern']
 
 /**
- * Rejects a restriction that is misspelled or belongs to another provider. Ignoring it would let the worker read more
- * than intended.
+ * Rejects an access restriction, such as `allowed.paths`, that is misspelled or belongs to another kind of provider.
+ * Ignoring the restriction would let the worker read more than intended.
  */
 function checkParameters(name: string, settings: Properties, own: string): void {
   const prefix = `config.providers.${name}.param.`

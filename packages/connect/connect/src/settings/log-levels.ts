@@ -13,7 +13,7 @@ export interface LoggerLevel {
 const ROOT = 'root'
 
 /**
- * The levels of the loggers of a worker, which the REST API can change. A logger inherits the level of its nearest
+ * The log levels of a worker, which can be changed through the REST API. A logger inherits the level of its nearest
  * ancestor.
  */
 export class LogLevels {

@@ -6,8 +6,10 @@ const MAX_NAMED = 3
 const MAX_NAMES = 10_000
 
 /**
- * Returns a status text that lists a setting's unmatched entries, each with the closest existing name. Empty if there
- * are none. `names` may be dot-qualified, and entries may omit some qualifiers.
+ * Returns a status text that lists the entries of a setting that match nothing, and suggests the closest existing name
+ * for each. Returns an empty string if `missing` is empty.
+ *
+ * `names` may be qualified, as in `schema.table`, and an entry may omit some of the qualifiers.
  */
 export function missingNames(key: string, missing: readonly string[], names: readonly string[]): string {
   if (missing.length === 0) return ''

@@ -111,7 +111,10 @@ function emptyLike(value: object): Container | null {
   return prototype === Object.prototype || prototype === null ? {} : null
 }
 
-/** Builds a pattern for a secret. It ignores case, because some messages lowercase their values. */
+/**
+ * Builds the pattern that finds a secret in text. The pattern ignores case, because some error messages quote values in
+ * lowercase.
+ */
 function toPattern(secret: string): RegExp {
   const text = secret.replaceAll(/[\\^$.*+?()[\]{}|]/g, String.raw`\$&`)
   return new RegExp(

@@ -276,8 +276,8 @@ export interface ReadWorkerConfig {
 }
 
 /**
- * Reads the settings of a worker. `connection` replaces `bootstrap.servers` and the security settings. Throws
- * `MillraceError` CONFIG_INVALID for invalid ones.
+ * Parses a worker's settings. If `connection` is given, it replaces `bootstrap.servers` and the security settings.
+ * Throws `MillraceError` CONFIG_INVALID if any setting is invalid.
  */
 export function readWorkerConfig(
   properties: Properties,
@@ -344,8 +344,8 @@ function checkSpelling(properties: Properties): void {
 const DISTRIBUTED_KEYS = ['group.id', 'config.storage.topic', 'offset.storage.topic', 'status.storage.topic'] as const
 
 /**
- * Throws if the file configures a connector or a standalone worker. Such files are easily mistaken for a distributed
- * worker's.
+ * Throws if the properties file configures a connector or a standalone worker. Users easily confuse such files with the
+ * settings of a distributed worker.
  */
 function checkKind(properties: Properties): void {
   const missing = DISTRIBUTED_KEYS.filter((key) => (properties[key] ?? '') === '')

@@ -11,7 +11,7 @@ export interface StoredConnector {
   /** The configuration, with secret references unresolved. */
   readonly config: Properties
   readonly target: TargetState
-  /** The configurations of its tasks, as they were last committed. */
+  /** The most recently committed configurations of the connector's tasks. */
   readonly tasks: readonly Properties[]
   /**
    * The offset of the record that committed the task configurations, or -1. Tasks from different commits must never run
@@ -53,7 +53,10 @@ interface Entry {
   readonly open: Map<number, Properties>
 }
 
-/** The connectors and their tasks, in Kafka Connect's topic `config.storage.topic`. */
+/**
+ * Stores the configurations of connectors and their tasks in the topic named by `config.storage.topic`, in Kafka
+ * Connect's format.
+ */
 export class ConfigStore {
   /** The offset after the last record that was applied. */
   end = 0
@@ -173,8 +176,8 @@ export class ConfigStore {
   private applyCommit(name: string, count: number, offset: number): void {
     const entry = this.entry(name)
     const tasks = Array.from({ length: count }, (_, at) => entry.open.get(at) ?? entry.tasks[at])
-    // If compaction has removed any task configuration of this commit, discard them all. The leader then writes new
-    // ones.
+    // If compaction has removed any of this commit's task configurations, discard the rest too. The leader then writes
+    // a new set.
     entry.tasks = tasks.every((task) => task !== undefined) ? tasks : []
     entry.committedAt = offset
     entry.open.clear()

@@ -29,9 +29,9 @@ export class OffsetStore {
   /**
    * Resolves when all offsets in the topic have been read.
    *
-   * An open transaction blocks reading. Tasks write offsets just before they commit, so a transaction that stays open
-   * must belong to a killed worker. There may be no new task to fence it, so this method aborts it instead of waiting
-   * for its timeout.
+   * An open transaction blocks reading. Tasks write their offsets just before they commit, so a transaction that stays
+   * open here must belong to a killed worker. There may be no new task to fence that worker's producer, so this method
+   * aborts the transaction instead of waiting for it to time out.
    */
   async readToEnd(): Promise<void> {
     let before: ReadonlySet<string> = new Set()

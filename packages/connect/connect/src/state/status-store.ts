@@ -28,14 +28,17 @@ interface TopicStatus {
   }
 }
 
-/** The state of connectors and tasks, and which topics they use, in Kafka Connect's topic `status.storage.topic`. */
+/**
+ * Stores the statuses of connectors and tasks, and the topics that they use. The data is in the topic named by
+ * `status.storage.topic`, in Kafka Connect's format.
+ */
 export class StatusStore {
   readonly topic: TopicLog
   private readonly log: Logger
   private readonly statuses = new Map<string, Status>()
   /**
-   * The statuses from before this worker started, or before the group's generation was reset to 1. Their generations
-   * cannot be compared with current ones.
+   * The statuses that were written before this worker started, or before the group's generation was reset to 1. Their
+   * generation numbers cannot be used to decide whether they are newer than a current status.
    */
   private earlier: ReadonlySet<Status> = new Set()
   private generation = 0
@@ -82,8 +85,8 @@ export class StatusStore {
   }
 
   /**
-   * Writes a connector's status, unless another worker has reported a newer one. That happens if this worker stalled
-   * and its work was reassigned.
+   * Writes a connector's status, unless another worker has reported a newer status. A newer status can exist if this
+   * worker stalled and its work was reassigned.
    */
   putConnector(name: string, status: Status | null): Promise<void> {
     return this.putOwn(CONNECTOR + name, status)

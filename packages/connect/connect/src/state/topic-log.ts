@@ -23,8 +23,8 @@ export interface TopicLogDeps {
   /** Called for each record, in order per partition. It must not throw. */
   readonly apply: (record: StoredRecord) => void
   /**
-   * Called when the cluster was restored to an earlier point. Applied records may be gone, so the caller must create a
-   * new log.
+   * Called when the cluster was restored to an earlier point. Records that were already applied may no longer be in the
+   * topic, so the caller must start over with a new `TopicLog`.
    */
   readonly restored?: () => void
 }
@@ -50,7 +50,7 @@ export class TopicLog {
   private readonly closeController = new AbortController()
   /** The next offset of each partition. */
   private readonly positions = new Map<number, number>()
-  /** The records that were applied before the consumer read them, by key. */
+  /** The records that `applyCommitted` has applied but the consumer has not reached yet, by key. */
   private readonly ahead = new Map<string, StoredRecord>()
   /** The topic's `restoreCount` when it was first read. */
   private restores: number | null = null
@@ -58,7 +58,8 @@ export class TopicLog {
   private waiting: PromiseWithResolvers<void>[] = []
   private reading: Promise<void> = Promise.resolve()
   /**
-   * The end offset lookup in progress, and the next one. All callers that arrive during a lookup share the next one.
+   * `search` is the running lookup of the topic's end offsets. Callers that arrive while it runs all share one
+   * follow-up lookup, `nextSearch`.
    */
   private search: Promise<void> = Promise.resolve()
   private nextSearch: Promise<void> | null = null
@@ -79,8 +80,8 @@ export class TopicLog {
   /** Resolves when the records are written to all in-sync replicas, and applied here. */
   async write(records: readonly NewRecord[], producer = this.deps.producer): Promise<void> {
     const { topic } = this
-    // Before writing a task's offsets, check that the cluster was not restored. Otherwise the source would skip the
-    // records lost in the restore.
+    // Before writing a task's offsets, check that the cluster has not been restored to an earlier point. The offsets
+    // could cover records that the restore removed, and the source would never send those records again.
     if (producer !== this.deps.producer) await this.checkHistory()
     const sent = await producer.sendAll(records.map((record) => ({ topic, ...record })))
     await Promise.all(sent.map(({ partition, offset }) => this.waitForOffset(partition, offset + 1)))
@@ -181,8 +182,8 @@ export class TopicLog {
   }
 
   /**
-   * Handles a read error, and returns the backoff. An authorization error is passed to waiting callers, because it may
-   * never clear.
+   * Handles a read error, and returns the backoff. An authorization error also rejects the callers that are waiting for
+   * records, because they might otherwise wait forever.
    */
   private readFailed(error: unknown): number {
     if (!isAccessError(error)) {

@@ -64,8 +64,8 @@ export class DeadLetters {
   }
 
   /**
-   * Resolves when all dead letters are written. Rejects if a write failed, in which case that record's offset must not
-   * be committed.
+   * Resolves when all dead letters are written. Rejects if a dead letter could not be written. The caller must then not
+   * commit the original record's offset.
    */
   async flush(): Promise<void> {
     await Promise.all(this.open)
@@ -83,7 +83,7 @@ export class DeadLetters {
       : []
     const { producer } = this.deps
     const letter = { topic: this.topic, key, value, headers: [...headers, ...context] }
-    // Records from old producers have the timestamp -1, meaning none.
+    // Omit a timestamp of -1, which means that the record came from an old producer and has no timestamp.
     await producer.send(timestamp < 0 ? letter : { ...letter, timestamp }).catch((problem: unknown) => {
       if (!(problem instanceof KafkaError && problem.code === ErrorCode.INVALID_TIMESTAMP)) throw problem
       // Retry without the rejected timestamp. Otherwise the task would fail at this record after every restart.

@@ -74,8 +74,8 @@ export interface FailedRecord {
 }
 
 /**
- * Decides what happens to a record that fails at any stage of a source or sink, and counts it. Nothing else may drop a
- * failed record.
+ * Decides what happens to a record that fails at any stage of a source or sink, and counts the failure. No other code
+ * may drop a failed record.
  */
 export class ErrorHandling {
   private readonly settings: ConfigOf<typeof COMMON_KEYS>
@@ -141,8 +141,8 @@ export function runStage<T>(stage: Stage, of: string, step: () => T): T {
     const named = result.catch((error: unknown) => {
       throw new StageError(stage, of, error)
     })
-    // If a later step for this record throws synchronously, nobody awaits this promise. Its rejection must not crash
-    // the process.
+    // Prevent an unhandled rejection, which would crash the process. Nobody awaits this promise if a later step for the
+    // same record throws synchronously.
     named.catch(() => undefined)
     return named as T
   } catch (error) {

@@ -12,8 +12,8 @@ export interface TransactionOptions {
 }
 
 /**
- * Writes records exactly once (KIP-618): a transaction has the records and their offsets, so that a new task resumes
- * after the last record that `read_committed` consumers can see.
+ * Writes records exactly once (KIP-618). Records and their source offsets are committed in the same transaction, so a
+ * new task resumes right after the last record that `read_committed` consumers can see.
  */
 export class ExactlyOnceDelivery implements Delivery {
   private readonly deps: DeliveryDeps
@@ -23,7 +23,10 @@ export class ExactlyOnceDelivery implements Delivery {
   private open: SourceTransaction | null = null
   /** Whether a commit has failed. No later transaction may commit, because that would leave a gap in the records. */
   private hasFailed = false
-  /** The tail of the step queue. Steps run one at a time, because an interval commit can coincide with new records. */
+  /**
+   * The promise of the last queued step. Writes and commits run one at a time, because the periodic commit can become
+   * due while new records are being written.
+   */
   private last: Promise<unknown> = Promise.resolve()
 
   constructor(deps: DeliveryDeps, options: TransactionOptions) {
@@ -42,8 +45,8 @@ export class ExactlyOnceDelivery implements Delivery {
   }
 
   /**
-   * Ends the open transaction. With interval boundaries it is committed. Otherwise it is incomplete, so it is aborted
-   * and the next task rereads its records.
+   * Ends the open transaction. With `transaction.boundary=interval`, it is committed. In the other modes it has not
+   * reached its boundary, so it is aborted, and the next task reads its records again.
    */
   async finish(): Promise<void> {
     this.closeController.abort()

@@ -13,8 +13,9 @@ export interface TimeLimit {
 }
 
 /**
- * Calls a connector method with a shutdown deadline, so that a hung call cannot block other tasks. Rejects with
- * {@link LateError} `graceMs` after the signal is aborted, or after the call if it was already aborted.
+ * Calls a connector method with a shutdown deadline, so that a hung call cannot block other tasks. Once the signal is
+ * aborted, the method has `graceMs` to return before this rejects with {@link LateError}. If the signal is already
+ * aborted, the grace period starts at once.
  */
 export async function withGracePeriod<T>(method: () => Promise<T> | T, { signal, graceMs }: TimeLimit): Promise<T> {
   const running = (async () => method())()

@@ -13,7 +13,10 @@ export class MemoryBudget {
     return this.used
   }
 
-  /** Each task's share for its own buffers. Half of the budget is reserved for in-flight records. */
+  /**
+   * How many bytes each task may use for its own buffers. The tasks share half of the budget equally. The other half is
+   * reserved for in-flight records.
+   */
   get bytesPerTask(): number {
     return Math.floor(this.limit / 2 / Math.max(1, this.tasks))
   }
@@ -25,8 +28,8 @@ export class MemoryBudget {
   }
 
   /**
-   * Waits until the bytes are available. A request above the whole budget is granted when nothing else is held, so that
-   * a large record cannot block forever.
+   * Waits until the bytes are available, and reserves them. A request that exceeds the whole budget is granted once no
+   * other bytes are reserved, so that a large record cannot wait forever.
    */
   async acquire(bytes: number, signal: AbortSignal): Promise<void> {
     if (this.waiting.length === 0 && this.fits(bytes)) {

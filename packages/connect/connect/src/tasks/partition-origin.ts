@@ -5,8 +5,8 @@ import type { PartitionOrigin } from '../connector.ts'
 import type { TopicPartition } from '../record.ts'
 
 /**
- * Implements `SinkContext.origin`. Sinks also call this after a topic was recreated, so a missing ACL must not fail
- * them.
+ * Implements `SinkContext.origin`. A missing `DescribeConfigs` ACL causes only a warning. Sinks also call this for a
+ * topic that was merely recreated rather than migrated, and must not fail in that case.
  */
 export async function partitionOrigin(
   { admin, log }: { readonly admin: Admin; readonly log: Logger },

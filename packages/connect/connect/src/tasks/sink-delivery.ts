@@ -26,8 +26,8 @@ export interface DeliveryOptions {
   /** How long a task method may keep running after the task is asked to stop. */
   readonly graceMs: number
   /**
-   * Returns null if the task is known to still own its partitions. Otherwise returns a promise that resolves once its
-   * membership is confirmed.
+   * Returns null if the task is known to still own its partitions. Otherwise returns a promise that resolves once the
+   * task's group membership is confirmed.
    */
   readonly membershipConfirmed: () => Promise<void> | null
 }
@@ -35,7 +35,10 @@ export interface DeliveryOptions {
 const DEFAULT_OPTIONS: DeliveryOptions = { graceMs: 5_000, membershipConfirmed: () => null }
 /** The result of a step that was not run because another task may own the partitions. */
 const UNCONFIRMED = Symbol('doubtful')
-/** `close` may take longer than other methods, because it stores the remaining records. */
+/**
+ * The time limit for the task's `close`. It is longer than for other methods, because `close` stores the remaining
+ * records.
+ */
 const CLOSE_MS = 30_000
 
 /** Calls the methods of a sink task sequentially, and tracks the offsets up to which records are stored. */
@@ -43,7 +46,9 @@ export class SinkDelivery<Config> {
   private readonly task: SinkTask<Config>
   private readonly context: SinkContext<Config>
   private readonly options: DeliveryOptions
-  /** Whether a method has outlasted its grace period. After that, only `stop` is called. */
+  /**
+   * Whether a call to the task has exceeded its grace period. From then on, no task method other than `stop` is called.
+   */
   private isStuck = false
   /** The number of removals from the group that have not been reported to the task yet. */
   private unreportedLosses = 0
@@ -64,7 +69,8 @@ export class SinkDelivery<Config> {
 
   open(source: TopicPartition): Promise<void> {
     return this.next(() => {
-      // Reset the progress inside the queued step, because earlier steps still report the partition's previous offsets.
+      // Reset the partition's progress only when this queued step runs. Steps ahead of it in the queue still report
+      // offsets from the partition's previous assignment.
       this.begin(source)
       return this.task.open?.([source])
     })
@@ -77,8 +83,8 @@ export class SinkDelivery<Config> {
 
   /**
    * Calls the task's `put`, and retries on retriable errors. An offset commit ends the backoff early, because a task
-   * with full buffers may be waiting for it. Each attempt omits the records of partitions that were lost in the
-   * meantime.
+   * with full buffers may be waiting for that commit. Each attempt omits the records of partitions that the task has
+   * lost in the meantime.
    */
   async put(items: readonly SinkItem[]): Promise<void> {
     const { signal } = this.context
@@ -134,8 +140,8 @@ export class SinkDelivery<Config> {
   }
 
   /**
-   * Like `close`, for a rebalance. `isLost` is checked only after earlier task calls have finished, because the
-   * partitions can be lost while those run.
+   * Closes partitions that a rebalance revokes. `isLost` is evaluated only after the earlier calls to the task have
+   * finished, because the task can still be removed from the group during those calls.
    */
   revoke(sources: readonly TopicPartition[], isLost: () => boolean): Promise<readonly SinkOffset[]> {
     return this.after(async () => {
@@ -186,8 +192,8 @@ export class SinkDelivery<Config> {
   private taken({ record, source, next }: SinkItem): void {
     const progress = this.partitions.get(partitionKey(source))
     if (progress?.source !== source) return
-    // The partition was truncated, so reset its progress. Committing an offset beyond the truncation point would make
-    // the next task skip records.
+    // If the offset did not advance, the partition was truncated, so reset its progress. Committing an offset beyond
+    // the truncation point would make the next task skip records.
     if (next <= progress.next) Object.assign(progress, { given: 0, stored: 0, committed: 0 })
     progress.next = next
     if (record !== null) progress.given = next
@@ -208,8 +214,8 @@ export class SinkDelivery<Config> {
   }
 
   /**
-   * Runs a step that may write, once partition ownership is confirmed. Otherwise, after a process pause, stale values
-   * could overwrite the new owner's.
+   * Runs a step that may write to the target system, after confirming that the task still owns its partitions. Without
+   * this check, a task that wakes from a process pause could overwrite the new owner's data with stale values.
    */
   private async withOwnership<T>(step: () => Promise<T>): Promise<T> {
     for (;;) {

@@ -173,7 +173,10 @@ export class SinkLoop<Config> {
     for (const topicPartition of assigned) this.ensureOpen(topicPartition)
   }
 
-  /** Handles a topic that was deleted and recreated. Its partition is treated as a new one, despite the same name. */
+  /**
+   * Handles a topic that was deleted and recreated. The partition is closed and opened again, because it is a new
+   * partition despite its unchanged name.
+   */
   private onTopicRecreated(partition: TopicPartition): void {
     const lost = this.forget([partition])
     if (lost.length === 0) return
@@ -190,7 +193,10 @@ export class SinkLoop<Config> {
     })
   }
 
-  /** Returns a partition's shared object, and opens the partition in the task if it is new. */
+  /**
+   * Returns the `TopicPartition` object that all records of a partition share. For a new partition, this also calls the
+   * task's `open`.
+   */
   private ensureOpen({ topic, partition }: TopicPartition): TopicPartition {
     const known = this.sources.get(partitionKey({ topic, partition }))
     if (known !== undefined) return known
@@ -221,8 +227,8 @@ export class SinkLoop<Config> {
       if (isPaused) this.consumer.pause(topicPartition)
       else this.consumer.resume(topicPartition)
     } catch (error) {
-      // Ignore the error that occurs while the partition's start offset is being looked up. Nothing is fetched yet in
-      // that state.
+      // Ignore the `KafkaError` that occurs while the partition's start offset is still being looked up. It is
+      // harmless, because nothing is fetched from the partition yet.
       if (!(error instanceof KafkaError)) throw error
     }
   }
@@ -290,7 +296,7 @@ export class SinkLoop<Config> {
     this.notify()
   }
 
-  /** Closes the consumer, allowing the task its grace period to store its last records. */
+  /** Closes the consumer, with a timeout long enough for the task to store its last records. */
   private closeConsumer(): Promise<void> {
     return this.consumer.close({ timeoutMs: CLOSE_MS + this.deps.graceMs })
   }
@@ -304,8 +310,8 @@ export class SinkLoop<Config> {
 /** The time allowed for closing the consumer, in addition to the task's grace period. */
 const CLOSE_MS = 30_000
 /**
- * The limit on buffered records, enough for the next `put`. It is low because converted records need several times as
- * much memory.
+ * The maximum size of the records buffered for the next `put`, measured before conversion. It is low because converted
+ * records take several times as much memory.
  */
 const MAX_INBOX_BYTES = 16 << 20
 /** The memory overhead of a record. */

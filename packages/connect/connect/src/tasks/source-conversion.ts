@@ -9,8 +9,8 @@ import type { ConversionDeps } from './conversion-deps.ts'
 import { runStage } from './error-handling.ts'
 
 /**
- * Maps an authorization error to the record whose schema was denied. The record is not a field of the error, because
- * errors are logged.
+ * Maps an authorization error from the schema registry to the record that caused it. The record is not a field of the
+ * error, because it would then be logged along with the error.
  */
 const DENIED = new WeakMap<object, SourceRecord>()
 
@@ -38,8 +38,9 @@ export class SourceConversion {
   }
 
   /**
-   * If `error` is a registry denial for a record, converts that record again. Resolves with the new denial, or null if
-   * there is none.
+   * Checks whether the schema registry still denies access, by converting the record that caused `error` again.
+   * Resolves with the new authorization error. Resolves with null if access is no longer denied, or if `error` had
+   * another cause.
    */
   async recheck(error: unknown): Promise<Error | null> {
     const record = DENIED.get(error as object)

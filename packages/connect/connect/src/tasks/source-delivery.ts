@@ -29,7 +29,10 @@ export interface DeliveryDeps {
   readonly written: (records: number) => void
   /** Notifies the task that its records are committed. */
   readonly committed: (positions: readonly SourcePosition[]) => Promise<void> | void
-  /** Stops the task, even while it waits for its source. Without transactions, no further record is sent. */
+  /**
+   * Fails the task, even if it is waiting for its source. With at-least-once delivery, this also stops the producer
+   * from sending any further record.
+   */
   readonly fail: (error: unknown) => void
   readonly flushIntervalMs: number
   readonly flushTimeoutMs: number
@@ -97,8 +100,8 @@ export class AtLeastOnceDelivery implements Delivery {
     const written = new AbortController()
     void Promise.all(this.sending).then(() => written.abort())
     await pause(this.deps.flushTimeoutMs, { signal: written.signal, ref: false })
-    // Make this the final commit. Records that are written later must not trigger another, because the next task may
-    // have started.
+    // Set the flag so that a write that completes late does not trigger `commitFirst`. The commit below must be the
+    // last one, because the next task may start after it.
     this.hasCommitted = true
     await this.commit()
     if (this.failure !== null) throw this.failure.error
@@ -137,8 +140,9 @@ export class AtLeastOnceDelivery implements Delivery {
   }
 
   /**
-   * Skips a failed record if allowed, and returns true. Otherwise fails the task before the producer sends anything
-   * else. If later records were written first, sinks would mistake the retried record for a duplicate.
+   * Skips a failed record and returns true, if the settings allow that. Otherwise fails the task at once, before the
+   * producer sends any later record. If later records reached the topic first, the failed record would be out of order
+   * when the next task writes it, and sinks would discard it as a duplicate.
    */
   private skipOrFail(record: ProducerRecord | undefined, error: Error): boolean {
     try {

@@ -30,7 +30,7 @@ export interface SourceLoop<Config> {
 }
 
 /**
- * Runs a source task until its signal is aborted. Rejects with the error that ended it. The task is stopped in any
+ * Runs a source task until its signal is aborted. Rejects if the task fails. The task's `stop` is called in either
  * case.
  */
 export async function runSourceTask<Config>(loop: SourceLoop<Config>): Promise<void> {

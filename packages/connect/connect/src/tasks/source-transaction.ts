@@ -20,9 +20,9 @@ import type { SourceItem } from './source-loop.ts'
 /**
  * The records and offsets that a source task commits together.
  *
- * A rejected record aborts the producer's transaction, so skipping it means rewriting the other records in a new
- * transaction. With `errors.tolerance=all`, records are therefore retained until the commit: at least one poll's worth,
- * and more if the task's memory allows.
+ * A rejected record aborts the producer's transaction. To skip that record, all the other records must be sent again in
+ * a new transaction. So with `errors.tolerance=all`, the records stay in memory until the commit: always those of one
+ * poll, and more if the task's memory allows.
  */
 export class SourceTransaction {
   readonly positions = new Positions()
@@ -44,7 +44,8 @@ export class SourceTransaction {
   }
 
   /**
-   * Whether to commit early, because no more records can be retained, or because they have already been rewritten once.
+   * Whether to commit before the usual boundary. This is the case if the records kept for resending have reached the
+   * memory limit, or have already been resent once.
    */
   get shouldEnd(): boolean {
     return this.wasRewritten || this.isFull
@@ -62,7 +63,10 @@ export class SourceTransaction {
     }
   }
 
-  /** Writes the offset records and commits. Resolves with their positions in the offsets topic. */
+  /**
+   * Writes the records that store the source offsets, and commits the transaction. Resolves with the partition and
+   * offset of each of those records.
+   */
   async commit(offsets: readonly ProducerRecord[]): Promise<readonly SentRecord[]> {
     const sending = this.attempt.transaction.sendAll(offsets)
     // If sending fails, the commit fails too and reports the error.
@@ -130,7 +134,8 @@ export class SourceTransaction {
 const MAX_SPLITS = 32
 
 /**
- * Whether splitting an oversized batch aborted the transaction before the producer could identify the offending record.
+ * Whether the transaction was aborted because the producer had to split an oversized batch. In that case it is not
+ * known yet which record is too large.
  */
 function isAbortedBySplit(error: unknown): boolean {
   return (

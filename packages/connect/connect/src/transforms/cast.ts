@@ -120,8 +120,8 @@ function castValue(value: unknown, type: SchemaType, schema: Schema | null): unk
 }
 
 /**
- * Rounds to a 32-bit float. Without a schema it keeps the short form, because 0.1 would otherwise be written as
- * 0.10000000149011612.
+ * Rounds to a 32-bit float. For a schemaless value, returns the shortest decimal that identifies that float. Otherwise
+ * 0.1 would be written as 0.10000000149011612.
  */
 function toFloat32(value: number, schema: Schema | null): number {
   const rounded = Math.fround(value)

@@ -178,7 +178,8 @@ function dayOfYear(date: Date): number {
 function parseDate(text: string, pattern: string, tokens: readonly Token[]): number {
   const expected = tokens.map(({ letter, text: own }, at) => {
     if (letter === null) return own.replaceAll(/[.*+?^${}()|[\]\\]/g, String.raw`\$&`)
-    // A numeric field directly before another field has a fixed width: its number of pattern letters.
+    // If no separator follows a numeric field, as in `yyyyMMdd`, the field has exactly as many digits as pattern
+    // letters.
     const next = tokens[at + 1]?.letter ?? null
     const field = dateField(letter).expected(own.length)
     return field === DIGITS && next !== null ? `(\\d{${own.length}})` : `(${field})`

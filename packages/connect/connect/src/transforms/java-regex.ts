@@ -10,8 +10,8 @@ export class SettingError extends Error {
 }
 
 /**
- * Compiles a Java regular expression that must match the whole string. Leading flags such as `(?i)` are supported.
- * Throws a `SettingError` for `key` if it is invalid.
+ * Compiles a Java regular expression that must match the whole string. Leading flags such as `(?i)` are supported. If
+ * the expression is invalid, throws a `SettingError` that names the setting `key`.
  */
 export function javaRegex(text: string, key: string): RegExp {
   const [start = '', flags = ''] = /^\(\?([ims]+)\)/.exec(text) ?? []

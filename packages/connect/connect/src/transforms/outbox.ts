@@ -180,8 +180,8 @@ function buildValue(
 }
 
 /**
- * Expands a payload string that contains a JSON object or array. It stays a string if no schema can represent all of
- * it.
+ * Converts a payload string that contains a JSON object or array to structured data. The payload stays a string if no
+ * Connect schema can represent the whole JSON value.
  */
 function expandJsonPayload(config: Config, payload: Data): Data {
   const { value: text } = payload

@@ -22,12 +22,12 @@ const TIMES: Readonly<Record<string, readonly [type: string, nanos: bigint]>> = 
 const VARIABLE_DECIMAL = 'io.debezium.data.VariableScaleDecimal'
 const JSON_TEXT = 'io.debezium.data.Json'
 
-/** How a source's values differ between its change log and its queries. */
+/** Describes how the values in a source's change log differ from the same values in query results. */
 export type ValueForms = Pick<SourceVerifier, 'placeholder' | 'comparedJson'>
 
 /**
- * Creates a function that converts a column's values to canonical text, which stays the same if the column is widened.
- * `original` is the column's current schema before conversion.
+ * Creates a function that converts a column's values to canonical text. A value keeps the same text if its column is
+ * widened. `original` is the column's current schema before it passes through the converter.
  */
 export function cellMaker(schema: Schema | null, forms: ValueForms = {}, original?: Schema): (value: unknown) => Cell {
   const { placeholder, comparedJson } = forms

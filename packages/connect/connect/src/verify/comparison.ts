@@ -10,8 +10,8 @@ export interface TopicChange {
 }
 
 /**
- * The two sides of a comparison: a connector's topics and its tables. Each wait resolves with null on success, or with
- * the reason why it was abandoned.
+ * The two sides of a comparison: a connector's topics and its tables. The methods that wait resolve with null on
+ * success, or with the reason why they gave up.
  */
 export interface Sides {
   readonly copy: 'topic' | 'table'
@@ -42,7 +42,10 @@ interface TableState {
   rows: number
   tally: Tally
   suspects: number
-  /** The suspect keys, or null if there are too many to hold. In that case, the next round spills all rows again. */
+  /**
+   * The keys that the next round must check again. Null if there are too many to keep in memory, in which case the next
+   * round spills all rows to disk again.
+   */
   keys: Set<string> | null
   readonly early: Map<number, RecordPosition>
   readonly late: Map<number, RecordPosition>
@@ -53,10 +56,11 @@ const MAX_ROUNDS = 4
 const MAX_KEYS_IN_MEMORY = 50_000
 
 /**
- * Compares topics and tables while both keep changing. It has no clock or I/O of its own.
+ * Compares topics and tables while both keep changing. This class has no clock or I/O of its own.
  *
  * Each round reads the topics to their end, then the tables, then any new records, and waits for the connector between
- * these steps. The first round checks all keys, and each later round rechecks only the remaining suspects.
+ * these steps. The first round checks all keys. Each later round checks only the suspects: the keys that differed or
+ * were still changing in the round before.
  */
 export class Comparison {
   private readonly sides: Sides
@@ -75,8 +79,8 @@ export class Comparison {
   }
 
   /**
-   * Runs rounds until every difference has been seen twice and no key is still changing. Calling it again rechecks the
-   * suspects.
+   * Runs rounds until every difference has been seen twice and no key is still changing, up to `MAX_ROUNDS`. A second
+   * call checks only the keys that have not matched yet.
    */
   async run(): Promise<void> {
     for (let rounds = 1; ; rounds++) {

@@ -28,11 +28,11 @@ export interface Truncations {
 const EQUAL: Verdict = { kind: 'equal', newColumns: [] }
 
 /**
- * Everything that one round saw for one key: its table row, the records from before the table was read (early), and the
- * records since then (late).
+ * Everything that one comparison round saw for one key: the table row, the records from before the table was read
+ * ("early"), and the records since then ("late").
  *
- * The row must match the last early version or any late version. A mismatch is certain only if there are no late
- * records.
+ * The row must match the state after the last early record, or after any late record. A mismatch proves a difference
+ * only if there are no late records.
  */
 export class KeyHistory {
   /** The key's latest version in the topic, or null if it has no record. */

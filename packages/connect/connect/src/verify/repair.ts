@@ -5,8 +5,9 @@ import type { Session } from './session.ts'
 import type { FollowedTable, SourceSides } from './source-sides.ts'
 
 /**
- * Limits on the keys to reread, above which the whole table is reread instead. Pending signals are stored in every
- * offset, and an offset must fit in one record.
+ * The maximum number and total size of the keys to reread individually. Above either limit, the whole table is reread
+ * instead. The keys are sent in signals, and pending signals are stored in the source offset, which must fit in one
+ * record.
  */
 const MAX_LOCATORS = 2_000
 const MAX_LOCATOR_BYTES = 128 << 10
@@ -23,8 +24,8 @@ interface Work {
 }
 
 /**
- * Repairs a source's topics by sending signals to its task. Only the task writes, in database log order, so a repair
- * never undoes a newer change.
+ * Repairs a source connector's topics by sending signals to its task. The task writes the corrections itself, in the
+ * order of the database log, so a repair never overwrites a newer change.
  */
 export class Repair {
   readonly advice = new Set<string>()
@@ -39,8 +40,8 @@ export class Repair {
   }
 
   /**
-   * Repairs the suspects of the last round, and waits for the resulting records. Resolves with whether any signal was
-   * sent.
+   * Repairs the keys that did not match in the last comparison round, and waits for the resulting records. Resolves
+   * with whether any signal was sent.
    */
   async attempt(): Promise<boolean> {
     const works = await this.collect()
@@ -49,8 +50,8 @@ export class Repair {
       const table = this.sides.followed.get(name) as FollowedTable
       this.session.step(`repairing ${name}`)
       if (surplus.size > 0) await this.remove(table, works)
-      // Reread only after all surplus rows are removed. One of them may hold a unique value that a reread row needs,
-      // and a sink would reject that row for good.
+      // Reread rows only after all surplus rows (those that exist only in the topic) are deleted. A surplus row may
+      // have the same unique value as a reread row, and a sink would then permanently reject the reread row.
       if (surplus.size === 0 && !hasMore && locators?.length !== 0) await table.open.reread(locators)
       if (!(await this.isDelivered())) break
     }
@@ -76,10 +77,11 @@ export class Repair {
   }
 
   /**
-   * Removes surplus keys from a topic, except those inserted into the table since the comparison. Inserts from before
-   * the key watch began show up in the topic once the task has caught up. The task itself detects later inserts.
+   * Deletes the surplus keys from a topic: those that had no row in the table. A key that was inserted since the
+   * comparison must survive, so the task first starts to watch the table's keys, and detects inserts from then on.
+   * Earlier inserts are found by reading the topic once the task has caught up.
    *
-   * A key stays in `surplus` if its removal is lost, for example in a task restart.
+   * A key stays in `surplus` if the request to delete it is lost, for example in a task restart.
    */
   private async remove({ name, open, format }: FollowedTable, works: ReadonlyMap<string, Work>): Promise<void> {
     const watch: KeyWatch = await open.watch()
@@ -102,8 +104,8 @@ export class Repair {
   }
 
   /**
-   * Waits for the task to catch up, then drops the surplus keys that have new records. Resolves with false if the task
-   * did not catch up.
+   * Waits for the task to catch up, then removes from `surplus` every key that has received a new record. Resolves with
+   * false if the task did not catch up.
    */
   private async dropChanged(works: ReadonlyMap<string, Work>): Promise<boolean> {
     if (!(await this.isDelivered())) return false

@@ -35,7 +35,10 @@ export interface TableReport {
   /** What differed before a repair. */
   readonly beforeRepair?: Differences
   readonly unverified: readonly Unverified[]
-  /** For each column, the number of rows where it was skipped because the latest record lacks that column. */
+  /**
+   * For each column, the number of rows in which it was not compared, because the row's latest record lacks that
+   * column.
+   */
   readonly newColumns: Readonly<Record<string, number>>
 }
 
@@ -63,7 +66,10 @@ export type VerifyLine =
   | { readonly report: VerifyReport }
   | { readonly error: string }
 
-/** The maximum number of keys listed per table, for each kind of difference and each reason for not verifying. */
+/**
+ * The maximum number of keys that a table's report lists. The limit applies separately to each kind of difference, and
+ * to each reason why keys could not be verified.
+ */
 const NAMED_KEYS = 100
 const MAX_REASONS = 20
 

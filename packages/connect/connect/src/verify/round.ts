@@ -65,7 +65,10 @@ type Line =
   | readonly [key: string, table: number, kind: 'row', PackedRow, place: string | null]
   | readonly [key: string, table: number, kind: 'suspect']
 
-/** One comparison round. It spills records and rows to buckets, and then compares them key by key. */
+/**
+ * One comparison round. It distributes records and rows by key hash into buckets that spill to disk, and then compares
+ * them key by key.
+ */
 export class Round {
   private readonly codec: RowCodec
   private readonly spill: Spill

@@ -19,7 +19,9 @@ const POLL_INTERVAL_MS = 100
 /** The longest wait, as a multiple of the timeout, for a connector that makes progress but never catches up. */
 const MAX_TIMEOUTS = 30
 
-/** What all parts of one verification share: its progress, its cancellation, and how it waits. */
+/**
+ * The state that all parts of one verification share: progress counters, the abort signal, and the logic for waiting.
+ */
 export class Session {
   readonly clients: SessionDeps['clients']
   readonly signal: AbortSignal

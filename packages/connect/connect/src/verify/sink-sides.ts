@@ -17,7 +17,7 @@ export interface SinkDeps {
   readonly reads: (topic: string) => boolean
 }
 
-/** The topics of a sink, and the tables that should have their rows. */
+/** The two sides of a sink's verification: its topics, and the tables that it writes them to. */
 export class SinkSides implements Sides {
   readonly copy = 'table'
   private readonly session: Session
@@ -135,8 +135,8 @@ export class SinkSides implements Sides {
   }
 
   /**
-   * Marks the effect of a failed record as unknown. The sink may still have stored it, earlier or with different
-   * settings.
+   * Handles a record that the verification cannot convert, by marking its effect on the table as unknown. The sink may
+   * have stored the record anyway, for example with earlier settings.
    */
   private failed(record: ConsumedRecord, error: unknown): readonly SinkChange[] {
     const { topic, partition, offset } = record

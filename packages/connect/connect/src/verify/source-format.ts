@@ -98,7 +98,8 @@ export class SourceFormat {
   async toSourceKey(key: string, open: OpenSourceTable): Promise<Data | null> {
     const schema = this.example.key?.schema ?? null
     const values = parseExactly(key) as readonly unknown[]
-    // Try both forms of decimals: digits if the converter keeps schemas, and Base64 if it does not.
+    // Try both encodings of decimals. A decoded key has plain digits if the converter keeps schemas, and Base64 if it
+    // does not.
     for (const hasDigits of [true, false])
       try {
         const fields = (schema?.fields ?? []).map(({ name, schema: own }, at) => {
@@ -151,7 +152,8 @@ export class SourceFormat {
   }
 
   /**
-   * Converts a row to comparable cells. For a table row, `before` is its schema before it passed through the converter.
+   * Converts a row to comparable cells. For a row from the table, `before` is the schema that the row had before the
+   * round trip through the converter.
    */
   private toRowImage(row: Data, before: Schema | null): RowImage {
     const schema = before ?? row.schema
@@ -207,7 +209,7 @@ function toFields(value: unknown): Fields {
   return isStruct ? (value as Fields) : { value }
 }
 
-/** Serializes a key without its field names, so that it stays the same when a column is renamed. */
+/** Serializes a key without its field names, so that the text stays the same when a column is renamed. */
 function keyText({ value }: Data): string {
   return anyJson(Object.values(toFields(value)))
 }

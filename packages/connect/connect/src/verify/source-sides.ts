@@ -21,7 +21,7 @@ export interface SourceDeps {
   readonly foreignTopics: ReadonlyMap<string, string>
 }
 
-/** The tables of a source, and the topics that should have their rows. */
+/** The two sides of a source's verification: its tables, and the topics that it writes them to. */
 export class SourceSides implements Sides {
   readonly copy = 'topic'
   readonly followed = new Map<string, FollowedTable>()
@@ -48,8 +48,8 @@ export class SourceSides implements Sides {
   static async of(session: Session, deps: SourceDeps): Promise<SourceSides> {
     const { verifier } = deps
     const sides = new SourceSides(session, verifier)
-    // Wait for any running snapshot, during which all rows would look different. If the connector is stalled, the
-    // comparison reports that later.
+    // Wait for any running snapshot, because the topics are incomplete until it finishes. Ignore the result: if the
+    // connector is stalled, the comparison reports that later.
     await sides.topicsCaughtUp()
     for (const table of await verifier.tables()) await sides.add(table, deps)
     return sides

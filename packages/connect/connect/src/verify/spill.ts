@@ -22,8 +22,8 @@ export const ON_DISK: SpillOptions = { scratch: temporaryFile, bufferSize: 2 << 
 
 const BITS = 6
 /**
- * The maximum depth of bucket splitting, which uses up all bits of the hash. A bucket that is still too large has many
- * lines but few keys.
+ * How many times a bucket can be split. Each level uses further bits of the key hash. A bucket that is still too large
+ * at the last level has many lines for only a few keys, so splitting it again would not help.
  */
 const LEVELS = 4
 

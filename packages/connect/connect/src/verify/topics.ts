@@ -22,7 +22,10 @@ export class Topics {
   private readonly named: () => Iterable<string>
   private readonly streams = new Map<string, Stream>()
 
-  /** `named` lists the topics that are wanted by name, so that they can be checked for missing ACLs. */
+  /**
+   * `named` returns the topics whose names are known in advance. If one of them is missing from the topic list, the
+   * reader checks whether an ACL hides it.
+   */
   constructor(session: Session, isWanted: (topic: string) => boolean, named: () => Iterable<string>) {
     this.named = named
     this.session = session

@@ -90,7 +90,10 @@ function sinkAdvice(name: string): string {
   return `A repair changes nothing in the tables of a sink. Delete surplus rows with SQL. For missing and changed rows, use insert.mode=upsert and trigger an incremental snapshot at the source. Or, if the topics still have all rows: stop the connector, empty all its tables, send DELETE /connectors/${encodeURIComponent(name)}/offsets to a worker, and resume it.`
 }
 
-/** Opens a verifier that is closed as soon as the caller disconnects, which aborts its pending database calls. */
+/**
+ * Opens a verifier, and closes it as soon as the REST client disconnects. Closing aborts the verifier's pending
+ * database calls.
+ */
 async function openVerifier<Verifier extends { close(): Promise<void> }>(
   stack: AsyncDisposableStack,
   { session: { signal } }: VerificationDeps,

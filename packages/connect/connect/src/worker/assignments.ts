@@ -89,8 +89,8 @@ export class Assignments {
   }
 
   /**
-   * Handles a failure of the group membership. An authorization error is fatal at startup. Later, the worker keeps
-   * serving statuses, and rejoins once the ACL is granted.
+   * Handles a failure of the worker's group membership. Every failure is fatal, except an authorization error after the
+   * worker has joined once. In that case the worker keeps serving statuses, and rejoins when the ACL is granted.
    */
   private groupFailed(error: Error): void {
     const { config, denials, failed } = this.deps
@@ -233,7 +233,10 @@ export class Assignments {
     await task.runner.stop()
   }
 
-  /** Starts the tasks that may run, and pauses those of paused connectors. */
+  /**
+   * Starts the assigned tasks whose configuration every worker has seen. The tasks of paused connectors are paused
+   * instead.
+   */
   private reconcile(): void {
     for (const [key, own] of this.own) {
       if (this.ending.has(key)) continue

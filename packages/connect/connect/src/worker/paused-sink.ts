@@ -18,8 +18,9 @@ export interface PausedSinkDeps {
  * Keeps a paused sink's offsets from expiring, until the signal is aborted. Does nothing for a source, and never
  * rejects.
  *
- * A paused sink leaves its group, so that operators can reset its offsets. Apache Kafka counts offset retention from
- * when the group became empty, regardless of later commits, so a member has to join periodically.
+ * A paused sink leaves its consumer group, so that operators can reset its offsets. Apache Kafka expires offsets once
+ * the group has been empty for the retention time, even if they were committed again since. So this function
+ * periodically joins the group, which restarts that time.
  */
 export async function keepSinkOffsets(deps: PausedSinkDeps, stored: Properties, signal: AbortSignal): Promise<void> {
   const intervalMs = await visitIntervalMs(deps, signal).catch(() => VISIT_INTERVAL_MS)

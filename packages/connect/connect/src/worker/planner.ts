@@ -129,8 +129,8 @@ export class Planner {
   }
 
   /**
-   * Whether the plan is still valid. The connector may have changed, or this worker may have stalled and lost
-   * leadership.
+   * Whether the task configurations that were just computed may still be written. In the meantime, the connector may
+   * have changed, or this worker may have stalled and lost its leadership.
    */
   private async isCurrent({ name, config, target }: StoredConnector, signal: AbortSignal): Promise<boolean> {
     await this.deps.configs.topic.readToEnd()
@@ -146,8 +146,8 @@ export class Planner {
   }
 
   /**
-   * Fences the producers of all old tasks. This is needed when the task count shrinks, because a lost worker may still
-   * run a task that has no successor to fence it.
+   * Fences the producers of all old tasks. Normally each new task fences its predecessor. But when the task count
+   * shrinks, some old tasks have no successor, and may still be running on an unreachable worker.
    */
   private async fenceTasks(
     connector: Connector,

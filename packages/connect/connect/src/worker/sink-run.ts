@@ -69,8 +69,8 @@ export class SinkRun<Keys extends ConfigKeys> {
   }
 
   /**
-   * Throws if the user may not describe a topic. A consumer group would silently treat it as a topic that does not
-   * exist yet.
+   * Throws if the user may not describe one of the sink's topics. Without this check, the consumer would silently
+   * assume that the topic does not exist yet.
    */
   private async checkTopics(): Promise<void> {
     const { admin } = this.resources.clients.consumer

@@ -56,13 +56,14 @@ export class SourceRun<Keys extends ConfigKeys> {
     const close = (timeoutMs: number): Promise<unknown> =>
       Promise.all([producer, offsetProducer].map((writer) => writer.close({ timeoutMs })))
     const { signal } = stopController
-    // If the task was reassigned, close its producers without flushing. The check is deferred because `mayWrite` can
-    // drop tasks, which must not happen in the middle of a restart.
+    // When the task is stopped, check whether it was reassigned, and if so close its producers without flushing. The
+    // check runs in a microtask because `mayWrite` can remove tasks from this worker, which must not happen in the
+    // middle of a restart.
     const lost = (): void => queueMicrotask(() => void (mayWrite() || close(0)))
     signal.addEventListener('abort', lost, { once: true })
     try {
-      // An empty transaction fences the previous task's producer and ends its open transaction, before the offsets are
-      // read.
+      // Run an empty transaction before reading the offsets. This fences the previous task's producer, and ends any
+      // transaction that it left open.
       if (isExact) await producer.transaction(() => undefined)
       await offsets.readToEnd()
       const deps = { ...this.deliveryDeps(task), producer, offsetProducer }
@@ -88,8 +89,8 @@ export class SourceRun<Keys extends ConfigKeys> {
   }
 
   /**
-   * Rejects if the schema registry still denies access for the record that failed the last run. Without this check,
-   * every restart would write the preceding uncommitted records again.
+   * Rejects if the schema registry still denies access for the record on which the last run failed. Without this check,
+   * each restart would write the uncommitted records before that record again, only to fail at the same point.
    */
   private async checkSchema(lastError: Error): Promise<void> {
     const conversion = new SourceConversion(this.createConversionDeps())
@@ -129,7 +130,7 @@ export class SourceRun<Keys extends ConfigKeys> {
       ...options,
       // Stop sending after a failure, so that buffered records are not written after the next task's newer ones.
       mayWrite: () => !this.hasFailed && mayWrite(),
-      // A transactional producer stays open after a failure, so that it can abort.
+      // Let a transactional producer keep sending after the task has failed, so that it can abort its transaction.
       ...(transactionTimeoutMs !== null && { transactionalId, transactionTimeoutMs, mayWrite }),
     })
   }

@@ -22,7 +22,10 @@ const RESTART_MS = { first: 1_000, max: 300_000 }
 const HEALTHY_AFTER_MS = 60_000
 /** After a failure a task must run this long before it is reported as running. */
 const STABLE_AFTER_MS = 3_000
-/** The minimum interval between reports of a task's status text. It changes often, and each report writes a record. */
+/**
+ * The minimum interval between reports of a task's status text. The text changes often, and each report writes a record
+ * to the status topic.
+ */
 const DETAIL_MS = 5_000
 
 type Reporter = Pick<Status, 'worker_id' | 'generation'>
@@ -41,7 +44,7 @@ export interface TaskRunnerDeps {
   readonly requestTaskConfigs: () => void
 }
 
-/** Keeps a task running: after a failure it restarts it with exponential backoff. */
+/** Keeps a task running, by restarting it with exponential backoff after each failure. */
 export class TaskRunner {
   readonly counts: TaskCounts = { records: 0, failed: 0, skipped: 0 }
   /** The gauges of the current run. */
@@ -89,7 +92,8 @@ export class TaskRunner {
 
   /** Resolves when the task has stopped. */
   async stop(): Promise<void> {
-    // Capture the generation now, because the group may have moved to a newer one by the time the task has stopped.
+    // Create the status reporter now, so that it uses the group's current generation. The group may be in a newer
+    // generation by the time the task has stopped.
     const reporter = this.deps.reporter()
     if (this.detailTimer !== null) clearTimeout(this.detailTimer)
     this.detailTimer = null
@@ -118,8 +122,8 @@ export class TaskRunner {
     let last: { readonly error: unknown; readonly atMs: number } | null = null
     for (let failures = 0; !signal.aborted;) {
       const startedMs = Date.now()
-      // Forget the last error after the maximum backoff, because the task may no longer need the permission that it was
-      // denied.
+      // While the last authorization error still applies, a restart fails early without running the task. Forget that
+      // error once it is older than the maximum backoff, because the task may no longer need the permission.
       const lastError: unknown = last !== null && startedMs - last.atMs < RESTART_MS.max ? last.error : null
       const error = await this.runOnce(stored, { signal, isStable: failures === 0, lastError })
       if (signal.aborted) return
@@ -201,7 +205,8 @@ export class TaskRunner {
 }
 
 /**
- * Runs a task until its signal is aborted. Rejects if the task fails, or with `lastError` if that error still applies.
+ * Runs a task until its signal is aborted, and rejects if the task fails. If `lastError` from the previous run is an
+ * authorization error that still applies, rejects with that error without starting the task.
  */
 async function runTask(run: TaskRunDeps, resources: TaskResources, lastError: unknown): Promise<void> {
   const properties = await resources.providers.resolve(run.stored)
@@ -224,8 +229,8 @@ async function runTask(run: TaskRunDeps, resources: TaskResources, lastError: un
 }
 
 /**
- * Whether writes are still denied on the topic that failed the last run. Without this check, every restart would write
- * the other topics' uncommitted records again.
+ * Whether the last run failed because it may not write to a topic, and that is still the case. Without this check, each
+ * restart would write the uncommitted records of the other topics again, only to fail at the same point.
  */
 async function isStillDenied(error: unknown, resources: RunResources, signal: AbortSignal): Promise<boolean> {
   const denial = findAuthorizationError(error)

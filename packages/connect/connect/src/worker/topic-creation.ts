@@ -24,8 +24,7 @@ const DEFAULT = 'default'
 const OWN = ['include', 'exclude', 'partitions', 'replication.factor']
 
 /**
- * Creates the topics of a source connector, by its `topic.creation.…` settings (KIP-158) or the defaults of the
- * brokers.
+ * Creates a source connector's topics, using its `topic.creation.…` settings (KIP-158) or else the brokers' defaults.
  */
 export class TopicCreation {
   private readonly deps: CreationDeps

@@ -33,8 +33,8 @@ export interface WorkerOptions {
 }
 
 /**
- * The state that a worker has read from its internal topics, and the writers for them. A cluster restore invalidates
- * all of it.
+ * The state that a worker has read from its internal topics, and the objects that write to those topics. All of it must
+ * be rebuilt after a cluster restore.
  */
 interface WorkerState {
   readonly producer: Producer
@@ -148,8 +148,8 @@ export class Worker implements AsyncDisposable {
   }
 
   /**
-   * Reloads all state from the topics after a cluster restore. With its old offsets, a source would skip the records
-   * that the restore lost. Never rejects.
+   * Reloads all state from the internal topics after a cluster restore. If a source kept its offsets from before the
+   * restore, it would never resend the records that the restore removed. Never rejects.
    */
   private async reload(outdated: WorkerState): Promise<void> {
     if (outdated !== this.state || !this.isReady) return
@@ -214,7 +214,7 @@ export class Worker implements AsyncDisposable {
     this.log.info({ url: this.url_, group: this.config['group.id'] }, 'worker ready')
   }
 
-  /** Reconfigures the tasks of a connector. It has an effect only on the leader. */
+  /** Reconfigures a connector's tasks. Does nothing unless this worker is the leader. */
   plan(connector: string): void {
     this.state.planner.changed(connector)
   }
@@ -290,8 +290,8 @@ export class Worker implements AsyncDisposable {
 
 async function loadState({ configs, statuses, offsets }: WorkerState): Promise<void> {
   await Promise.all([configs, statuses, offsets].map(({ topic }) => topic.start()))
-  // Do not wait for the offsets topic, where a killed worker may have left a transaction open. Callers that need an
-  // offset wait for it themselves.
+  // Do not wait to read the offsets topic to its end, because a killed worker may have left a transaction open there.
+  // Code that needs an offset waits for that topic itself.
   await Promise.all([configs.topic.readToEnd(), statuses.load()])
 }
 

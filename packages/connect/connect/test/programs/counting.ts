@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { SourceConnector, SourceContext } from '../../src/connector.ts'
 
-// Stop the process from inside a timer callback. When it resumes, it handles responses and sends records before any
-// timer can detect the pause.
+// Suspend the process from inside a timer callback. On resuming, the process then handles responses and sends records
+// before any other timer can detect the pause.
 process.on('SIGUSR2', () => setTimeout(() => process.kill(process.pid, 'SIGSTOP'), 1))
 
 /** A source that counts up forever, and resumes after its last offset. The record key is its process ID. */

@@ -14,8 +14,8 @@ import {
 const PRICE: Schema = { type: 'bytes', name: DECIMAL, version: 1, parameters: { scale: '2' } }
 
 /**
- * A source that throws once, then writes a price and a tombstone. The worker must retry in place, because a new task
- * would fail again.
+ * A source whose first `poll` throws a retriable error, after which it emits a price and a tombstone. The worker must
+ * retry with the same task, because every new task would throw again.
  */
 export const prices: SourceConnector = {
   kind: 'source',

@@ -1,5 +1,5 @@
-// Round-trip helpers for the converters with schemas. They expect the mappings and rejections in
-// docs/reference/connect/converters.md.
+// Round-trip helpers for the converters that use schemas. They expect each converter to map or reject values as
+// docs/reference/connect/converters.md describes.
 import { expect } from 'vitest'
 import type { Converter } from '../../src/converters/converter.ts'
 import { converterOf } from '../../src/converters/converters.ts'
@@ -31,8 +31,8 @@ export const ZERO_FOR_NULL = { 'value.converter.zero.for.null.elements': 'true' 
 let topics = 0
 
 /**
- * Writes values that share a schema, reads them with a second converter instance, and checks them. Returns the values
- * read, or none after a documented rejection.
+ * Encodes values that share a schema, decodes them with a second converter instance, and checks the result. Returns the
+ * decoded values, or an empty array if the converter rejects the values for a documented reason.
  */
 export async function roundTrip(name: string, values: readonly Data[], registryUrl: string): Promise<readonly Data[]> {
   const [writer, reader] = [createConverter(name, registryUrl, ZERO_FOR_NULL), createConverter(name, registryUrl)]

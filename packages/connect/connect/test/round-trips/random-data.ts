@@ -146,7 +146,10 @@ const SCRUBBED: Readonly<Record<string, string>> = {
 /** Matches any non-null value in an expectation. */
 export const NOT_NULL: unknown = expect.anything()
 
-/** Normalizes a value for comparison, so that both the values and their logical types must match. */
+/**
+ * Normalizes a value for comparison. The result includes the logical types, so two values are equal only if those match
+ * too.
+ */
 export function comparable({ schema, value }: Data): unknown {
   if (value === null || value === NOT_NULL || schema === null) return value
   const part = (own: Schema | undefined, item: unknown): unknown => comparable({ schema: own ?? null, value: item })

@@ -23,7 +23,10 @@ interface Link {
   readonly to: number
 }
 
-/** The links of each type in a recursive schema. The first type is the root, and every type also has a `leaf` field. */
+/**
+ * Describes a recursive schema by listing, for each type, the fields that refer to a type of the schema. The first type
+ * is the root, and every type also has a `leaf` field.
+ */
 type Graph = readonly (readonly Link[])[]
 
 function randomGraph(random: RandomData): Graph {

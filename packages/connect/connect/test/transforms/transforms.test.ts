@@ -32,7 +32,10 @@ function recordOf({ topic = 't', key, value, headers = [], sink }: GoldenRecord)
   }
 }
 
-/** Runs a case as a single transformation. A predicate is attached to a transformation that drops the record. */
+/**
+ * Runs a test case's transformation on its record. If the case tests a predicate, the predicate is attached to a
+ * `Filter`, so the record is dropped if it matches.
+ */
 function run({ type, config, record }: TransformCase): GoldenRecord | null {
   const kind = type.includes('.predicates.') ? 'predicates' : 'transforms'
   const own = Object.entries(config).map(([key, value]) => [`${kind}.x.${key}`, value])

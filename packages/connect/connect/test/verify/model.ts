@@ -44,7 +44,10 @@ export class Model implements Sides {
     for (let steps = 0; steps < 20; steps++) this.goOn()
   }
 
-  /** Adds differences at keys that the application leaves alone, and returns their names. */
+  /**
+   * Makes the topic and the table differ at keys that the application never changes, and returns the names of these
+   * differences.
+   */
   plant(count = 1 + this.draw(3)): readonly string[] {
     const row = (body: string): RowImage => ({ columns: COLUMNS, cells: ['1', body.padStart(60, 'long ')] })
     const put = (side: 'topic' | 'table', key: string, image: RowImage): void => {

@@ -4,7 +4,7 @@
 /** Matches a Windows root: `C:\`, `C:/` or `\\server\share\`. In any other path, a backslash may be part of a name. */
 const WINDOWS_ROOT = /^(?:[a-z]:[\\/]|\\\\[^\\/]+[\\/][^\\/]+(?:[\\/]|$))/i
 
-/** The parent directory of a path. A root, and `.`, are their own parents. */
+/** Returns the parent directory of a path. The parent of a root or of `.` is the path itself. */
 export function parentPath(path: string): string {
   const { root, rest, last } = splitPath(path)
   return root + rest.slice(0, Math.max(last, 0)) || '.'

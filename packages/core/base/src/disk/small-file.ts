@@ -6,8 +6,8 @@ import type { Disk, Done, File } from '../world/world.ts'
 const MAX_BYTES = 64 * 1024 * 1024
 
 /**
- * Reads a small file; null if it does not exist. Fails with EIO if it is larger than `maxBytes` (64 MiB), because it
- * cannot be the right file then.
+ * Reads a small file. The result is null if the file does not exist. Fails with EIO if the file is larger than
+ * `maxBytes` (default 64 MiB), because such a file cannot be the expected one.
  */
 export function readSmallFile(disk: Disk, path: string, done: Done<Uint8Array | null>, maxBytes = MAX_BYTES): void {
   disk.open(path, 'read', (error, file) => {

@@ -28,8 +28,8 @@ export interface ArgumentContext {
 }
 
 /**
- * Validates an argument. On failure, throws `MillraceError` CONFIG_INVALID with its name, its value and what was
- * expected.
+ * Validates an argument. On failure, throws `MillraceError` CONFIG_INVALID with the argument's name, its value and what
+ * was expected.
  */
 export type Check = (call: string, validator: Validator, value: unknown) => void
 
@@ -47,7 +47,7 @@ export function warn(process: WarningEmitter, message: string): void {
 
 /**
  * Returns a function that checks the arguments of public functions. A wrong value is an error. An unknown property
- * only causes one warning, because an application that has always passed it should continue to work.
+ * causes only a single warning, so that applications that already pass such a property keep working.
  */
 export function createChecker(process: WarningEmitter): Check {
   const warned = new Set<string>()
@@ -182,8 +182,8 @@ export interface UnknownNames {
   /** Hints for option names from other Kafka clients, such as `use bootstrap`. */
   readonly instead?: Readonly<Record<string, string>>
   /**
-   * Returns a refusal for an unknown property that is unsafe to ignore because the application relies on it. Otherwise
-   * returns null.
+   * Decides whether an unknown property is an error. Returns a `Refusal` if ignoring the property is unsafe, because
+   * the application relies on its effect. Otherwise returns null.
    */
   readonly refusal?: (name: string, value: unknown) => Refusal | null
   /** Whether applications may add their own properties. If so, only names that resemble a known one cause a warning. */
@@ -237,8 +237,8 @@ function joinPath(path: string, name: string): string {
   return path === '' ? last : `${path}.${last}`
 }
 
-// Keep these old names, which released builds of `@millrace/streams` and `@millrace/registry` import from the installed
-// client.
+// Keep these old names, because released builds of `@millrace/streams` and `@millrace/registry` import them from
+// whichever version of the client is installed.
 export {
   createChecker as checker,
   describeValue as shown,

@@ -4,7 +4,8 @@ export class BrokenInvariant extends Error {
 }
 
 /**
- * Throws {@link BrokenInvariant} if `condition` is false. Not for invalid input, which must produce an error response.
+ * Throws {@link BrokenInvariant} if `condition` is false. Do not use it to check input, because invalid input must
+ * produce an error response.
  */
 export function assert(condition: unknown, message: string): asserts condition {
   if (!condition) throw new BrokenInvariant(message)

@@ -39,8 +39,8 @@ export class MillraceError extends Error {
 }
 
 /**
- * Whether an error is retriable: the same call may succeed later. Errors declare this themselves, including those of
- * plugins.
+ * Whether an error is retriable, meaning that the same call may succeed later. Any error, including one from a plugin,
+ * can declare this with the property `retriable: true`.
  */
 export function isRetriable(error: unknown): boolean {
   return (error as { readonly retriable?: unknown } | null | undefined)?.retriable === true
@@ -73,7 +73,10 @@ export function isResourceShortage({ code }: { readonly code: IoErrorCode }): bo
   return code === 'ENOSPC' || code === 'EMFILE' || code === 'ENOMEM' || code === 'EAGAIN' || code === 'EBUSY'
 }
 
-/** Adds the error code and path to a message, unless it already includes them, as operating system messages do. */
+/**
+ * Adds the error code and the path to a message. Each is omitted if the message already contains it, as messages from
+ * the operating system do.
+ */
 function withCodeAndPath(message: string, code: IoErrorCode, path: string): string {
   const coded = message.includes(code) ? message : `${message} (${code})`
   return coded.includes(path) ? coded : `${coded} ${path}`

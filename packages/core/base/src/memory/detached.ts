@@ -1,8 +1,9 @@
-// A view keeps its whole buffer in memory, and a substring its whole string. So copy (detach) any part of a message or
-// file that is kept for long.
+// Helpers that copy ("detach") part of a buffer or string. A view keeps its whole buffer in memory, and a substring
+// keeps its whole parent string. So detach any part of a message or file that is kept for long.
 
 /**
- * The memory overhead of an object that holds detached bytes. A memory limit for many small objects must include it.
+ * The memory that a detached byte array needs in addition to its bytes. Count this overhead when limiting the memory of
+ * many small arrays.
  */
 export const DETACHED_OVERHEAD_BYTES = 256
 

@@ -41,7 +41,10 @@ export const LIMIT_TABLE = {
    * several reads.
    */
   offsetScanBytes: limit(MIB, 64),
-  /** The number of wasted bytes in a read at which it pays to consult the index. */
+  /**
+   * If a log read would include at least this many bytes that cannot be returned, the index is used to shorten the
+   * read.
+   */
   wastedReadBytes: limit(64 * KIB, 1),
   /** The read size for checking, copying or salvaging a segment. */
   segmentChunkBytes: limit(MIB, 512),
@@ -53,26 +56,26 @@ export const LIMIT_TABLE = {
    */
   indexSpillEntries: limit(1024, 1),
   /**
-   * A sync flushes the buffered index entries if they cover more log bytes than this, because crash recovery has to
-   * read the unindexed part.
+   * Syncing a log also writes its buffered index entries, if they cover more than this many bytes of the log. This
+   * limits the unindexed part that crash recovery has to read.
    */
   unindexedBytes: limit(256 * KIB, 1),
   /** The largest segment that is fast enough to read without an index. */
   smallSegmentBytes: limit(2 * MIB, 1),
 
   // Storage: writes and the journal.
-  /** How many appended bytes a log may buffer, so that it can write them to its segment together. */
+  /** How many appended bytes a log may buffer, in order to combine several appends into one segment write. */
   delayedBytesPerLog: limit(256 * KIB, 1),
   /**
-   * How many appended bytes all logs of a directory may buffer. They are held in the tail cache, so this should be a
-   * small fraction of its size.
+   * How many appended bytes all logs of a directory may buffer in total. The bytes are held in the tail cache, so this
+   * should be a small fraction of that cache's size.
    */
   delayedBytes: limit(4 * MIB, 1),
   /** The maximum time that an append is buffered before it is written to its segment. */
   delayedWriteUs: limit(SECOND_US, 1000),
   /**
-   * A journal file grows in steps of up to this size, because a write that extends a file costs several times more than
-   * one that does not.
+   * The maximum step by which a journal file is extended in advance. A write that extends a file costs several times
+   * more than a write into existing space.
    */
   journalGrowthBytes: limit(MIB, 4 * KIB),
   /** The maximum number of unused journal files that are kept for reuse. */
@@ -86,16 +89,20 @@ export const LIMIT_TABLE = {
   /** A large append is split into journal entries of about this size, so that logs can take turns. */
   journalEntryBytes: limit(256 * KIB, 1),
   /**
-   * The size at which a log's pending appends bypass the journal and are synced in the segment, so that they are
-   * written only once.
+   * If a log's pending appends reach this size, they bypass the journal and are synced directly in the segment, so that
+   * they are written only once.
    *
-   * The value is above a producer's five default in-flight batches, and below one nearly full 128 KiB batch. A lower
-   * value does not pay off: syncing 70 KiB appends takes a third more CPU time and is no faster.
+   * With this value, a producer's five in-flight batches of the default size still go through the journal, but one
+   * nearly full 128 KiB batch does not. A lower value does not pay off: syncing 70 KiB appends in the segment takes a
+   * third more CPU time and is no faster.
    */
   largeAppendBytes: limit(96 * KIB, 1),
   /** The minimum size of a disk's window of in-flight bytes. The window can grow to 64 times this size. */
   ioWindowBytes: limit(512 * KIB, 4 * KIB),
-  /** A journal checkpoint begins after this many bytes of large appends, because crash recovery has to read them. */
+  /**
+   * A journal checkpoint begins once this many bytes have bypassed the journal (see `largeAppendBytes`). This limits
+   * how many of those bytes crash recovery has to read.
+   */
   largeAppendCheckpointBytes: limit(256 * MIB, KIB),
   /** The maximum time from a change to the next journal checkpoint, which keeps the replay at startup short. */
   journalCheckpointUs: limit(60 * SECOND_US, SECOND_US),
@@ -105,13 +112,13 @@ export const LIMIT_TABLE = {
    */
   journalQuietUs: limit(5 * SECOND_US, SECOND_US / 4),
   /**
-   * A log's producer state is stored in the settled-logs file up to this size, and in a separate snapshot file if it is
-   * larger.
+   * The maximum size of a log's producer state that is stored inline in the `settled-logs` file. Larger state goes into
+   * a separate snapshot file.
    */
   settledStateBytes: limit(2048, 0),
   /**
-   * The maximum size of the settled-logs file, which is loaded at startup. Logs that do not fit in it are checked after
-   * a crash.
+   * The maximum size of the `settled-logs` file, which is loaded at startup and lists the logs that are completely on
+   * disk. Logs that do not fit in the list must be checked after a crash.
    */
   settledFileBytes: limit(32 * MIB, 1),
   /** How many entries of the settled-logs file are built in one event loop turn. */
@@ -151,8 +158,8 @@ export const LIMIT_TABLE = {
    */
   backgroundSteps: limit(50_000, 1),
   /**
-   * Background work decompresses batches up to this size synchronously. Using another thread would cost an event loop
-   * turn per batch.
+   * Background work decompresses batches up to this size synchronously, because handing a batch to another thread costs
+   * an event loop turn.
    */
   backgroundInflateBytes: limit(MIB, 0),
   /** How many segments of a log are renamed for deletion per event loop turn. */
@@ -164,14 +171,15 @@ export const LIMIT_TABLE = {
   /** The size of compaction's write buffer. */
   compactionWriteBytes: limit(512 * KIB, 1),
   /**
-   * The maximum number of segments that compaction merges. Their files are renamed in one turn, which must be short.
+   * The maximum number of segments that compaction merges into one. It is limited because all their files are renamed
+   * in a single event loop turn.
    */
   mergedSegments: limit(64, 2),
 
   // Replication.
   /**
-   * The maximum unacknowledged bytes in flight to a follower. Replicas that are catching up may use only half, so that
-   * in-sync replicas do not fall behind.
+   * The maximum unacknowledged bytes in flight to a follower broker. Replicas that are catching up may use only half of
+   * this window, which leaves room for the in-sync replicas.
    */
   replicationWindowBytes: limit(8 * MIB, 512),
   /** The limit on batch bytes in one frame to a follower. */
@@ -179,8 +187,8 @@ export const LIMIT_TABLE = {
   /** The transport rejects frames of more than 16 MiB, so a batch larger than this is sent in pieces. */
   replicationPieceBytes: limit(4 * MIB, 64),
   /**
-   * The maximum number of messages of each kind in one frame to a leader. A starting broker has messages for all its
-   * partitions at once.
+   * The maximum number of messages of each kind in one frame from a follower to a leader. The limit matters when a
+   * broker starts, and has messages for all its partitions at once.
    */
   followerFrameMessages: limit(20_000, 1),
 
@@ -209,15 +217,15 @@ export const LIMIT_TABLE = {
   /** How many record bytes the coordinators load or write per event loop turn. This takes a few milliseconds. */
   coordinatorTurnBytes: limit(256 * KIB, 256),
   /**
-   * How many recent topic changes the group coordinator remembers. A group that has missed more looks up all its topics
-   * again.
+   * How many recent topic changes the group coordinator remembers. If a group has missed more changes than this, all
+   * its topics are looked up again.
    */
   recentTopicChanges: limit(10_000, 1),
   /** How many committed offsets or transactional IDs are checked for expiry per event loop turn. */
   offsetExpiryLooks: limit(20_000, 1),
   /**
-   * How many offsets or transactional IDs are expired per event loop turn. They form a single write, which requests
-   * have to wait for.
+   * How many offsets or transactional IDs are expired per event loop turn. It is limited because their deletions form a
+   * single write, which delays client requests.
    */
   offsetExpiryChanges: limit(1000, 1),
   /** How many committed offsets have their lag computed per event loop turn. This takes well under a millisecond. */
@@ -229,8 +237,8 @@ export const LIMIT_TABLE = {
   /** The capacity of the cache of the first record at each committed offset. */
   lagSearches: limit(100_000, 1),
   /**
-   * How long the first record at a committed offset stays cached. Entries expire because compaction may remove the
-   * record.
+   * How long the lag computation caches the first record that it found at or after a committed offset. Entries expire
+   * because compaction may remove that record.
    */
   lagSearchAgainUs: limit(600 * SECOND_US, SECOND_US),
 
@@ -268,19 +276,25 @@ export const LIMIT_TABLE = {
   remoteBlockBytes: limit(64 * KIB, 1),
   /** The size of a chunk: a group of blocks that are downloaded and cached together. */
   remoteChunkBytes: limit(4 * MIB, 512),
-  /** The memory limit for chunks, including those being downloaded. One chunk is always allowed. */
+  /**
+   * The memory limit for chunks of segments read from tiered storage, including chunks that are still downloading. One
+   * chunk is always allowed, even if it exceeds the limit.
+   */
   remoteChunkMemoryBytes: limit(64 * MIB, 1),
   /** The size of one write to the disk cache. Kept small, because a journal write may have to wait for it. */
   remoteCacheWriteBytes: limit(512 * KIB, 512),
   /** The memory limit for each of three caches: manifests, segment indexes and chunk descriptions. */
   remoteIndexBytes: limit(16 * MIB, 1),
-  /** The number of parallel chunk downloads. The same limit applies separately to offset lookups and to searches. */
+  /**
+   * The number of parallel chunk downloads from tiered storage. Offset lookups and searches in tiered storage each have
+   * a separate limit of the same size.
+   */
   remoteDownloads: limit(8, 1),
   /** The maximum length of each of the queues for downloads, offset lookups and searches. */
   remoteQueueEntries: limit(10_000, 16),
   /** How many chunks are downloaded ahead of a sequential reader. */
   remoteReadAheadChunks: limit(4, 0),
-  /** A chunk is not evicted for this long after a reader has asked for it. */
+  /** How long a chunk from tiered storage is protected from cache eviction after a reader has requested it. */
   remotePinUs: limit(2 * SECOND_US, SECOND_US / 4),
 
   // The controller and Raft.
@@ -293,8 +307,8 @@ export const LIMIT_TABLE = {
   /** How many bytes of entries are read from the Raft store at a time. */
   raftReadBytes: limit(MIB, 1),
   /**
-   * The size of the Raft store's write buffer. Changes stay in memory and in its log file until they are sorted into a
-   * table.
+   * The size of the Raft store's LevelDB write buffer. Changes stay in this buffer, and in LevelDB's log file, until
+   * they are written to a sorted table.
    */
   raftStoreBufferBytes: limit(8 * MIB, 64 * KIB),
   /** The size of a snapshot chunk that is sent to a controller. */
@@ -302,16 +316,20 @@ export const LIMIT_TABLE = {
   /** The decisions of one turn are split into several Raft entries above this size. */
   metadataEntryBytes: limit(MIB, 1),
   /**
-   * The memory for the committed entries that a controller keeps for brokers. A broker that is further behind gets a
-   * snapshot.
+   * How many bytes of committed metadata entries a controller keeps in memory, so that brokers can catch up. A broker
+   * that needs older entries gets a snapshot.
    */
   metadataHistoryBytes: limit(16 * MIB, 1),
   /**
-   * The metadata history size per partition, which applies if the total exceeds `metadataHistoryBytes`. The total is
-   * about the size of a snapshot, so replaying a longer history would cost more than sending one.
+   * In a large cluster, a controller keeps this many bytes of metadata history per partition, if the total exceeds
+   * `metadataHistoryBytes`. That total is about the size of a snapshot. A longer history would be useless, because
+   * sending a snapshot is then cheaper.
    */
   metadataHistoryPartitionBytes: limit(128, 0),
-  /** The size limit for one metadata message to a broker. Heartbeats use the same connection and must not wait long. */
+  /**
+   * The size limit for one metadata message to a broker. It is small because heartbeats use the same connection, and
+   * must not wait behind a large message.
+   */
   metadataFrameBytes: limit(64 * KIB, 256),
   /** How many brokers receive a metadata snapshot at the same time. Limited because Raft messages share the network. */
   metadataTransfers: limit(8, 1),
@@ -328,34 +346,40 @@ export const LIMIT_TABLE = {
   snapshotTurnRecords: limit(2000, 1),
   /** How many bytes of a snapshot file are checked or written per event loop turn. */
   snapshotTurnBytes: limit(4 * MIB, 64),
-  /** If a snapshot is larger than this, the log must grow by the snapshot's size before the next one is taken. */
+  /**
+   * If the last metadata snapshot was larger than this, the next snapshot is delayed until the log has grown by at
+   * least that snapshot's size.
+   */
   cheapSnapshotBytes: limit(16 * MIB, 1),
   /** How many bytes of metadata may be queued on the connection to a broker. */
   metadataQueuedBytes: limit(256 * KIB, 256),
   /**
-   * How many partitions the active controller handles per event loop turn. Large decisions are split into parts of this
-   * size.
+   * How many partitions the active controller handles per event loop turn. A metadata change that affects more
+   * partitions is split into parts of this size.
    */
   decisionPartitions: limit(1000, 1),
   /** The number of uncommitted entries at which the next part of a split decision has to wait. */
   uncommittedParts: limit(16, 1),
   /**
-   * Once a cluster has more partitions than this, its controller splits large decisions into parts. Nodes of older
-   * releases do not support that.
+   * The controller splits large metadata changes into parts (see `decisionPartitions`) only if the cluster has more
+   * partitions than this. Splitting prevents a rollback to older releases, which do not support it.
    */
   undividedPartitions: limit(5000, 0),
   /** The total size of the client requests that may be queued in the active controller. */
   waitingDecisionBytes: limit(64 * MIB, 8 * KIB),
   /**
-   * If a broker lacks this many of its preferred leaderships, they are moved back without waiting for the periodic
-   * check.
+   * If a broker is the preferred leader of at least this many partitions that it does not lead, their leadership is
+   * moved back without waiting for the periodic check.
    */
   displacedLeaders: limit(100, 1),
   /** How many partitions automatic balancing looks at in one step. */
   balancerPartitions: limit(1000, 1),
 
   // Streams between brokers.
-  /** How long a stream may take to open before other brokers are asked to relay it. */
+  /**
+   * How long a broker waits for a direct stream to another node to open, before it asks other brokers to relay the
+   * stream.
+   */
   relayAfterUs: limit(SECOND_US, 1),
 
   // The listener.
@@ -383,8 +407,8 @@ export const LIMIT_TABLE = {
   /** How many pooled buffers one fetch can borrow. A connection reads for only one fetch at a time. */
   buffersPerFetch: limit(8, 1),
   /**
-   * The maximum number of partitions in all fetch sessions. Each takes about 400 bytes, and a client could list any
-   * number.
+   * The maximum total number of partitions in all fetch sessions. A limit is needed because each partition takes about
+   * 400 bytes, and a client could list any number of them.
    */
   fetchSessionPartitions: limit(300_000, 1),
   /**
@@ -427,8 +451,9 @@ const current = Object.fromEntries(Object.entries(LIMIT_TABLE).map(([name, { val
 export const LIMITS = current as { readonly [Name in keyof typeof LIMIT_TABLE]: number }
 
 /**
- * Changes limits for the whole process until the result is disposed. For the simulator, tests and `limitMemory`: call
- * it before nodes are created. Throws for an unknown name, and for a value below the minimum.
+ * Changes limits for the whole process until the returned object is disposed. It is meant for the simulator, tests and
+ * `limitMemory`, and must be called before nodes are created. Throws for an unknown name, and for a value below the
+ * minimum.
  */
 export function overrideLimits(values: LimitValues): Disposable {
   for (const [name, value] of Object.entries(values)) {

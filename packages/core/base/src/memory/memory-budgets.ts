@@ -46,14 +46,16 @@ const FETCH_BUFFER_BYTES = LIMIT_TABLE.fetchPieceBytes.value
 const SESSION_PARTITION_BYTES = 400
 const REMOTE_INDEX_KINDS = 3
 /**
- * The memory per parallel upload. An S3 upload buffers about 32 MiB, and one extra retry may run for every two uploads.
+ * The memory to reserve for each parallel upload. An S3 upload buffers about 32 MiB. The value is 50% higher because
+ * one extra retry may run for every two uploads.
  */
 const UPLOAD_BYTES = 48 * MIB
 /** The approximate memory of a parsed schema, in bytes per character of its text. */
 const PARSED_CHARACTER_BYTES = 16
 const QUERY = { count: 4, bytes: 500e6, minBytes: 250e6 }
 /**
- * The size of the Node executable. It counts toward a query process's memory, although it is shared with the console.
+ * The size of the Node executable. It is counted in the memory use of each query process, although those processes
+ * share it with the console's process.
  */
 const SHARED_PROGRAM_BYTES = 40e6
 const RESULT = { count: 100, bytes: 5e6, minBytes: 2.5e6 }
@@ -90,7 +92,10 @@ const POOLS = {
 /** The size of each pool in bytes. */
 export type MemoryPools = Readonly<Record<keyof typeof POOLS, number>>
 
-/** Limits that clients and users can observe, unlike those of `LIMITS`. An explicit setting takes precedence. */
+/**
+ * Memory limits whose effects clients and users can observe, whereas `LIMITS` affect only performance. An explicit
+ * setting overrides the corresponding budget.
+ */
 export interface Budgets {
   /** The memory for a listener's requests. Waiting requests have a second budget of the same size. */
   readonly requestBytes: number
@@ -100,7 +105,10 @@ export interface Budgets {
   readonly decisionBytes: number
   /** The memory for the subscriptions and assignments of all group members. */
   readonly groupMemberBytes: number
-  /** The memory for timed-out requests, which are kept until it is known what they changed. */
+  /**
+   * The memory for requests that have timed out but may still take effect. Each request is kept until the broker can
+   * determine what it changed.
+   */
   readonly lateChangeBytes: number
   /** The maximum total length of a registry's schemas. */
   readonly schemaCharacters: number
@@ -186,12 +194,16 @@ export interface HeapBudget {
   /** The maximum heap size: half of the memory, as Node itself chooses for a process that is alone in its container. */
   readonly maxBytes: number
   /**
-   * How much the heap may grow before the next full garbage collection, as a percentage of its size after the last one.
+   * How much the heap may grow before the next full garbage collection, as a percentage of the heap's size after the
+   * previous collection.
    */
   readonly growingPercent: number
 }
 
-/** Returns the heap limits for a memory limit. The heap is not a pool itself, because many pools live on it. */
+/**
+ * Returns the limits of the JavaScript heap for a process with this much memory. The heap is not one of the memory
+ * pools, because many of those pools are allocated on the heap.
+ */
 export function heapBudget(limitBytes: number): HeapBudget {
   return { maxBytes: Math.floor(limitBytes / 2), growingPercent: clamp(30, limitBytes / (10 * MIB), 200) }
 }

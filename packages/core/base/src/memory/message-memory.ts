@@ -7,8 +7,9 @@ const MAX_POOLED_BYTES = 2 * 1024 * 1024
 const MAX_FREE_BYTES = 12 * 1024 * 1024
 
 /**
- * The recycling callback of each message. It is keyed by view, not by buffer, so that neither a slice of the message
- * nor a previous owner can recycle the memory.
+ * For each message, the callback that recycles its memory. The key is the message's exact view rather than the
+ * underlying buffer. So passing a slice of the message, or an earlier message from the same buffer, to `recycle` has no
+ * effect.
  */
 const recyclers = new WeakMap<Uint8Array, () => void>()
 /** The free buffers, most recently used last. */
@@ -16,8 +17,8 @@ const free: Uint8Array[] = []
 let freeBytes = 0
 
 /**
- * Returns uninitialized memory for a message, backed by at most 25% more than `bytes`. Calls `allocate` if no buffer
- * can be reused.
+ * Returns uninitialized memory for a message. The underlying buffer is at most 25% larger than `bytes`. Calls
+ * `allocate` if no buffer can be reused.
  */
 export function allocateMessage(bytes: number, allocate: (bytes: number) => Uint8Array): Uint8Array {
   if (bytes < MIN_POOLED_BYTES || bytes > MAX_POOLED_BYTES) return allocate(bytes)

@@ -7,7 +7,10 @@ export interface Retained {
   readonly spareBuffers: number
 }
 
-/** A callback for each new component. It may call `retained` at any time between two events. */
+/**
+ * Called for each new component that retains memory. The watcher may keep the `retained` function, and call it between
+ * any two events to measure the component.
+ */
 export type RetainedWatcher = (part: string, retained: () => Retained) => void
 
 let watcher: RetainedWatcher | null = null
@@ -20,7 +23,10 @@ export function trackRetained(part: string, retained: () => Retained): void {
   watcher?.(part, retained)
 }
 
-/** Watches all components that the process creates until the result is disposed. Only for the simulator and tests. */
+/**
+ * Calls `next` for every component that registers with `trackRetained`, until the returned object is disposed. This is
+ * meant only for the simulator and tests.
+ */
 export function watchRetained(next: RetainedWatcher): Disposable {
   const before = watcher
   watcher = next

@@ -11,8 +11,8 @@ export function formatAddress({ host, port }: Address): string {
 const ADDRESS = /^(?:\[([0-9a-fA-F:.]+)\]|([^:\s[\]/@]*)):(\d+)$/
 
 /**
- * Reads `host:port`, with brackets around an IPv6 host. The host may be empty and the port 0, as in `:0`. Null if the
- * text is something else.
+ * Parses `host:port`, with brackets around an IPv6 host. The host may be empty and the port may be 0, as in `:0`.
+ * Returns null for any other text.
  */
 export function parseAddress(text: string): Address | null {
   const [, inBrackets, host = inBrackets ?? '', digits] = ADDRESS.exec(text.trim()) ?? []

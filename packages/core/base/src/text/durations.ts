@@ -21,7 +21,10 @@ export function durationText(ms: number): string {
   return parts.filter((part) => part !== '').join(' ')
 }
 
-/** A rounded `durationText`, for a message that should not change every second: `48 s`, `33 min`, `5 h`, `3 days`. */
+/**
+ * Like `durationText`, but rounded to one unit: `48 s`, `33 min`, `5 h`, `3 days`. Use it for messages that should not
+ * change every second.
+ */
 export function roundedDurationText(ms: number): string {
   const unit = ms < 90 * SECOND ? SECOND : ms < 90 * MINUTE ? MINUTE : ms < 2 * DAY ? HOUR : DAY
   return durationText(Math.round(ms / unit) * unit)
@@ -36,8 +39,8 @@ export function stopwatchText(ms: number): string {
 const LITERAL_UNITS: Readonly<Record<string, number>> = { ms: 1, s: SECOND, m: MINUTE, h: HOUR, d: DAY }
 
 /**
- * Formats a duration as the shortest exact literal: 90000 becomes `90s`. Stored topologies contain the result, so the
- * format must not change.
+ * Formats a duration as the shortest exact literal: 90000 becomes `90s`. The format must not change, because streams
+ * applications store it in their topology descriptions.
  */
 export function durationLiteral(ms: number): string {
   if (ms === 0) return '0s'
@@ -77,8 +80,8 @@ const UNIT_MS = [
 ] as const
 
 /**
- * Whether a duration uses the ambiguous unit `M`, which means months in many tools. After hours, as in `1H30M`, it
- * clearly means minutes.
+ * Whether a duration uses the unit `M` ambiguously: many tools read `M` as months rather than minutes. An `M` that
+ * follows a number of hours, as in `1H30M`, clearly means minutes.
  */
 export function mayMeanMonths(text: string): boolean {
   return /^\s*\d[^hH]*?(?<![a-zA-Z])M(?![a-zA-Z])/.test(text)

@@ -43,8 +43,8 @@ export function decodeText(bytes: Uint8Array, encoding = detectEncoding(bytes)):
 }
 
 /**
- * Splits text at LF, CR LF and CR. Strips byte order marks from the start of every line, because files get
- * concatenated.
+ * Splits text at LF, CR LF and CR. Byte order marks are stripped from every line, not just the first, because the text
+ * may consist of several concatenated files.
  */
 export function textLines(text: string): string[] {
   return text.split(/\r\n|\n|\r/).map((line) => line.replace(/^\uFEFF+/, ''))

@@ -30,8 +30,8 @@ export class Exposition {
   private readonly families = new Map<MetricFamily, string[]>()
 
   /**
-   * Adds a sample, unless it is null (unknown). `values` are the label values, in the family's label order. `suffix` is
-   * used for summaries and histograms.
+   * Adds a sample, unless its value is null, which means unknown. `values` are the label values, in the order of
+   * `family.labels`. `suffix` is appended to the metric name, for summaries and histograms.
    */
   add(
     family: MetricFamily,

@@ -1,6 +1,6 @@
 /**
- * The known name that is most similar to a misspelled one; null if none is similar. Only
- * letters and digits are compared, so `client.id` equals `clientId`. At most `maxDistance` letters may differ.
+ * Returns the known name that is most similar to a misspelled name, or null if no name is similar. Only letters and
+ * digits are compared, so `client.id` equals `clientId`. At most `maxDistance` letters may differ.
  */
 export function nearestName(name: string, known: Iterable<string>, maxDistance = 3): string | null {
   const typed = normalize(name)

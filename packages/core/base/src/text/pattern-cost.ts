@@ -13,9 +13,9 @@ interface Group {
 }
 
 /**
- * Estimates the cost of a regular expression, both to compile and to match per input character. The estimate is its
- * length with repetitions such as `{100}` expanded. The pattern is not compiled, because that can take ten seconds for
- * 4,000 characters.
+ * Estimates the cost of compiling a regular expression, and of matching it against one input character. The estimate is
+ * the pattern's length with repetitions such as `{100}` expanded. This function does not compile the pattern, because
+ * compiling 4,000 characters can take ten seconds.
  */
 export function patternCost(text: string): number {
   const groups: [Group, ...Group[]] = [{ cost: 0, last: 0 }]

@@ -11,9 +11,9 @@ export interface Property {
 }
 
 /**
- * Reads Java's properties format: `key=value`, `key: value` or `key value`, comments with `#` or `!`, lines continued
- * after a trailing backslash, and the escapes `\t \n \r \f \uXXXX`. Every text is valid in this format. Give it the
- * bytes of a file, so that its encoding is recognised ({@link decodeText}).
+ * Parses Java's properties format: `key=value`, `key: value` or `key value`, comments with `#` or `!`, lines continued
+ * after a trailing backslash, and the escapes `\t \n \r \f \uXXXX`. Parsing never fails, because any text is valid in
+ * this format. For a file, pass the raw bytes, so that {@link decodeText} can detect the encoding.
  */
 export function parseProperties(source: string | Uint8Array): readonly Property[] {
   return logicalLines(typeof source === 'string' ? source : decodeText(source)).map(({ content, line }) => ({
@@ -24,8 +24,8 @@ export function parseProperties(source: string | Uint8Array): readonly Property[
 
 /**
  * Unescapes a setting's value from an environment variable. Kafka's Docker images copy such values into a properties
- * file, so a trailing backslash continues the line and `\"` is a quotation mark. Other backslashes are kept, because
- * they may be part of a password.
+ * file, so users write them with that format's escapes: a trailing backslash continues the line, and `\"` in a JAAS
+ * configuration is a quotation mark. Other backslashes are kept, because they may be part of a password.
  */
 export function variableValue(text: string): string {
   const value = text.replaceAll(/(?<!\\)((?:\\\\)*)\\\r?\n[ \t\f]*/g, '$1').trim()

@@ -32,17 +32,17 @@ const SPELLINGS = [
 ].map((pattern) => new RegExp(`^${pattern}$`))
 
 /**
- * The range of plausible epoch milliseconds. Any other number is more likely a record offset, a date without
- * separators, or a time in another unit.
+ * The range of numbers that are accepted as epoch milliseconds. A number outside it is more likely a record offset, a
+ * date without separators, or a time in another unit.
  */
 const PLAUSIBLE_MS = { min: Date.UTC(1990, 0), max: 1e13 }
 
 type DefaultZone = 'UTC' | 'local'
 
 /**
- * Parses a date with an optional time, epoch milliseconds, or `@` and epoch seconds, into epoch milliseconds.
- * `defaultZone` applies if the text has no zone. Returns NaN for other or ambiguous text, and for days that do not
- * exist.
+ * Parses a point in time, and returns it as epoch milliseconds. The text may be a date with an optional time, a number
+ * of epoch milliseconds, or `@` followed by epoch seconds. `defaultZone` applies if the text has no zone. Returns NaN
+ * for other or ambiguous text, and for days that do not exist.
  */
 export function parseDateTime(text: string, defaultZone: DefaultZone = 'UTC'): number {
   if (text.length > MAX_CHARACTERS) return Number.NaN

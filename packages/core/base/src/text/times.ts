@@ -11,8 +11,8 @@ export function preciseTimeText(ms: number): string {
 }
 
 /**
- * Formats a timestamp briefly, in UTC. Shows the time if it is today, the weekday if it is within six days, and
- * otherwise the date.
+ * Formats a timestamp briefly, in UTC. A timestamp from today shows only the time, one within six days shows the
+ * weekday and time, and any other shows the date.
  */
 export function momentText(ms: number, nowMs: number): string {
   if (!isTime(ms)) return 'unknown'
@@ -52,7 +52,10 @@ export function localText(time: number): string {
   return `${new Date(time + minutes * 60_000).toISOString().replace(/(\.000)?Z$/, '')}${zone}`
 }
 
-/** Formats a timestamp as ISO 8601. Returns null if it is out of range, as a record timestamp may be. */
+/**
+ * Formats a timestamp as ISO 8601. Returns null if the timestamp is out of range, which can happen with record
+ * timestamps.
+ */
 export function isoTime(ms: number): string | null {
   return ms >= 0 && isTime(ms) ? new Date(ms).toISOString() : null
 }

@@ -1,6 +1,6 @@
 /**
- * A callback that sends a response. The state machine does not call it, but passes it through from the request to the
- * response.
+ * A callback that sends a response to the client. The state machine never calls it. It only copies the callback from
+ * the request into the `CoordinatorResponse`, and the broker calls it later.
  */
 export type Reply<R> = (response: R) => void
 
@@ -18,7 +18,7 @@ export interface CoordinatorHeader {
 }
 
 /**
- * A response to send once all earlier records of `id` are committed.
+ * A response to send once all earlier records of its group or transactional ID (`id`) are committed.
  *
  * A coordinator can also pass its own function as `reply` to act after the commit, for example to send transaction
  * markers. That function is not called if the commit times out, so `tick` must retry the action.
@@ -38,37 +38,40 @@ export interface TransactionalRecords {
 }
 
 /**
- * The result of one state machine call. The records form one atomic batch. They are already applied, so the state
- * machine must be discarded if they cannot be appended.
+ * The result of one state machine call. The records must be appended to the log as one atomic batch. The state machine
+ * has already applied them, so it must be discarded if the append fails.
  */
 export interface Decision {
   readonly records: readonly CoordinatorRecord[]
-  /** Further records, which are part of a client's transaction and take effect when it commits. */
+  /**
+   * Additional records that are written as part of a client's transaction, and take effect only when that transaction
+   * commits.
+   */
   readonly transactional?: TransactionalRecords | null
   readonly responses: readonly CoordinatorResponse[]
 }
 
 /**
- * The state of a coordinator (of groups, transactions, …) for one partition of its internal topic. It has no clock and
- * does no I/O. The broker loads it from the log, passes it requests and the time, appends its records and sends its
- * responses.
+ * The state machine of a coordinator (of groups, transactions, …) for one partition of its internal topic. It has no
+ * clock and does no I/O. The broker loads the machine from the log, passes in requests and the time, and appends the
+ * records and sends the responses that the machine returns.
  *
- * `nowMs` is a monotonic time for timeouts. It can stay far from the real date if the machine's clock was wrong at
- * startup.
+ * `nowMs` is a monotonic time for timeouts. If the host's clock was wrong at startup, `nowMs` can remain far from the
+ * real date.
  *
- * `wallMs` is the wall clock, which can jump, and defaults to `nowMs`. Use it for timestamps in the log and for
- * comparisons with them.
+ * `wallMs` is the wall clock, which can jump. It defaults to `nowMs`. Use it for timestamps that are written to the
+ * log, or compared with timestamps from the log.
  */
 export interface CoordinatorMachine<Request> {
   /**
-   * Applies a record of the log; records come in log order. `producerId` is given for records in the transaction of a
-   * client. Throws when the record cannot be read; it is then skipped.
+   * Applies a record from the log. Records arrive in log order. `producerId` is set if the record is part of a client's
+   * transaction. Throws if the record cannot be decoded, in which case the caller skips the record.
    */
   // oxlint-disable-next-line max-params -- the parts of a record, and its producer.
   replay(key: Uint8Array, value: Uint8Array | null, producerId?: number, headers?: readonly CoordinatorHeader[]): void
   /**
-   * Called when a marker in the log ends a producer's transaction. Only state machines with transactional records need
-   * it.
+   * Called when a marker in the log ends a producer's transaction. Only state machines that have transactional records
+   * need to implement this method.
    */
   transactionEnded?(producerId: number, commit: boolean): void
   /** Ends the replay of the log. All timeouts start at `nowMs`. */
@@ -77,7 +80,10 @@ export interface CoordinatorMachine<Request> {
   handle(request: Request, nowMs: number, wallMs?: number): Decision
   /** Whether the request can be handled while the log accepts no records. */
   isReadOnly(request: Request): boolean
-  /** Runs the work that is due. Timestamped state is expired against `earliestMs`, a lower bound on the true time. */
+  /**
+   * Runs the work that is due. `earliestMs` is a lower bound on the true time. State with a timestamp expires only when
+   * that bound has passed its deadline, so that a fast clock cannot expire it early.
+   */
   tick(nowMs: number, wallMs?: number, earliestMs?: number): Decision
   /** When `tick` must be called next; Infinity when nothing is planned. */
   readonly nextDueMs: number
@@ -95,7 +101,7 @@ export class DecisionBuilder<R> implements Decision {
   private readonly encode: (record: R) => CoordinatorRecord
   private readonly apply: (record: R) => void
 
-  /** `apply` changes the state by one record. It is also used to replay the log. */
+  /** `apply` updates the state machine's state with one record. The same function is used to replay the log. */
   constructor(encode: (record: R) => CoordinatorRecord, apply: (record: R) => void) {
     this.encode = encode
     this.apply = apply
@@ -110,10 +116,10 @@ export class DecisionBuilder<R> implements Decision {
     this.apply(record)
   }
 
-  /** Adds a response. It is sent once all earlier records of `id` are committed. */
+  /** Adds a response, which is sent once all earlier records of the group or transactional ID `id` are committed. */
   respond<T>(id: string, reply: Reply<T>, response: T): void {
     const respond: CoordinatorResponse<T> = { id, reply, response }
-    // The list only pairs each response with its own reply function, so the response type can be dropped.
+    // Erasing the response type is safe, because each response is only ever passed to its own reply function.
     this.responses.push(respond as unknown as CoordinatorResponse)
   }
 }

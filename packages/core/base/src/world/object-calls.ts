@@ -14,14 +14,15 @@ import type { Timer, Timers } from './world.ts'
 type Untimed = (source: ObjectSource) => ObjectSource
 
 /**
- * The extra time for finishing an upload: one more timeout per `bytes` of the object. After the last piece, the store
- * still has to send its buffer and join the parts.
+ * An upload gets extra time after its last piece, because the store still has to send its buffer and join the parts. It
+ * gets one more timeout period for every `bytes` of the object's size, up to `maxTimeouts`.
  */
 const COMPLETION = { bytes: 8 * 2 ** 20, maxTimeouts: 10 }
 
 /**
- * Wraps a store so that calls are cancelled and fail with EAGAIN after `timeoutUs`. The error names the timeout's
- * `setting`. An upload's deadline restarts with each piece, and is suspended while it waits for its source.
+ * Wraps a store so that a call is cancelled, and fails with EAGAIN, after `timeoutUs`. `setting` is the name of the
+ * timeout setting, for the error message. For an upload, the timeout restarts with each piece of data, and does not run
+ * while the store waits for the next piece.
  */
 export function withDeadlines(store: ObjectStore, timers: Timers, timeoutUs: number, setting?: string): ObjectStore {
   const advice = setting === undefined ? '' : `; if it is only slow, raise ${setting}`
@@ -83,7 +84,7 @@ export function sortedByKey(objects: readonly ObjectEntry[]): ObjectEntry[] {
   return objects.toSorted((a, b) => (a.key < b.key ? -1 : Number(a.key > b.key)))
 }
 
-/** Joins all pages of a listing, and sorts it. It fails if any page fails. */
+/** Fetches all pages of a listing, and returns them as one sorted page. Fails if any page fails. */
 export function listAll(store: ObjectStore, query: ObjectQuery, done: ObjectDone<ObjectPage>): ObjectCall {
   const objects: ObjectEntry[] = []
   const prefixes: string[] = []

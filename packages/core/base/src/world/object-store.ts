@@ -41,15 +41,15 @@ export interface ByteRange {
   readonly at: number
   readonly bytes: number
   /**
-   * A buffer of exactly `bytes` bytes that the read fills and returns. A failed or cancelled read may still write to
-   * it.
+   * An optional buffer for the result, whose length must equal `bytes`. The read fills and returns this buffer. A read
+   * that has failed or was cancelled may still write to it.
    */
   readonly into?: Uint8Array | undefined
 }
 
 /**
- * Supplies the next bytes of an object, or null at the end. The store takes ownership of the bytes, and does not call
- * again until `done` was called.
+ * Supplies the next bytes of an object that is being uploaded, or null at the end. The store takes ownership of the
+ * bytes, and does not ask for more until `done` has been called.
  */
 export type ObjectSource = (done: ObjectDone<readonly Uint8Array[] | null>) => void
 
@@ -57,13 +57,16 @@ export type ObjectSource = (done: ObjectDone<readonly Uint8Array[] | null>) => v
 export type ObjectContent = AsyncIterable<readonly Uint8Array[]> | Iterable<readonly Uint8Array[]>
 
 /**
- * A bucket or a directory, below a prefix. Objects appear atomically, and are durable and listed once their write has
- * succeeded. Any call may hang, so callers set deadlines. A write or removal that failed or was cancelled may still
- * take effect, at any later time.
+ * The objects under a prefix in a bucket or directory. An object appears atomically. Once its write has succeeded, it
+ * is durable and shows up in listings. Any call may hang, so callers set deadlines. A write or removal that failed or
+ * was cancelled may still take effect, at any later time.
  *
- * Errors: ENOENT only if the store is there and the object is not, EACCES for rejected credentials, EAGAIN for
- * throttling, timeouts and network failures, EIO for a range beyond the object's end, and EOTHER for the rest, such as
- * a missing or full bucket.
+ * Errors:
+ * - ENOENT: the store exists, but the object does not.
+ * - EACCES: the credentials were rejected.
+ * - EAGAIN: throttling, a timeout or a network failure.
+ * - EIO: the range is beyond the object's end.
+ * - EOTHER: anything else, such as a missing or full bucket.
  */
 export interface ObjectStore {
   /** The store's URL without credentials, for use in messages. */

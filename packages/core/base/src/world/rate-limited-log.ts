@@ -4,7 +4,8 @@ const INTERVAL_US = 10_000_000
 
 /**
  * A logger for messages that a client can trigger repeatedly. It logs each kind of message at most once in ten seconds,
- * and reports the number of skipped lines as `suppressed`. Each kind stays in memory, so use only a few.
+ * and reports the number of skipped lines as `suppressed`. The logger never forgets a kind, so keep the number of
+ * distinct kinds small.
  */
 export class RateLimitedLog {
   private readonly log: Logger

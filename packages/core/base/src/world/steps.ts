@@ -46,8 +46,8 @@ export async function runStepsAsync<T>(steps: Iterator<void, T>, pause: () => Pr
 }
 
 /**
- * Divides asynchronous work into slices of about `sliceMs`. Between them it awaits `pause`, which must let the event
- * loop run.
+ * Divides asynchronous work into time slices of about `sliceMs`. Between two slices it awaits the `pause` function,
+ * which must let the event loop run.
  */
 export class TimeSlicer {
   readonly #clock: { now(): number }
@@ -75,8 +75,9 @@ export class TimeSlicer {
 }
 
 /**
- * Limits how much work runs without a break, so that timers and I/O are not starved. An exhausted budget is refilled in
- * the next event loop turn, which calls `renewed`. No timer is set while the work stays below the limit.
+ * Limits how much work runs without a break, so that timers and I/O are not starved. When the budget is used up, a
+ * timer refills it in the next event loop turn and calls `renewed`. No timer is set while the work stays below the
+ * limit.
  */
 export class TurnBudget {
   readonly #timers: Timers

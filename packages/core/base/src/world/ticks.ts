@@ -1,16 +1,17 @@
-// Timers that survive a process pause. They count ticks instead of reading the clock, and a late tick counts once. With
-// a plain timeout:
+// Timers that do not expire merely because the process was paused. They count ticks instead of reading the clock, and a
+// tick counts only once however late it is. A plain timeout has this problem:
 //
 // 1. A broker sends a request, and sets a timeout of 2 s.
 // 2. Its process is paused for 10 s. The response arrives in time, and waits in the socket.
 // 3. The process resumes. Timers run before input is read, so the broker gives up on a healthy peer.
 //
-// With eight ticks of 250 ms the pause uses up one of them, and the response is read during the other seven.
+// If the timeout is eight ticks of 250 ms instead, the pause uses up only one tick, and the response is read during the
+// other seven.
 import type { Timer, Timers } from './world.ts'
 
 /**
- * Calls `run` at every tick until the timer is cancelled, which `run` itself may do. Ticks missed during a process
- * pause are dropped.
+ * Calls `run` at every tick until the timer is cancelled. `run` may cancel the timer itself. Ticks missed during a
+ * process pause are dropped.
  */
 export function everyTick(timers: Timers, tickUs: number, run: () => void): Timer {
   const tick = (): void => {

@@ -23,10 +23,7 @@ export interface World {
   readonly streams: ByteStreams
   /** The TLS provider, if available. Without it, a node that is configured for TLS does not start. */
   readonly tls?: Tls
-  /**
-   * Opens object stores, if they are available. Without it, a node that is configured for tiered storage does not
-   * start.
-   */
+  /** Opens an object store. If this function is absent, a node that is configured for tiered storage does not start. */
   readonly openObjectStore?: OpenObjectStore
   readonly raftStore: RaftStoreFactory
   readonly compute: Compute
@@ -47,8 +44,8 @@ export interface Clock {
   /** Milliseconds since 1970, by the clock of the node. */
   wallMs(): number
   /**
-   * Returns a lower bound on the true time, for deciding whether something has expired. Present only on clocks that
-   * know their error, such as a broker's.
+   * Returns a lower bound on the true time, for deciding whether something has expired. Only a clock that knows how far
+   * off it may be, such as a broker's clock, has this method.
    */
   earliestMs?(): number
   /** Whether the wall clock is correct by definition, as in a test cluster, and is therefore always trusted. */
@@ -98,15 +95,15 @@ export interface Disk {
   /** Opens a file synchronously, for an append that needs a new file immediately. Throws `IoError`. */
   openBlocking(path: string, mode: OpenMode): File
   /**
-   * Lists a directory. This is slow for a large one, so `progressed` may be called whenever the disk returns some
-   * entries.
+   * Lists a directory. Listing a large directory is slow, so the disk may call `progressed` after each batch of
+   * entries, to show that it is still working.
    */
   list(path: string, done: Done<readonly DirEntry[]>, progressed?: () => void): void
   /** Creates the directory and its parents. Succeeds if it exists. */
   mkdir(path: string, done: Done<void>): void
   /**
-   * Renames a file or directory, replacing any file at `to`. The rename is not durable until `syncDir`. It may fail
-   * with EBUSY, without effect, if `to` or a file inside `from` is open.
+   * Renames a file or directory, replacing any file at `to`. The rename is not durable until `syncDir`. If `to` or a
+   * file inside `from` is open, the call may fail with EBUSY and change nothing.
    */
   rename(from: string, to: string, done: Done<void>): void
   /** The synchronous version of `rename`. Throws `IoError`. */
@@ -143,23 +140,23 @@ export interface File {
   readonly path: string
   readonly size: number
   /**
-   * Reads the file size from the operating system. Only implementations whose `size` misses changes by other programs
-   * have this method. Throws `IoError`.
+   * Reads the current file size from the operating system, including changes made by other programs. An implementation
+   * omits this method if its `size` already reflects such changes. Throws `IoError`.
    */
   sizeBlocking?(): number
   /** Appends all parts to the page cache, or throws `IoError` and changes nothing. */
   appendBlocking(parts: readonly Uint8Array[]): void
   /**
-   * Writes the parts consecutively from position `at`, overwriting or extending the file. They are durable once `done`
-   * reports success, and must not change until then. The file must be opened with `overwrite`, and only one such write
-   * may be in progress.
+   * Writes the parts consecutively from position `at`, overwriting or extending the file. The data is durable once
+   * `done` reports success, and the caller must not modify the parts until then. The file must be opened with
+   * `overwrite`, and only one `writeAt` may be in progress at a time.
    *
    * After an error, any of the parts may have been written. Unless the error was ENOSPC, all later writes fail too.
    */
   writeAt(at: number, parts: readonly Uint8Array[], done: Done<void>): void
   /**
-   * Reads from position `at` into `into`. The value is the number of bytes read, which is lower than requested only at
-   * the end of the file.
+   * Reads from position `at` into the buffer `into`. `done` receives the number of bytes read, which is less than the
+   * buffer's length only at the end of the file.
    */
   read(at: number, into: Uint8Array, done: Done<number>): void
   /** The synchronous version of `read`, for a few bytes that are needed immediately. Throws `IoError`. */
@@ -199,8 +196,9 @@ export type AcceptPeer = (hello: Uint8Array, lane: Lane, stream: PeerStream) => 
  */
 export interface Peers {
   /**
-   * Listens for streams from other nodes, and calls `accept` with each opener's hello message. `accept` returns either
-   * a rejection, or a handler and this node's hello, which the opener receives as `opened(hello)`.
+   * Listens for streams from other nodes. For each stream, `accept` is called with the hello message of the connecting
+   * node. It returns either a rejection, or a handler together with this node's hello message. The connecting node
+   * receives that message in its `opened` callback.
    */
   listen(at: Address, accept: AcceptPeer, done: Done<Listener>): void
   open(to: Address, lane: Lane, hello: Uint8Array, handler: PeerHandler): PeerStream
@@ -261,10 +259,11 @@ export interface ByteStream {
    */
   readonly unsentBytes?: number | undefined
   /**
-   * Writes the parts. Returns false if the socket's buffer is full, in which case `drained` follows.
+   * Writes the parts. Returns false if the socket's buffer is full, in which case `drained` is called once there is
+   * room again.
    *
-   * The parts must not change until `written` is called. That happens once, asynchronously, when the kernel has the
-   * bytes or the stream is closed. It can come after `closed`.
+   * The caller must not modify the parts until `written` is called. `written` is called once, asynchronously, when the
+   * kernel has the bytes or the stream is closed. That call can come after the `closed` callback.
    */
   write(parts: readonly Uint8Array[], written?: () => void): boolean
   pause(): void
@@ -277,11 +276,11 @@ export interface ByteHandler {
   /** Delivers received bytes. The chunk's memory is reused after the call, so copy anything that is needed later. */
   data(chunk: Uint8Array): void
   /**
-   * Lets the stream read directly into the handler's memory. Returns the non-empty buffer where the next bytes belong,
-   * or null if that is unknown.
+   * Lets the stream read directly into the handler's memory. Returns a non-empty buffer for the next bytes, or null if
+   * the handler does not know yet where they belong.
    *
-   * A stream may call this after a chunk. The next chunk is then a view of the buffer's start, and nothing else may use
-   * the buffer until that chunk arrives.
+   * A stream may call this after delivering a chunk. It then reads into the start of the buffer, and passes a view of
+   * those bytes to `data`. Nothing else may use the buffer until then.
    */
   readTarget?(): Uint8Array | null
   drained(): void
@@ -308,8 +307,8 @@ export interface RaftStoreFactory {
 }
 
 /**
- * Damage to the Raft log that `open` found, at this or an earlier startup. The log was replaced with an empty one, so
- * the node must copy it from its peers before it can vote.
+ * Damage to the Raft log that `open` found, at this or an earlier startup. The damaged log was replaced with an empty
+ * log, so the node must copy the entries from its peers before it can vote.
  */
 export interface Damage {
   readonly reason: string
@@ -323,7 +322,10 @@ export const ACCEPT_DAMAGED_LOG = 'accept-damaged-log'
 
 export interface RaftStoreState {
   readonly hardState: HardState | null
-  /** The first and last index of the log; `lastIndex` is `firstIndex - 1` if it is empty. A new store has 1 and 0. */
+  /**
+   * The first and last index of the log. In an empty log, `lastIndex` is `firstIndex - 1`. In a new store, `firstIndex`
+   * is 1 and `lastIndex` is 0.
+   */
   readonly firstIndex: number
   readonly lastIndex: number
   readonly lastTerm: number
@@ -332,13 +334,16 @@ export interface RaftStoreState {
 
 /** Raft's log and hard state. Writes complete in order. Each one is atomic, and on disk when `done` is called. */
 export interface RaftStore {
-  /** Whether writes are waiting for disk space, file descriptors or memory. They wait rather than fail. */
+  /**
+   * Whether writes are currently blocked by a lack of disk space, file descriptors or memory. Such writes wait for the
+   * resource instead of failing.
+   */
   readonly waitsForSpace: boolean
   load(done: Done<RaftStoreState>): void
   write(change: RaftWrite, done: Done<void>): void
   /**
-   * Reads the entries [from, to], as many as fit into `maxBytes`, at least one. Fails with ENOENT if `from` is below
-   * the first index.
+   * Reads the entries from index `from` through `to`. It stops early at `maxBytes`, but always returns at least one
+   * entry. Fails with ENOENT if `from` is below the first index.
    */
   read(from: number, to: number, maxBytes: number, done: Done<readonly Entry[]>): void
   close(done: Done<void>): void
@@ -346,7 +351,10 @@ export interface RaftStore {
 
 /** An atomic change. Its parts are applied in this order: hard state, truncate, trim, restart, append. */
 export interface RaftWrite {
-  /** The write's sequence number within this process. Raft's `persisted` input refers to it. */
+  /**
+   * The write's sequence number within this process. Once the write is on disk, Raft receives this number in a
+   * `persisted` input.
+   */
   readonly token: number
   readonly hardState?: HardState
   /** Removes the entries with this index and above. */
@@ -357,9 +365,9 @@ export interface RaftWrite {
   /** Removes all entries; the next one has this index. Used when a snapshot replaces the log. */
   readonly restartAt?: number
   /**
-   * Marks a damaged log as complete again. The node has either copied everything that it may have acknowledged, or
-   * taken a new voter identity. `load` reports the damage until this is written, because a partly copied log looks like
-   * a complete one.
+   * Marks a damaged log as complete again. Set it once the node has either copied back every entry that it may have
+   * acknowledged, or taken a new voter identity. Until then `load` keeps reporting the damage, because a partly copied
+   * log cannot be told from a complete log.
    */
   readonly healed?: boolean
 }
@@ -384,8 +392,9 @@ export interface Logger {
 export type LogFields = Readonly<Record<string, unknown>>
 
 /**
- * Provides TLS. Keys and certificates are read at once, and again when their files change; open connections stay as
- * they are. Both methods reject with a `MillraceError` CONFIG_INVALID that names the setting if a file cannot be used.
+ * Provides TLS. Keys and certificates are loaded immediately, and reloaded when their files change. A reload does not
+ * affect open connections. If a file cannot be used, both methods reject with a `MillraceError` CONFIG_INVALID that
+ * names the setting.
  */
 export interface Tls {
   /** Returns byte streams whose `listen` accepts only TLS connections. */

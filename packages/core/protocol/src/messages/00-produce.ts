@@ -84,7 +84,7 @@ export const ProduceResponse = message({
 export type ProduceResponse = TypeOf<typeof ProduceResponse>
 
 /**
- * The Produce API. It is advertised from version 0, because librdkafka up to 2.11.0 does not compress otherwise
- * (KAFKA-18659). Requests in versions 0 to 2 are still rejected.
+ * The Produce API. Versions 0 to 2 are advertised although requests in those versions are rejected. librdkafka up to
+ * 2.11.0 disables compression unless the broker advertises version 0 (KAFKA-18659).
  */
 export const ProduceApi = api(ProduceRequest, ProduceResponse, [0, 13])

@@ -18,8 +18,8 @@ import type { TypeOf } from '@millrace/codec'
 import { api } from '../api.ts'
 
 /**
- * Commits a group's offsets. Version 6 adds leader epochs, 7 static members, 8 is flexible, 9
- * supports the new group protocol (KIP-848), 10 identifies topics by id.
+ * Commits a group's offsets. Version 6 adds leader epochs, 7 adds static members, 8 is flexible, 9 supports the new
+ * group protocol (KIP-848), and 10 identifies topics by ID.
  */
 export const OffsetCommitRequest = message({
   key: 8,

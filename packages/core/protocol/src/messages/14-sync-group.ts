@@ -3,8 +3,8 @@ import type { TypeOf } from '@millrace/codec'
 import { api } from '../api.ts'
 
 /**
- * Sends the leader's assignments, and returns the member's own. Version 3 adds static members, 4 is flexible, and 5
- * adds the protocol type and name (KIP-559).
+ * Distributes a classic group's assignments. The group leader sends all assignments, and each member receives its own
+ * in the response. Version 3 adds static members, 4 is flexible, and 5 adds the protocol type and name (KIP-559).
  */
 export const SyncGroupRequest = message({
   key: 14,

@@ -3,8 +3,8 @@ import type { TypeOf } from '@millrace/codec'
 import { api } from '../api.ts'
 
 /**
- * Lists the groups that this broker coordinates. Version 3 is flexible, 4 filters by state (KIP-518), 5 by type
- * (KIP-848).
+ * Lists the groups that this broker coordinates. Version 3 is flexible, 4 can filter by state (KIP-518), and 5 can
+ * filter by type (KIP-848).
  */
 export const ListGroupsRequest = message({
   key: 16,

@@ -3,8 +3,8 @@ import type { TypeOf } from '@millrace/codec'
 import { api } from '../api.ts'
 
 /**
- * Chooses the SASL mechanism of a connection. With version 1 the tokens follow as SaslAuthenticate requests, with
- * version 0 as frames without a header.
+ * Chooses the SASL mechanism of a connection. With version 1, the client then sends its SASL tokens in SaslAuthenticate
+ * requests. With version 0, it sends them as raw frames without a request header.
  */
 export const SaslHandshakeRequest = message({
   key: 17,

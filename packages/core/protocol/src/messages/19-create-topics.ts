@@ -19,8 +19,8 @@ import type { TypeOf } from '@millrace/codec'
 import { api } from '../api.ts'
 
 /**
- * Creates topics. Version 4 allows -1 for the broker's defaults (KIP-464), 5 is flexible and returns the topic's
- * configuration, 7 returns its id.
+ * Creates topics. Version 4 accepts -1 for the broker's default partition count or replication factor (KIP-464).
+ * Version 5 is flexible and returns each topic's configuration, and 7 returns each topic's ID.
  */
 export const CreateTopicsRequest = message({
   key: 19,

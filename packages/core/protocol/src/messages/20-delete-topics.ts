@@ -17,8 +17,8 @@ import type { TypeOf } from '@millrace/codec'
 import { api } from '../api.ts'
 
 /**
- * Deletes topics: by name in `topicNames` up to version 5, by name or by id in `topics` from 6 on. Version 4 is
- * flexible.
+ * Deletes topics. Up to version 5, `topicNames` lists them by name. From version 6, `topics` lists them by name or ID.
+ * Version 4 is flexible.
  */
 export const DeleteTopicsRequest = message({
   key: 20,

@@ -3,8 +3,8 @@ import type { TypeOf } from '@millrace/codec'
 import { api } from '../api.ts'
 
 /**
- * Returns the end offset of a leader epoch, so that a reader can detect that its position was truncated (KIP-320).
- * Version 4 is flexible.
+ * Returns the end offset of a leader epoch, so that a consumer or follower can detect that the log was truncated below
+ * its position (KIP-320). Version 4 is flexible.
  */
 export const OffsetForLeaderEpochRequest = message({
   key: 23,
@@ -13,8 +13,8 @@ export const OffsetForLeaderEpochRequest = message({
   flexible: 4,
   fields: {
     /**
-     * The follower's broker ID, or -1 for a consumer. Older versions imply -2, which may read beyond the high
-     * watermark.
+     * The follower's broker ID, or -1 for a consumer. Versions without this field decode to -2, which allows offsets
+     * beyond the high watermark.
      */
     replicaId: ignorable(since(3, int32, -2)),
     topics: array(

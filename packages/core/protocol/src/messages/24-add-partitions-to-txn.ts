@@ -12,8 +12,8 @@ const results = array(
 
 /**
  * Adds partitions to a transaction before records are sent to them. Clients use versions up to 3, which carry one
- * transaction. Brokers use later versions, which carry several, to add or verify the partitions of Produce requests
- * (KIP-890).
+ * transaction. Later versions carry several transactions, and brokers use them to add or verify the partitions of
+ * Produce requests (KIP-890).
  */
 export const AddPartitionsToTxnRequest = message({
   key: 24,

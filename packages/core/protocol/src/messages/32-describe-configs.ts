@@ -16,8 +16,8 @@ import type { TypeOf } from '@millrace/codec'
 import { api } from '../api.ts'
 
 /**
- * Returns configurations and the sources of their values. Null keys means all of them. Version 3 adds types and
- * documentation, 4 is flexible.
+ * Returns configurations and the sources of their values. If `configurationKeys` is null, all keys are returned.
+ * Version 3 adds types and documentation, and 4 is flexible.
  */
 export const DescribeConfigsRequest = message({
   key: 32,

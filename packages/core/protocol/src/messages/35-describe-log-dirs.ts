@@ -17,8 +17,8 @@ import type { TypeOf } from '@millrace/codec'
 import { api } from '../api.ts'
 
 /**
- * Returns the sizes of the replicas in a broker's log directories. Null topics means all. Version 2 is
- * flexible, 4 adds the size of the volume, 5 whether the directory is cordoned.
+ * Returns the sizes of the replicas in a broker's log directories. A null topic list means all topics. Version 2 is
+ * flexible, 4 adds the size of the volume, and 5 reports whether the directory is cordoned.
  */
 export const DescribeLogDirsRequest = message({
   key: 35,
@@ -32,8 +32,8 @@ export const DescribeLogDirsRequest = message({
 export type DescribeLogDirsRequest = TypeOf<typeof DescribeLogDirsRequest>
 
 /**
- * The remote size of a tiered partition. This is a Millrace extension, since Kafka reports remote sizes only through
- * JMX. Other clients skip the field, whose tag is far from those that Kafka and its forks use.
+ * The size of a partition in tiered storage. This field is a Millrace extension, because Kafka reports such sizes only
+ * through JMX. Its tag is far from the tags that Kafka and its forks use, so other clients skip it as unknown.
  */
 const remote = ignorable(
   tagged(19_794, 5, nullableStruct({ bytes: int64, logBytes: int64, pendingBytes: int64, pendingMs: int64 }), null),

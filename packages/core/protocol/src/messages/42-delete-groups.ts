@@ -2,7 +2,7 @@ import { array, int16, int32, message, string, struct } from '@millrace/codec'
 import type { TypeOf } from '@millrace/codec'
 import { api } from '../api.ts'
 
-/** Deletes groups without members, and their offsets. Version 2 is flexible. */
+/** Deletes empty groups together with their offsets. Version 2 is flexible. */
 export const DeleteGroupsRequest = message({
   key: 42,
   name: 'DeleteGroupsRequest',

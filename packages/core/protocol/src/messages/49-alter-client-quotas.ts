@@ -3,7 +3,8 @@ import type { TypeOf } from '@millrace/codec'
 import { api } from '../api.ts'
 
 /**
- * Sets and removes quotas of clients, users and addresses (KIP-546); a null name is the default. Version 1 is flexible.
+ * Sets and removes quotas of clients, users and addresses (KIP-546). A null entity name selects the default quota.
+ * Version 1 is flexible.
  */
 export const AlterClientQuotasRequest = message({
   key: 49,

@@ -3,7 +3,7 @@ import type { TypeOf } from '@millrace/codec'
 import { api } from '../api.ts'
 
 /**
- * Sets and deletes SCRAM credentials of users (KIP-554). The client salts the passwords, so that they are never sent.
+ * Sets and deletes users' SCRAM credentials (KIP-554). The client sends salted hashes, never the passwords themselves.
  */
 export const AlterUserScramCredentialsRequest = message({
   key: 51,

@@ -3,8 +3,8 @@ import type { TypeOf } from '@millrace/codec'
 import { api } from '../api.ts'
 
 /**
- * Lists the transactional ids that a broker coordinates (KIP-664). An empty filter matches all. Version 1 filters by
- * how long a transaction has been open (KIP-994), 2 by a pattern for ids (KIP-1152).
+ * Lists the transactional IDs that a broker coordinates (KIP-664). An empty filter matches everything. Version 1 can
+ * filter by how long a transaction has been open (KIP-994), and 2 can filter the IDs with a pattern (KIP-1152).
  */
 export const ListTransactionsRequest = message({
   key: 66,

@@ -18,8 +18,9 @@ import { api } from '../api.ts'
 import { acknowledgementBatch, leaderIdAndEpoch, nodeEndpoint } from './shared.ts'
 
 /**
- * Acquires records for a member of a share group, and acknowledges earlier ones (KIP-932). A session epoch of 0 opens a
- * session, -1 closes it. Version 2 adds the acquire mode (KIP-1206) and lock renewal (KIP-1222).
+ * Acquires records for a member of a share group, and acknowledges records that the member acquired earlier (KIP-932).
+ * A session epoch of 0 opens a session, and -1 closes it. Version 2 adds the acquire mode (KIP-1206) and lock renewal
+ * (KIP-1222).
  */
 export const ShareFetchRequest = message({
   key: 78,

@@ -4,8 +4,8 @@ import { api } from '../api.ts'
 import { acknowledgementBatch, leaderIdAndEpoch, nodeEndpoint } from './shared.ts'
 
 /**
- * Acknowledges records that a member of a share group has acquired (KIP-932). It shares its session epoch with
- * ShareFetch. Version 2 adds lock renewal (KIP-1222).
+ * Acknowledges records that a member of a share group has acquired (KIP-932). This request uses the same sequence of
+ * session epochs as ShareFetch. Version 2 adds lock renewal (KIP-1222).
  */
 export const ShareAcknowledgeRequest = message({
   key: 79,

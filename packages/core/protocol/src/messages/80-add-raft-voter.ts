@@ -15,8 +15,8 @@ import type { TypeOf } from '@millrace/codec'
 import { api } from '../api.ts'
 
 /**
- * Adds a controller to the voters of the metadata quorum (KIP-853). Version 1 can return before the new voters are
- * committed.
+ * Adds a controller to the voters of the metadata quorum (KIP-853). With version 1, the client can ask for the response
+ * before the new voter set is committed.
  */
 export const AddRaftVoterRequest = message({
   key: 80,

@@ -15,7 +15,10 @@ import {
 import type { TypeOf } from '@millrace/codec'
 import { api } from '../api.ts'
 
-/** Lists the start offsets of share groups (KIP-932); null topics mean all. Version 1 adds the lag (KIP-1226). */
+/**
+ * Lists the start offsets of share groups (KIP-932). A null topic list means all topics. Version 1 adds the lag
+ * (KIP-1226).
+ */
 export const DescribeShareGroupOffsetsRequest = message({
   key: 90,
   name: 'DescribeShareGroupOffsetsRequest',

@@ -9,7 +9,10 @@ export const BackUpClusterRequest = message({
   ...COMMON,
   name: 'BackUpClusterRequest',
   fields: {
-    /** A random ID. The first request with this ID to a broker starts the restore point, and later ones poll it. */
+    /**
+     * A random ID for this backup. When a broker first sees the ID, it starts taking a restore point. Later requests
+     * with the same ID poll the progress.
+     */
     backupId: string,
   },
 })

@@ -23,7 +23,10 @@ export const RestoreClusterRequest = message({
   versions: [0, 2],
   flexible: 0,
   fields: {
-    /** A random ID. The first request with this ID starts the restore, and later ones poll it. */
+    /**
+     * A random ID for this restore. The first request with the ID starts the restore. Later requests with the same ID
+     * poll its progress.
+     */
     restoreId: string,
     url: string,
     dryRun: bool,

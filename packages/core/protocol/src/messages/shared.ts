@@ -1,8 +1,8 @@
 import { array, int32, int64, int8, nullableString, string, struct, tagged } from '@millrace/codec'
 
 /**
- * The value of an authorized-operations field if the request did not ask for it (0 would mean that no operation is
- * allowed).
+ * The value of an authorized-operations field if the client did not request the operations. It cannot be 0, because 0
+ * means that no operation is allowed.
  */
 export const AUTHORIZED_OPERATIONS_OMITTED = -2_147_483_648
 
@@ -20,6 +20,9 @@ export const nodeEndpoints = (since: number) => tagged(0, since, array(nodeEndpo
 export const acknowledgementBatch = struct({
   firstOffset: int64,
   lastOffset: int64,
-  /** One type for the whole range, or one for each offset. 0: gap; 1: accept; 2: release; 3: reject; 4: renew. */
+  /**
+   * The acknowledgement types: either a single type for the whole offset range, or one type per offset. The types are
+   * gap (0), accept (1), release (2), reject (3) and renew (4).
+   */
   acknowledgeTypes: array(int8),
 })

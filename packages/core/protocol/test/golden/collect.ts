@@ -1,5 +1,6 @@
 // Selects test frames from the output of `record.ts`. For each API, version, direction and client, it keeps the two
-// shortest frames of different lengths. More frames would only add longer lists and more records.
+// shortest frames that differ in length. Longer frames would test nothing new, because they only have longer lists and
+// more records.
 // Usage: node collect.ts IN.jsonl > frames.txt
 import { readFileSync } from 'node:fs'
 import { apiByKey } from '../../src/index.ts'

@@ -1,8 +1,8 @@
 // A recording proxy: `node record.ts LISTEN_PORT BROKER_PORT OUT.jsonl CLIENT [LOWER_BY [KEY]]`. It listens at a Kafka
 // broker's advertised address, and writes every frame as a line of JSON for `collect.ts`.
 //
-// To make the same clients use every version, it caps the broker's advertised versions at Millrace's maximum minus
-// LOWER_BY. With KEY, only that API is lowered.
+// The proxy caps the API versions that the broker advertises at Millrace's maximum minus LOWER_BY. Runs with different
+// values thus make one client use every version. If KEY is given, only the API with that key is lowered.
 import { appendFileSync } from 'node:fs'
 import { connect, createServer } from 'node:net'
 import type { Socket } from 'node:net'

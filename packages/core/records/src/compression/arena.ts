@@ -1,7 +1,10 @@
 export const ARENA_OUTPUT_BYTES = 4 * 1024 * 1024
 export const ARENA_INPUT_BYTES = 1024 * 1024
 const WORD_BYTES = 4
-/** The step size of fast copies. A copy may read and overwrite up to this many bytes past its end. */
+/**
+ * Fast copies move this many bytes at a time. They may therefore read and overwrite up to this many bytes beyond the
+ * requested range.
+ */
 const STEP_BYTES = 16
 /** Copies of at least this length are faster in native code. */
 const LONG_BYTES = 256
@@ -9,8 +12,8 @@ const LONG_BYTES = 256
 export const INPUT_AT = ARENA_OUTPUT_BYTES + STEP_BYTES
 
 /**
- * Reusable memory for decompression. It still holds records from earlier batches, so a decoder must copy only from the
- * current input or output.
+ * Reusable memory for decompression. It is not cleared between batches, so a decoder must copy only from the current
+ * batch's input or output. Anything else would leak records of earlier batches.
  */
 export interface Arena {
   readonly bytes: Uint8Array
@@ -24,11 +27,11 @@ export interface Arena {
 }
 
 /**
- * Creates the arena. LZ4 and snappy mostly copy a few bytes at a time, for which `set` is too slow, so the arena copies
- * whole words.
+ * Creates the arena. LZ4 and snappy mostly copy a few bytes at a time. `Uint8Array.set` is too slow for that, so the
+ * arena copies whole words through a `DataView`.
  *
- * Its memory is a closure constant, which lets V8 compile the address and size into the decoders. With fields or
- * parameters, decoding takes a third longer. `| 0` avoids overflow checks.
+ * The buffer is a constant in a closure, which lets V8 compile its address and size into the decoders. If it were a
+ * field or parameter, decoding would take a third longer. `| 0` avoids overflow checks.
  */
 export function createArena(): Arena {
   const bytes = new Uint8Array(INPUT_AT + ARENA_INPUT_BYTES + STEP_BYTES)

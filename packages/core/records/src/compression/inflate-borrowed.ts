@@ -12,8 +12,9 @@ const DECODERS = {
   snappy: inflateSnappyInto,
 }
 
-// Reusing memory avoids page faults, which can make decompression several times slower. The work stays on the main
-// thread, because handing a default batch to a worker thread takes more CPU time than decompressing it.
+// The shared memory for decompression. Reusing it avoids page faults, which can make decompression several times
+// slower. Decompression runs on the main thread, because handing a batch of the default size to a worker thread takes
+// more CPU time than decompressing it.
 let arena: Arena | null = null
 
 /**

@@ -1,5 +1,5 @@
-// The LZ4 library cannot write into the caller's memory. This decoder is about as fast, and causes no allocations and
-// page faults.
+// An LZ4 decoder that writes into the caller's memory, which the LZ4 library cannot do. It is about as fast as the
+// library, and avoids allocations and page faults.
 import { type Arena, dataView, INPUT_AT } from './arena.ts'
 import { type Block, type Frame, parseFrame } from './lz4.ts'
 import { xxhash32 } from './xxhash.ts'
@@ -53,8 +53,8 @@ function isIntact(bytes: Uint8Array, { flags, blocks, end }: Frame, content: Uin
 }
 
 /**
- * A block's bounds in the output. It is written between `start` and `limit`, and its matches must not reach back before
- * `window`.
+ * Where an LZ4 block is decoded in the output. The block's bytes go between `start` and `limit`, and its matches must
+ * not copy from before the position `window`.
  */
 interface Target {
   readonly window: number

@@ -2,8 +2,8 @@ import { type Arena, INPUT_AT } from './arena.ts'
 import { preamble, splitBlocks } from './snappy.ts'
 
 /**
- * Snappy's element types. The copy with a four-byte offset is left to `inflateSnappy`, because common compressors never
- * write it.
+ * The snappy element types that this decoder supports. Common compressors never write the fourth type, a copy with a
+ * four-byte offset, so input that has one falls back to `inflateSnappy`.
  */
 const LITERAL = 0
 const SHORT_COPY = 1

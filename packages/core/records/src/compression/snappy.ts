@@ -36,7 +36,10 @@ export function compressSnappy(bytes: Uint8Array): Uint8Array {
   return out
 }
 
-/** Returns a plain Uint8Array view, because the library would return a Buffer if it were given one. */
+/**
+ * Returns the bytes as a plain Uint8Array, without copying. Given a Buffer, the snappy library would also return a
+ * Buffer.
+ */
 function plain(bytes: Uint8Array): Uint8Array {
   return new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length)
 }
@@ -49,7 +52,10 @@ export function inflateSnappy(bytes: Uint8Array, limit: number): Uint8Array {
   return inflateBlocks(splitBlocks(bytes), limit)
 }
 
-/** Returns the raw snappy blocks of a snappy-java stream or of a single raw block. Throws {@link InvalidBatch}. */
+/**
+ * Splits a snappy-java stream into its raw snappy blocks. Any other input is returned as a single block. Throws
+ * {@link InvalidBatch}.
+ */
 export function splitBlocks(bytes: Uint8Array): Uint8Array[] {
   if (!isXerial(bytes)) return [bytes]
   const blocks: Uint8Array[] = []

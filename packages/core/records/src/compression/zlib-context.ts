@@ -14,7 +14,10 @@ interface Handle {
   writeSync?(...args: [flush: number, ...input: Range, ...output: Range]): void
 }
 
-/** A native decompressor that is reused across inputs. It is replaced whenever it fails to consume a whole input. */
+/**
+ * A native decompression context that is reused across inputs. If the context fails to consume a whole input, a new
+ * context is created for the next input.
+ */
 class ZlibContext<Stream extends Transform> {
   stream: Stream | null = null
   private readonly create: () => Stream
@@ -56,8 +59,9 @@ export function inflateGzipInto(bytes: Uint8Array, arena: Arena, limit: number):
 /**
  * Like {@link inflateGzipInto}, but for zstd.
  *
- * The context is not reset between inputs, because that would free its window. So only whole frames are passed in. Node
- * does not report an unfinished frame, and the next client's batch would continue it.
+ * The context is not reset between inputs, because a reset would free its window buffer. The input must therefore be
+ * exactly one complete frame. Node reports no error for an unfinished frame, and would decode the next client's batch
+ * as the rest of that frame.
  */
 export function inflateZstdInto(bytes: Uint8Array, arena: Arena, limit: number): number | null {
   if (!isOneZstdFrame(bytes)) return null

@@ -16,14 +16,14 @@ const RLE_BLOCK = 1
 /** The window descriptor for 8 MiB, the window size of compression level 19. */
 const MAX_USUAL_WINDOW_DESCRIPTOR = 13 << 3
 /**
- * The maximum number of frames in a batch. Even a tiny frame costs a native context, and Kafka's clients write only
- * one.
+ * The maximum number of zstd frames in a batch. It is limited because each frame, however small, needs its own native
+ * context. Kafka's clients write a single frame.
  */
 const MAX_FRAMES = 256
 
 /**
- * Returns why a produced records section has unacceptable zstd framing, even if Node could decompress it. Returns null
- * if it is acceptable.
+ * Checks the zstd framing of a produced records section. Returns the problem, or null if there is none. This check is
+ * stricter than Node's decoder.
  */
 export function framingProblem(codec: Codec, bytes: Uint8Array): string | null {
   if (codec !== 'zstd' || splitZstdFrames(bytes) !== null) return null
@@ -31,8 +31,8 @@ export function framingProblem(codec: Codec, bytes: Uint8Array): string | null {
 }
 
 /**
- * Returns the frames that have content. Returns null if there are too many frames, or if any bytes are not part of a
- * whole frame.
+ * Splits zstd data into frames, and omits the skippable frames. Returns null if there are too many frames, or if any
+ * bytes are not part of a whole frame.
  */
 export function splitZstdFrames(bytes: Uint8Array): Uint8Array[] | null {
   const view = dataView(bytes)

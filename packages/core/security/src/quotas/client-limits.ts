@@ -1,8 +1,8 @@
 import { getOrInsert } from '@millrace/base'
 
 /**
- * The user or client ID of a quota entry. Null is the default, for names without their own entry. Undefined means that
- * the entry ignores this part.
+ * The user or client ID of a quota entry. Null denotes the default entry, which applies to every name that has no entry
+ * of its own. Undefined means that the field is ignored when matching.
  */
 type Part = string | null | undefined
 

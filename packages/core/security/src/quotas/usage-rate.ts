@@ -11,8 +11,9 @@ interface Window {
 }
 
 /**
- * Measures a client's usage per second with Kafka's windowing, so that throttle times match. After a window ends, the
- * next use starts a new one. A window expires once it has been unused for the total length of all windows.
+ * Measures a client's usage per second. It uses the same sample windows as Kafka, so that it computes the same throttle
+ * times. When a window has ended, the next recorded usage starts a new window. A window expires when the time since its
+ * last use reaches the combined length of all windows.
  */
 export class UsageRate {
   private readonly windows: QuotaWindows
@@ -66,8 +67,9 @@ export class UsageRate {
   }
 
   /**
-   * Returns the time since the oldest window began, padded for missing windows. Without the padding, a new client would
-   * appear to have a very high rate.
+   * Returns the period over which the rate is measured: the time since the oldest window began, extended if the client
+   * has too few windows yet. Without the extension, a new client's usage would be divided by a very short time and look
+   * like a very high rate.
    */
   private measuredMs(nowMs: number): number {
     const { count, lengthMs } = this.windows

@@ -31,8 +31,8 @@ export interface AuditLogDeps {
 }
 
 /**
- * Writes the audit log to the topic `__changes`. The topic is created with the first change. While it cannot be
- * written, the changes wait in memory; the oldest are dropped when there are too many.
+ * Writes the audit log to the topic `__changes`, which is created when the first change is logged. While the topic is
+ * not writable, changes are queued in memory. If the queue overflows, the oldest changes are dropped.
  */
 export class AuditLog {
   private readonly deps: AuditLogDeps

@@ -6,8 +6,8 @@ import { type BalancerChange, balancerAuditEntries } from '@millrace/metadata'
 const CHECK_INTERVAL_US = 500_000
 
 /**
- * Copies the balancer's audit entries from the metadata to the audit log. Each entry names the process that must write
- * it, and other processes skip it.
+ * Copies the balancer's audit entries from the metadata to the audit log. Every broker sees each entry, so the entry
+ * names one writer by broker ID and epoch. All other brokers skip the entry.
  */
 export class BalancerChanges {
   private readonly broker: BrokerContext
@@ -16,8 +16,8 @@ export class BalancerChanges {
   private readonly timer: Timer
 
   /**
-   * The metadata image must already include this process's registration. Otherwise the previous process's entries would
-   * be logged again.
+   * Call this only once the metadata image includes this broker's new registration. Until then, the image has the
+   * broker epoch of the previous run, so the entries of that run would be logged again.
    */
   constructor(broker: BrokerContext, changed: (record: ChangeRecord) => void) {
     this.broker = broker

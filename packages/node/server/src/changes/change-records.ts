@@ -1,6 +1,6 @@
 import type { Change, ChangeRecord } from '@millrace/kafka-api'
 
-/** The maximum number of partitions in one audit record, which keeps it within the batch size limit. */
+/** The maximum number of partitions in one audit record, so that the record stays within the batch size limit. */
 const MAX_PARTS = 1_000
 /** The maximum number of changes that may wait to be written. */
 const MAX_WAITING = 20_000

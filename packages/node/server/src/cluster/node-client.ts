@@ -78,7 +78,10 @@ export class NodeClientWorld implements ClientWorld {
   }
 }
 
-/** A timer of an embedded client. It cannot keep a stopping node alive, because the node closes its clients. */
+/**
+ * A timer of an embedded client. It needs no real `unref`: a stopping node closes its clients, so their timers cannot
+ * keep the process alive.
+ */
 class NodeTimer implements ClientTimer {
   private readonly timer: Timer
 

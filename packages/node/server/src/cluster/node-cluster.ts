@@ -42,8 +42,8 @@ export class NodeCluster {
   }
 
   /**
-   * Returns a client with a user's permissions and quotas. All nodes audit its changes under that user's name. Nodes of
-   * older releases reject its connections.
+   * Returns a client that acts with a user's permissions and quotas. The audit log attributes the client's changes to
+   * that user. Nodes that run an older release reject connections from such a client.
    */
   clientAs({ principal, host }: Caller, options: Partial<ClientOptions> = {}): Client {
     const name = principal === ANONYMOUS ? null : principal.name

@@ -6,7 +6,10 @@ import type { AuthenticationProblem } from '../http/access.ts'
 import type { OwnSchemas } from './own-schemas.ts'
 
 const CLIENT = { clientId: 'console', retryTimeoutMs: 5_000 }
-/** The caller for all anonymous users. They share one view, so host-specific ACLs do not apply. */
+/**
+ * The identity that all anonymous console users share. Its host is a placeholder, so ACLs for specific hosts do not
+ * apply to these users.
+ */
 const ANYBODY: Caller = { principal: ANONYMOUS, host: '0.0.0.0' }
 
 const REFUSALS: Readonly<Record<AuthenticationProblem, string>> = {

@@ -27,8 +27,8 @@ export interface OwnSchemas {
 }
 
 /**
- * Starts a private schema registry for this node's console, which then needs no registry URL or credentials. The
- * registry reads its topic when a page first needs a schema.
+ * Starts a private schema registry for this node's console, so that the console needs no registry URL or credentials.
+ * The registry does not read its topic until a console page needs a schema.
  */
 export async function openSchemas(
   { world: { log }, node }: ServiceContext,

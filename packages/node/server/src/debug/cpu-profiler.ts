@@ -5,7 +5,10 @@ const SAMPLING_INTERVAL_US = 5_000
 /** A finished profile is kept for this long, so that every client that waits for it can fetch it. */
 const KEPT_US = 30_000_000
 
-/** Samples the stacks of the node's thread. It opens no port, and stops by itself if its client disappears. */
+/**
+ * A sampling CPU profiler for the node's thread. It opens no inspector port, and stops by itself if the client that
+ * requested the profile goes away.
+ */
 export class CpuProfiler {
   private readonly timers: Timers
   private session: Session | null = null
@@ -33,7 +36,9 @@ export class CpuProfiler {
     }
   }
 
-  /** Resolves with the profile in the format of `.cpuprofile` files, or with null while it is running. */
+  /**
+   * Resolves with the profile in the format of `.cpuprofile` files, or with null while the profiler is still running.
+   */
   async profile(): Promise<object | null> {
     if (this.session !== null || this.finished !== null) return this.finished
     throw new MillraceError('REQUEST_REFUSED', 'the profile has expired, or the node has restarted; take another one')

@@ -30,8 +30,8 @@ export interface HttpCaller {
 /** The security settings of the HTTP endpoint. */
 export interface HttpProtection extends ListenerProtection {
   /**
-   * Whether requests need a client certificate. The TLS handshake does not enforce this, because probes must be able to
-   * connect.
+   * Whether requests need a client certificate. The TLS handshake does not enforce this, because health probes must be
+   * able to connect without a certificate.
    */
   readonly needsCertificate: boolean
 }

@@ -190,8 +190,8 @@ export const STATUSES: readonly PartitionLag['status'][] = ['OK', 'WARN', 'REWIN
 const SAMPLES_PER_TURN = 2_000
 
 /**
- * Adds a broker's metrics. They cover only the groups that it coordinates and the partitions that it leads, so nothing
- * is reported twice. `invalidBatches` counts the batches rejected before they reached a replica.
+ * Adds a broker's metrics. Each broker reports only the groups that it coordinates and the partitions that it leads, so
+ * no two brokers report the same data. `invalidBatches` counts the batches rejected before they reached a replica.
  */
 export async function addBrokerMetrics(into: Exposition, broker: Broker, invalidBatches: number): Promise<void> {
   const cluster = broker.context.image.clusterId ?? ''

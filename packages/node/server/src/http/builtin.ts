@@ -1,3 +1,3 @@
-// Avoid importing `node:http`. An import evaluates all its exports, and `WebSocket` loads undici, which costs a tenth
-// of a node's startup CPU time.
+// Load `node:http` without `import`. An import evaluates all of the module's exports, including `WebSocket`, which
+// loads undici. That would cost a tenth of a node's startup CPU time.
 export const { createServer, request } = process.getBuiltinModule('node:http')

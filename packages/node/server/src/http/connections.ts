@@ -8,7 +8,8 @@ export interface HttpLimits {
    */
   readonly connections: number
   /**
-   * The maximum number of concurrent requests, excluding probes. It ensures that some connection can always be evicted.
+   * The maximum number of concurrent requests, excluding health probes. This limit keeps requests from occupying every
+   * connection, so there is always a connection that can be evicted.
    */
   readonly answers: number
 }
@@ -18,12 +19,15 @@ const TIMEOUT_US = 30_000_000
 
 interface Connection {
   timer: Timer
-  /** `requests` is the number of requests in progress, and `counted` is how many of them count toward the limit. */
+  /**
+   * `requests` is the number of requests in progress. `counted` excludes health probes, which are exempt from the limit
+   * on concurrent requests.
+   */
   requests: number
   counted: number
 }
 
-/** The connections of an HTTP server. Clients that are slow, or only hold connections open, cannot lock out probes. */
+/** Tracks and limits the connections of an HTTP server, so that slow or idle clients cannot lock out health probes. */
 export class HttpConnections {
   private readonly world: Pick<World, 'timers'>
   private readonly limits: HttpLimits

@@ -46,8 +46,8 @@ const METRICS = {
 const BALANCER_STATES = ['off', 'balanced', 'moving', 'waiting', 'blocked'] as const
 
 /**
- * A voter that has not responded for this long is treated as offline. The active controller contacts each one several
- * times a second.
+ * A voter that has not responded for this long is treated as offline. The active controller contacts every voter
+ * several times a second.
  */
 const OFFLINE_AFTER_MS = 5_000
 
@@ -59,7 +59,8 @@ export function addControllerMetrics(into: Exposition, { active, status, image }
   into.add(METRICS.commitIndex, [cluster], status.commitIndex)
   into.add(METRICS.diskStalled, [cluster], status.diskStalled ? 1 : 0)
   if (!active) return
-  // Use the latest fetch time as the current time. This works because the active controller is itself a voter.
+  // Use the most recent fetch time of any voter as the current time. The voters include the active controller, whose
+  // own fetch time is always current.
   const nowMs = Math.max(...status.voters.map(({ lastFetchMs }) => lastFetchMs))
   const offline = status.voters.filter(({ lastFetchMs }) => nowMs - lastFetchMs > OFFLINE_AFTER_MS).length
   into.add(METRICS.voters, [cluster, 'online'], status.voters.length - offline)

@@ -9,8 +9,9 @@ export function isoTime(ms: number | null): string | null {
 }
 
 /**
- * JSON has no infinity, so `secondsToRetention` is null both if it is unknown and if no record will be lost.
- * `losesRecords` distinguishes the two.
+ * Converts the time until retention deletes unread records to JSON fields. JSON has no infinity, so
+ * `secondsToRetention` is null in two cases: the time is unknown (`losesRecords` is null), or no record will be lost
+ * (`losesRecords` is false).
  */
 function retention(seconds: number | null): { secondsToRetention: number | null; losesRecords: boolean | null } {
   const comes = seconds !== null && Number.isFinite(seconds)

@@ -29,7 +29,10 @@ export interface Readiness {
   readonly ready: boolean
   /** Why the node is not ready; empty if it is. */
   readonly reasons: readonly HealthReason[]
-  /** Problems that do not make the node unready, because neither a restart nor another node would solve them. */
+  /**
+   * Problems that are reported but leave the node ready, because neither restarting it nor sending clients to another
+   * node would help.
+   */
   readonly warnings: readonly HealthReason[]
 }
 
@@ -70,12 +73,12 @@ const COPYING_METADATA: HealthReason = {
 /**
  * Decides whether a node is ready.
  *
- * - After startup, a node is not ready until its replicas are in sync, so that a rolling upgrade never takes down a
- *   second replica. Replicas that fall behind later do not affect readiness.
- * - A controller election does not affect readiness. Otherwise it would take all nodes out of service while their
- *   partitions still work.
- * - Full disks make a node unready only while another machine has space, because clients must reach some node to lower
- *   retention.
+ * - After startup, a node is not ready until its replicas are in sync. This keeps a rolling upgrade from stopping the
+ *   next node too early. Replicas that fall behind later do not affect readiness.
+ * - A controller election does not affect readiness. If it did, all nodes would go out of service at once, even though
+ *   their partitions still work.
+ * - Full disks make a node unready only while another machine has space. If all machines are full, clients must still
+ *   be able to reach a node in order to lower retention.
  */
 export class Health {
   private readonly nodeId: number
@@ -111,7 +114,8 @@ export class Health {
   }
 
   /**
-   * Returns the readiness of a controller-only node. It stays ready once it has followed or been the active controller.
+   * Returns the readiness of a controller-only node. The node becomes ready when it first follows the active controller
+   * or becomes active itself. From then on, it stays ready.
    */
   controllerReadiness({ leader }: Controller['status'], { clusterId }: ClusterImage): Readiness {
     const problem = leader === null ? NO_CONTROLLER : clusterId === null ? COPYING_METADATA : null
@@ -138,13 +142,13 @@ export class Health {
     let withoutSpace = 0
     for (const partition of image.partitionsOf(this.nodeId)) {
       const { leader, isr, addingReplicas, replicas, directories } = partition
-      // Do not wait for a leaderless partition, which has nothing to copy. Nor for a replica that a reassignment is
-      // adding, because the old replicas still exist.
+      // Readiness does not wait for a partition that has no leader to copy from. It also ignores a replica that a
+      // reassignment is adding, because the partition's old replicas still exist.
       if (leader === -1 || isr.includes(this.nodeId) || addingReplicas.includes(this.nodeId)) continue
       const directory = directories[replicas.indexOf(this.nodeId)]
       if (broker !== undefined && directory !== undefined && isOffline(broker, directory)) onOfflineDisks++
-      // Do not wait if both this replica and its leader are on full disks. The partition rejects writes, and nothing
-      // can be copied until space is freed.
+      // Readiness does not wait for this replica if both the replica and its leader are on full disks. The partition
+      // rejects writes, and nothing can be copied until space is freed.
       else if ([leader, this.nodeId].every((id) => isOnFullDisk(image, partition, id))) withoutSpace++
       else copied++
     }
@@ -163,8 +167,8 @@ interface MissingReplicas {
 const NONE_MISSING: MissingReplicas = { copied: 0, onOfflineDisks: 0 }
 
 /**
- * Identifies a broker's machine by rack and host. Nodes started together with `--nodes` share their disks, and are
- * ready only as a group.
+ * Returns a key for a broker's machine (its rack and host), or null if the broker has no rack. Free space is judged per
+ * machine, because nodes started together with `--nodes` share their disks and their readiness.
  */
 function machineKey({ rack, endpoints }: BrokerImage): string | null {
   return typeof rack === 'string' ? `${rack} ${endpoints[0]?.host}` : null

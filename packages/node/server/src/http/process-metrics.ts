@@ -50,8 +50,8 @@ export async function addProcessMetrics(into: Exposition): Promise<void> {
 }
 
 /**
- * Returns the resident set size, or null on failure. On Linux, reading it needs a file descriptor, and a scrape must
- * succeed even when none are left.
+ * Returns the resident set size, or null if it cannot be read. On Linux, the read needs a file descriptor, and a scrape
+ * must succeed even when the process has run out of descriptors.
  */
 function residentBytes(): number | null {
   try {

@@ -53,8 +53,8 @@ const JSON_TYPE = 'application/json; charset=utf-8'
 /** Handles a GET request for any path. */
 export async function route(roles: Roles, health: Health, path: string): Promise<HttpResponse> {
   const { nodeId, broker } = roles
-  // Kubernetes restarts a node that fails this probe. A restart cannot fix a disk or another node, so check only that
-  // the process is alive.
+  // Kubernetes restarts a node that fails the liveness probe. A restart would not help if a disk or another node has
+  // failed, so check only that the process is alive.
   if (path === '/livez') return json(200, { alive: true, phase: broker?.status().phase ?? 'running' })
   if (path === '/readyz') {
     const readiness = checkReadiness(roles, health)

@@ -17,8 +17,8 @@ export class LeaderPartitions {
   }
 
   /**
-   * Returns the mirrored partitions that this broker leads. Each keeps the same object for as long as its leader epoch
-   * lasts.
+   * Returns the mirrored partitions that this broker leads. Repeated calls return the same object for a partition until
+   * its leader epoch or source changes.
    */
   all(): Iterable<CopiedPartition> {
     const now = new Map<Replica, LeaderPartition>()

@@ -16,7 +16,9 @@ export interface NodeMigrationDeps {
   readonly openCluster: () => Promise<NodeCluster>
   /** Opens a client for the source cluster. Null if no source is configured. */
   readonly openSource: (() => Promise<Client>) | null
-  /** Returns a value that changes whenever the settings for `openSource` change. Null if they cannot change. */
+  /**
+   * A function whose result changes whenever the settings for `openSource` change, or null if those settings are fixed.
+   */
   readonly sourceVersion: (() => Promise<string>) | null
 }
 
@@ -81,8 +83,8 @@ export class NodeMigration {
   }
 
   /**
-   * A warning if this node leads mirror topics but has no source cluster configured, and otherwise null. Without a
-   * source, this is checked only on demand.
+   * A warning if this node leads mirror topics but has no source cluster configured, or null if there is no such
+   * problem. It is computed on demand, because a node without a source runs no periodic check.
    */
   private get idle(): string | null {
     const isNeeded = this.deps.openSource === null && this.hasMirrors && [...this.led.all()].length > 0

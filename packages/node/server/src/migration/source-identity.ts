@@ -5,9 +5,9 @@ const RESPONSE_TIMEOUT_MS = 5_000
 const PAUSE_US = 2_000_000
 
 /**
- * Finds the ID of the cluster that `migration.source.config` points to, so that commands can detect a mismatch before
- * any mirror topic exists. The source is queried only at startup and on demand, because it may have been shut down long
- * ago.
+ * Finds the ID of the cluster that `migration.source.config` points to. With this ID, commands can check that the node
+ * uses the expected source cluster, even before any mirror topic exists. The source may have been shut down long ago,
+ * so it is not polled, but queried only at startup and on demand.
  */
 export class SourceIdentity {
   private readonly clock: World['clock']
@@ -24,7 +24,9 @@ export class SourceIdentity {
     void this.refresh()
   }
 
-  /** Returns the cluster ID from the last query of the source, or null if it did not respond. */
+  /**
+   * Returns the cluster ID that the source reported when it was last queried, or null if the source did not respond.
+   */
   clusterId(): string | null {
     if (!this.isStopped && this.clock.monotonicUs() >= this.nextUs) void this.refresh()
     return this.known
@@ -37,8 +39,8 @@ export class SourceIdentity {
 
   private async refresh(): Promise<void> {
     this.nextUs = Number.POSITIVE_INFINITY
-    // Ignore failures. An unreachable source is reported by `millrace migrate plan`, and by the node once it has mirror
-    // topics.
+    // Ignore failures here. An unreachable source is reported elsewhere: by `millrace migrate plan` and, once there are
+    // mirror topics, by the node itself.
     this.known = await this.describe().catch(() => null)
     this.nextUs = this.clock.monotonicUs() + PAUSE_US
   }

@@ -26,8 +26,8 @@ const LIMITS: HttpLimits = { connections: 1000, answers: Infinity }
 /** The response deadline. It is shorter than client timeouts, so that clients receive the reason for a failure. */
 const RESPONSE_TIMEOUT_MS = 8_000
 /**
- * How long the client retries a failed request. Shorter than `RESPONSE_TIMEOUT_MS`, so that the response can give the
- * reason.
+ * How long the registry's Kafka client retries a failed request. This is shorter than `RESPONSE_TIMEOUT_MS`, so that
+ * the HTTP response can report why the request failed.
  */
 const RETRY_MS = 4_000
 /** How long shutdown waits for requests in progress, which may be stuck waiting for the cluster. */
@@ -40,7 +40,8 @@ export async function startNodeRegistry(context: ServiceContext, settings: NodeS
   const cluster = new ServiceCluster(context, settings)
   const { clock } = cluster
   const client = cluster.client({ clientId: 'schema-registry', retryTimeoutMs: RETRY_MS })
-  // Open the log without waiting for the cluster, so that each request can report why the schemas are unavailable.
+  // With `openTimeoutMs: 0`, the registry starts without waiting for the cluster. If the schemas are unavailable, each
+  // request then gets an error that says why.
   const times = { timeoutMs: RESPONSE_TIMEOUT_MS, openTimeoutMs: 0 }
   const log = new LazyLog(topicLog({ ...times, client, clock, topic: SCHEMAS_TOPIC, log: world.log }))
   const changed = (record: ChangeRecord): void => node.notify('changed', record)

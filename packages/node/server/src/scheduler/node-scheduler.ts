@@ -42,8 +42,9 @@ const RETRY_US = 5_000_000
 const OVERDUE_MS = 60_000
 
 /**
- * Runs a scheduler for each schedule topic with a replica on this broker. The leader's scheduler delivers records, and
- * the followers' are standbys. A node without such topics loads no scheduler code and sets no timer.
+ * Runs a scheduler for each schedule topic with a replica on this broker. The scheduler on the leader delivers records,
+ * and the schedulers on followers are standbys. A node without schedule topics loads no scheduler code and sets no
+ * timer.
  */
 export class NodeScheduler {
   private readonly deps: NodeSchedulerDeps
@@ -140,8 +141,8 @@ export class NodeScheduler {
   }
 
   /**
-   * Returns the key of a schedule topic. It includes the incarnation, because an undeleted topic has its old ID but a
-   * different log.
+   * Returns the key of a schedule topic: its ID and its incarnation. The ID alone is not enough, because a topic that
+   * is deleted and then undeleted keeps its ID but has a different log.
    */
   private keyOf(topicId: string): string {
     return `${topicId}/${topicIncarnation(this.deps.broker.context.image, topicId)}`

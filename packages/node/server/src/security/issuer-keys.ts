@@ -6,15 +6,15 @@ type Key = JSONWebKeySet['keys'][number]
 
 const TIMEOUT_MS = 5_000
 /**
- * The minimum interval between JWKS reloads for unknown keys. It is limited because anyone can send a token with an
- * unknown key.
+ * The minimum interval between JWKS reloads that are triggered by a token with an unknown key. Anyone can send such a
+ * token, so the reloads must be rate limited.
  */
 const MIN_INTERVAL_MS = 30_000
 
 /**
- * The signing keys of a token issuer (JWKS), from an HTTP URL or a file. They stay cached while the source is
- * unreadable or empty. A key that the issuer has rotated out stays valid until the next regular refresh, because
- * clients still have tokens that it signed.
+ * The signing keys of a token issuer (JWKS), from an HTTP URL or a file. If the source is unreadable or empty, the
+ * cached keys remain in use. A key that the issuer has rotated out stays valid until the next regular refresh, because
+ * clients still hold tokens signed with that key.
  */
 export class IssuerKeys {
   private readonly url: URL
@@ -37,8 +37,8 @@ export class IssuerKeys {
   async current(log?: Logger): Promise<JWTVerifyGetKey> {
     if (this.find === null || performance.now() >= this.nextMs) {
       const reading = this.read(log)
-      // After a failure the cached keys are used immediately, so that an unresponsive endpoint does not delay
-      // authentication.
+      // If the previous reload failed, use the cached keys without waiting for this reload, so that an unresponsive
+      // endpoint does not delay authentication.
       if (this.find === null || this.failure === null || this.refreshMs === 0) await reading
     }
     if (this.find !== null) return this.find

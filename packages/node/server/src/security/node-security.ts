@@ -58,7 +58,8 @@ export function readSecurity(input: SecurityInput, report: Report): NodeSecurity
     ]),
   )
   const peers = readPeers(input, report)
-  // Skip this check on a controller-only node, which has no clients but may share its file with the brokers.
+  // Do not check for unused settings on a controller-only node. It has no client listeners, but may share its
+  // configuration file with brokers that do.
   if (clients.length > 0) checkUnused(input, report)
   checkOpenPeers(input, report)
   return { listeners, peers }
@@ -131,7 +132,9 @@ function reportOpenPeers(
     )
 }
 
-/** Reads `peer.principals`. A certificate belongs to a node if it has one of these names. */
+/**
+ * Reads `peer.principals`, the list of principals whose certificates are accepted as belonging to nodes of the cluster.
+ */
 function readNodes(settings: ListenerSettings, report: Report): NodeCertificates | null {
   const mapping = readMapping(settings, report)
   const found = settings.find('peer.principals')
@@ -164,8 +167,8 @@ function readNodes(settings: ListenerSettings, report: Report): NodeCertificates
 }
 
 /**
- * Settings that restrict clients, with the protocols that use them. If no listener uses such a setting, the node is
- * less secure than its file suggests.
+ * Settings that restrict clients, each with the protocols that it applies to. If such a setting is configured but no
+ * listener uses a matching protocol, the node is less secure than its configuration suggests.
  */
 const RESTRICTIVE: readonly (readonly [
   key: string,
@@ -199,9 +202,9 @@ function checkUnused({ settings, protocols }: SecurityInput, report: Report): vo
 }
 
 /**
- * Returns the problem with a setting whose listener does not exist on this node. Returns null if the setting may be
- * meant for other nodes that share the file. A connection limit is reported only if it looks like a typo: a similarly
- * named listener exists, and has no limit.
+ * Returns an error message for a per-listener setting that names a listener which this node does not have. Returns null
+ * if the setting may be meant for other nodes that share the configuration file. A connection limit is reported only if
+ * the name looks like a typo: a similarly named listener exists, and has no limit.
  */
 function noListenerProblem(
   key: string,

@@ -77,8 +77,8 @@ function readPlainUsers(settings: ListenerSettings, report: Report): ReadonlyMap
 }
 
 /**
- * Reads the user in `sasl.jaas.config`. In Kafka, the node authenticates as this user. Here it is a bootstrap user,
- * which can create the other users.
+ * Reads the SCRAM user in `sasl.jaas.config`. A Kafka broker logs in as this user. Millrace instead treats it as a
+ * bootstrap user: a first account from which the other users can be created.
  */
 function readBootstrapUsers(
   settings: ListenerSettings,

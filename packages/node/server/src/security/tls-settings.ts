@@ -27,7 +27,10 @@ export function readTls(settings: ListenerSettings, use: TlsUse, report: Report)
   }
 }
 
-/** Reads `ssl.client.auth`. As in Kafka, a SASL listener honors it only with the listener's prefix (KIP-684). */
+/**
+ * Reads `ssl.client.auth`. As in Kafka, a SASL listener ignores the setting unless it has the prefix
+ * `listener.name.NAME.` (KIP-684).
+ */
 function readClientAuth(settings: ListenerSettings, use: TlsUse, report: Report): TlsSettings['clientAuth'] | null {
   if (use === 'sasl' && !settings.hasOwn('ssl.client.auth')) return 'none'
   const found = settings.find('ssl.client.auth')

@@ -119,8 +119,8 @@ export class HttpServiceHost {
       { url: `${settings.hasTls ? 'https' : 'http'}://${formatAddress(bound)}` },
       `${name} ready`,
     )
-    // Start eagerly if there is background work: the console records history, and a registry checks the records of an
-    // existing topic.
+    // Start the service before its first connection if it has background work. The console always does, because it
+    // records history. The registry does if the schemas topic exists, because it checks that topic's records.
     if (kind === 'console' || broker.context.image.topicByName(SCHEMAS_TOPIC) !== null) supervisor.start(service)
   }
 

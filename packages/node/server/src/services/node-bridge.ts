@@ -11,8 +11,8 @@ const AUTHORIZER_KEYS = ['authorizer.class.name', 'super.users', 'allow.everyone
 type Reports = Pick<NodeMethods, 'changed' | 'registryResponded' | 'registryFoundBroken'>
 
 /**
- * Returns the node methods that the console and the registry call. Apart from relaying bytes, this is all the work that
- * they cause on the broker's thread.
+ * Returns the methods that the console and the registry call on their node. These methods and the relaying of socket
+ * data are the only work that the two services add to the broker's thread.
  */
 export function nodeBridge(
   { broker: { context, nodeStreams }, httpAuthenticator }: NodeCluster,

@@ -35,7 +35,10 @@ export interface StreamMethods {
   close(stream: number): void
 }
 
-/** The protocol of a connection to a node. A `HelloUser` means the Kafka protocol with that user's permissions. */
+/**
+ * The protocol to use on a connection to a node. A `HelloUser` value selects the Kafka protocol, with that user's
+ * permissions.
+ */
 export type Purpose = 'kafka' | 'http' | 'console' | HelloUser
 
 export interface LogMethods {

@@ -36,7 +36,10 @@ export class RelayedStreams {
     return stream
   }
 
-  /** Passes a connection to a service once the service is listening, unless the client has closed it by then. */
+  /**
+   * Hands a connection to a service once the service is listening. Does nothing if the client has disconnected in the
+   * meantime.
+   */
   async accept(id: number, remote: string, listening: Promise<Accept>): Promise<void> {
     const stream = this.add(id, remote)
     const accept = await listening
@@ -50,7 +53,10 @@ export class RelayedStreams {
   }
 }
 
-/** A stream whose socket is in the node. It never reports a full buffer, so its writers must wait for `written`. */
+/**
+ * The service's end of a stream whose real socket is owned by the node. The stream never reports a full buffer, so
+ * writers must wait for `written` to get backpressure.
+ */
 class RelayedStream implements ByteStream {
   readonly remote: string
   certificateSubject: string | undefined

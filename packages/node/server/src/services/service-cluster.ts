@@ -52,7 +52,10 @@ export class ServiceCluster {
     return this.clock.client({ bootstrap: [formatAddress(this.settings.peerAddress)], ...options })
   }
 
-  /** Returns a client with a user's permissions and quotas. All nodes audit its changes under that user's name. */
+  /**
+   * Returns a client that acts with a user's permissions and quotas. The audit log attributes the client's changes to
+   * that user.
+   */
   clientAs({ principal, host }: Caller, options: Partial<ClientOptions>): Client {
     const streams = this.connector({ name: principal === ANONYMOUS ? null : principal.name, host })
     const world = new NodeClientWorld(this.context.world, streams, `${principal.type}:${principal.name}`)

@@ -20,7 +20,7 @@ export interface ServiceContext {
 
 export interface ServeOptions {
   readonly limits: HttpLimits
-  /** Properties to set on each socket, for servers that expect them from Node's sockets. */
+  /** Properties to set on each relayed socket, for servers that expect a real Node socket. */
   readonly socket?: { readonly encrypted?: boolean; readonly localPort?: number }
 }
 

@@ -51,7 +51,7 @@ export interface ServiceDefinition {
   /** The name under which the process knows the service. */
   readonly name: string
   readonly settings: () => unknown
-  /** Called if the service cannot start. Its listeners are then closed, and it is not retried. */
+  /** Called if the service cannot start. The supervisor then closes the service's listeners and does not try again. */
   readonly failed: (error: Error) => void
 }
 
@@ -68,14 +68,17 @@ interface Incarnation {
   readonly relay: StreamRelay
   /** The number of services that are still starting. */
   starting: number
-  /** The process's age, counted in watchdog ticks so that a pause of the whole machine does not count against it. */
+  /**
+   * The age of the service process. It is counted in watchdog ticks, so it excludes time during which the whole machine
+   * was paused.
+   */
   ageSeconds: number
   silentSeconds: number
 }
 
 /**
- * Runs the HTTP services in one process. It starts the process on demand, and restarts it with backoff if it exits or
- * stops responding. The listeners stay open across restarts.
+ * Runs all HTTP services in one service process. The supervisor starts the process on demand. If the process exits or
+ * stops responding, it is restarted with backoff. The listeners stay open across restarts.
  */
 export class ServiceSupervisor {
   readonly restarts: Record<RestartReason, number> = { unresponsive: 0, 'out-of-memory': 0, crashed: 0 }

@@ -1,5 +1,6 @@
-// Restoring a single topic copies only committed records, and strips their producer IDs. The producers may still be
-// running, and their old sequence numbers would make new batches look like duplicates.
+// Restoring a single topic copies only committed records, and strips their producer IDs. The original producers may
+// still be running. If the restored log kept their IDs and sequence numbers, their new batches could be mistaken for
+// duplicates.
 import { firstIndex, TRANSACTION_STATE_TOPIC } from '@millrace/base'
 import { type AbortedRange, decodeTransactionRecord, TransactionStatus } from '@millrace/broker'
 import {
@@ -59,8 +60,8 @@ export async function findUncommitted(
 }
 
 /**
- * Returns the producers whose transaction was committing at the restore point. Only some of their partitions may have
- * the commit marker.
+ * Returns the producers whose transaction was in the middle of committing when the restore point was taken. Such a
+ * transaction counts as committed, even though some of its partitions may still lack the commit marker.
  */
 async function committingProducers({ image, logs }: RestorePoint, read: ReadLogs): Promise<ReadonlySet<number>> {
   const stateId = image.topicByName(TRANSACTION_STATE_TOPIC)?.id

@@ -8,7 +8,10 @@ interface Outcome {
   readonly error: ErrorCode
 }
 
-/** Requests that remove clients of the lost cluster. Each resolves with whether it succeeded. */
+/**
+ * Functions that each remove a client of the lost cluster (the cluster being restored) from a coordinator. Each
+ * resolves with true if the removal succeeded.
+ */
 type Removals = (() => Promise<boolean>)[]
 
 /**
@@ -48,8 +51,9 @@ function leaveRequests(group: GroupView): ((reply: Reply<Outcome>) => GroupReque
 }
 
 /**
- * Returns the requests that retire transactional producers, or null while the coordinator is loading. The coordinator
- * first completes a decided transaction, or aborts an open one.
+ * Returns the requests that remove the lost cluster's transactional producers, or null while the coordinator is
+ * loading. Before it removes a producer, the coordinator completes the producer's transaction if the outcome is
+ * decided, and aborts the transaction if it is still open.
  */
 function producerRemovals({ transactions, image }: BrokerContext): Removals | null {
   const listed = transactions.list()

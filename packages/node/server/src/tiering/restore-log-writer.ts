@@ -16,8 +16,8 @@ export class LogWriter {
   private readonly replica: Replica
   private readonly bucket: Pick<Bucket, 'sleep'>
   /**
-   * The end offset of the batches written so far. If the log ends earlier, it was truncated under another leader and
-   * needs a new writer.
+   * The end offset of the batches written so far. If the log ends below this offset, the log was truncated while
+   * another broker was leader, and this writer must be replaced.
    */
   private offset: number
   private epoch = 0

@@ -71,8 +71,8 @@ export interface RestorePlan {
 type FoundTopic = Omit<PlannedTopic, 'settings' | 'replicationFactor'>
 
 /**
- * Fallback settings for a topic whose real settings are newer than the snapshot. Retention is unlimited, because a
- * guess could delete records.
+ * Fallback settings for a topic whose real settings are unknown, because they were set after the snapshot was taken.
+ * Retention is unlimited, because a guessed limit could delete records.
  */
 const KEEP_EVERYTHING = {
   'remote.storage.enable': 'true',
@@ -89,8 +89,8 @@ const BATCH_OVERHEAD_BYTES = 128
 export async function planFromSnapshot(bucket: Bucket, target: RestoreTarget): Promise<RestorePlan> {
   target.progress('reading the snapshot')
   const { token } = target
-  // Ignore this cluster's own snapshots. A snapshot from an interrupted restore would no longer show which data was
-  // damaged or which offsets were lowered.
+  // Ignore snapshots that this cluster wrote itself, during an interrupted restore. Unlike the lost cluster's
+  // snapshots, they no longer show which data was damaged or which offsets the restore had to lower.
   const snapshots = (await bucket.snapshots()).filter(({ owner }) => owner.token !== token)
   const prefixes = (await bucket.list({ prefix: TOPICS_PREFIX, delimited: true })).commonPrefixes.flatMap(
     (prefix) => parseTopicPrefix(prefix) ?? [],
@@ -119,8 +119,9 @@ export async function planFromSnapshot(bucket: Bucket, target: RestoreTarget): P
 }
 
 /**
- * Rejects if the newest snapshots come from different clusters with the same owner counter. Neither cluster is then the
- * other's successor, so the choice between them would be arbitrary.
+ * Rejects if the newest snapshots come from unrelated clusters. A cluster that takes over the bucket gets a higher
+ * owner counter than its predecessor. If two clusters have the same counter, neither succeeded the other, so there is
+ * no way to tell which one to restore.
  */
 export async function checkOneHistory(bucket: Bucket): Promise<void> {
   const listed = await bucket.snapshots()
@@ -177,8 +178,8 @@ async function findTopics(
   let from = 0
   return topics.map(({ topicId, topic }, at) => {
     const found = adoptions.slice(from, (from += topicPartitions[at]?.length ?? 0))
-    // A tier head alone does not prove that a partition exists, because an earlier restore also records heads for
-    // abandoned partitions.
+    // A tier head (the metadata about a partition's tiered data) does not by itself prove that the partition exists. An
+    // earlier restore also records tier heads for the partitions that it chose not to restore.
     const exists = ({ head }: Adoption, partition: number): boolean =>
       image.partition(topicId, partition) !== null ||
       (head !== null && (head.manifest !== null || image.tierHead(topicId, partition) === null))
@@ -196,8 +197,8 @@ export async function listPartitions(bucket: Bucket, topic: TieredTopic): Promis
 }
 
 /**
- * Picks the most recent topic for each name. The other topics' objects stay in the bucket, because there is no record
- * that they were deleted.
+ * If several topics have the same name, picks the most recent. The objects of the older topics are left in the bucket,
+ * because nothing proves that those topics were deleted.
  */
 function chooseCurrent(
   found: readonly FoundTopic[],
@@ -222,8 +223,8 @@ function chooseCurrent(
 }
 
 /**
- * Returns the lost cluster's topic defaults that the target will not apply, even with the cluster-wide settings
- * restored.
+ * Returns the lost cluster's topic defaults that will differ in the target cluster, even after the cluster-wide
+ * settings have been restored.
  */
 export function lostDefaults(saved: Pick<ClusterSnapshot, 'image' | 'retention'>, target: RestoreTarget): Properties {
   return changedDefaults(
@@ -267,8 +268,8 @@ function planTopic(found: FoundTopic, planning: Planning): PlannedTopic {
 }
 
 /**
- * Removes the mirror settings from the schemas topic. A mirror would reject writes of the saved schemas, and its source
- * may be lost too.
+ * Turns the schemas topic into a regular topic if it was a mirror topic. The restore could not write the saved schemas
+ * to a mirror topic, and the mirror's source cluster may have been lost too.
  */
 function writableSchemas(settings: Properties, { notes }: Planning): Properties {
   if (mirrorSource(settings) === null) return settings
@@ -279,8 +280,9 @@ function writableSchemas(settings: Properties, { notes }: Planning): Properties 
 }
 
 /**
- * Raises the schemas topic's `max.message.bytes` to fit the largest schema, which may have been written compressed or
- * under a higher limit. Operators cannot change settings during a restore.
+ * Raises the schemas topic's `max.message.bytes` so that the largest saved schema fits. A schema can exceed the limit
+ * if it was originally written compressed or under a higher limit. The operator could not fix this, because settings
+ * cannot be changed during a restore.
  */
 function withSpaceForSchemas(settings: Properties, { snapshot, target, notes }: Planning): Properties {
   const name = 'max.message.bytes'
@@ -304,6 +306,7 @@ function restoredSettings(
   notes.push(
     `${topic} began to use tiered storage after the snapshot, so its settings are unknown. Its retention is now unlimited: set it again.`,
   )
-  // Drop any mirror settings: a mirror topic can be tiered only after its promotion.
+  // Drop any mirror settings. A mirror topic cannot be tiered until it is promoted, so this topic is no longer a
+  // mirror.
   return new Map([...withoutMirroring(own), ...Object.entries(KEEP_EVERYTHING)])
 }

@@ -38,8 +38,8 @@ import { hasOlderBrokers, pinnedSettings } from './restore-settings.ts'
 import { groupInSteps } from './saved-state.ts'
 
 /**
- * A restore point is stale if uploads continued for this long after it, which means that the cluster had stopped taking
- * points.
+ * A restore point is stale if the cluster was still uploading segments this long after the point was taken. In that
+ * case, the cluster had stopped taking restore points.
  */
 const STALE_POINT_MS = 15 * 60_000
 const PARTITIONS_PER_TURN = 2000
@@ -91,8 +91,8 @@ export async function planRestore(bucket: Bucket, target: RestoreTarget, choice:
 }
 
 /**
- * Returns notes about missing tiered records in a topic that the restore point does not cover. They do not count as
- * damage, because the point does not protect that topic's remote tier.
+ * Returns notes about records that are missing from tiered storage, for a topic that is not part of the restore point.
+ * The missing records do not make the restore point damaged, because it never protected that topic's tiered data.
  */
 function uncoveredLosses({ topic, partitions }: PlannedTopic): string[] {
   return partitions.flatMap(({ damage }, at) =>
@@ -124,8 +124,9 @@ async function chooseSource(bucket: Bucket, { atMs, fromSnapshot, begun }: Sourc
 }
 
 /**
- * Refuses a stale restore point, so that the operator can decide. The cluster may have stopped taking points (for
- * example after a rollback), and a restore eventually deletes the segments uploaded since.
+ * Throws if the restore point is stale, so that the operator can decide whether to use it. A cluster can stop taking
+ * restore points (for example after a rollback) and still upload segments. Restoring the stale point would eventually
+ * delete those later segments.
  */
 function checkNotStale({ takenMs, logs, image: saved }: RestorePoint, snapshot: ClusterSnapshot): void {
   const { image } = snapshot
@@ -211,8 +212,8 @@ export async function planTopics(
 }
 
 /**
- * Plans the restore of one partition. Each owner of the bucket gets its own range of leader epochs and head versions,
- * so none is reused, whichever point is restored.
+ * Plans the restore of one partition. Each cluster that takes over the bucket uses its own range of leader epochs and
+ * tier head versions. These numbers are therefore never reused, even when an old restore point is restored.
  */
 async function planPartition(
   bucket: Bucket,
@@ -223,12 +224,14 @@ async function planPartition(
   { point, gap, uploadedTopics }: Planning & { readonly uploadedTopics: ReadonlySet<Uuid> },
 ): Promise<PlannedPartition> {
   const known = { topic, topicId, partition, leaderEpoch, head: point.image.tierHead(topicId, partition) }
-  // If a tiered topic is excluded from backups, look up its state in the bucket. Its uploads do not trigger restore
-  // points, so they may all be newer than the chosen point.
+  // A topic that is excluded from backups has no saved log. If the topic is tiered, read its state from the bucket
+  // instead. The chosen restore point may know none of the topic's segments, because uploading them does not trigger a
+  // new restore point.
   if (log === undefined)
     return known.head === null && !isTiered(point.image, topic) ? withoutObjects(known) : adopt(bucket, known)
-  // If later restore points may have a tier head for this partition, create an empty one now. Sweeps would delete those
-  // points' objects unless the current head has a higher version.
+  // The partition may have no tier head in this restore point, but have one in later points. Give it an empty head in
+  // that case. A sweep (the cleanup of failed uploads) keeps the objects of those later points only if the partition
+  // has a head with a higher version than theirs.
   const saved = log.head ?? (isTiered(point.image, topic) || uploadedTopics.has(topicId) ? NO_TIER_HEAD : null)
   const head = saved && {
     ...saved,

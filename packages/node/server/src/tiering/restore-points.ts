@@ -18,7 +18,10 @@ import {
   type TieredPartition,
 } from '@millrace/tiering'
 
-/** The search for an intact restore point tries this many consecutive points, and then skips in growing steps. */
+/**
+ * When searching backwards for an intact restore point, try this many points one by one. After that, skip more and more
+ * points between tries.
+ */
 const ADJACENT_TRIES = 10
 
 export interface PointReader {
@@ -31,8 +34,8 @@ export function refusal(message: string, fix: string): MillraceError {
 }
 
 /**
- * Lists the restore points, except those of an unrelated cluster whose snapshots the operator has moved away (as
- * `checkOneHistory` advises).
+ * Lists the restore points in the bucket, omitting those of an unrelated cluster. The operator marks a cluster as
+ * unrelated by moving its snapshots away, as the error from `checkOneHistory` advises.
  */
 export async function relatedPoints(bucket: Bucket): Promise<readonly ListedPoint[]> {
   const [points, snapshots] = await Promise.all([listPoints(bucket), bucket.snapshots()])
@@ -51,8 +54,8 @@ export async function listRestorePoints(bucket: Bucket): Promise<readonly PointL
 }
 
 /**
- * Returns the newest restore point at or before `atMs` (-1 for no limit). An exact match always wins, even if a clock
- * was later set back.
+ * Returns the newest restore point taken at or before `atMs` (-1 for no limit). A point taken exactly at `atMs` is
+ * preferred, because a newer point can have an earlier timestamp if a clock was set back.
  */
 export function choosePoint({ url }: Bucket, points: readonly ListedPoint[], atMs: number): ListedPoint {
   const chosen =
@@ -148,7 +151,10 @@ export function totalBytes(logs: readonly SavedLog[]): number {
   return logs.reduce((sum, log) => sum + tailBytes(log) + (log.head?.bytes ?? 0), 0)
 }
 
-/** Estimates a log's size in the packs from its tail offset on. The first extent may begin before that offset. */
+/**
+ * Estimates the size of a saved log's records from `tailOffset` on. If the first extent (a run of saved batches) begins
+ * before that offset, only a proportional share of the extent is counted.
+ */
 export function tailBytes({ bytes, tailOffset, extents: [first] }: SavedLog): number {
   if (first === undefined || first.baseOffset >= tailOffset) return bytes
   return bytes - Math.floor((first.bytes * (tailOffset - first.baseOffset)) / (first.endOffset - first.baseOffset))

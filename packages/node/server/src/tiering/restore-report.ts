@@ -14,8 +14,8 @@ export interface RestoredOffset extends SavedGroupOffset {
 }
 
 /**
- * Returns the group offsets for partitions that no restore point covers, capped at the restored log end. With a higher
- * offset, a consumer would reset its position or skip new records.
+ * Returns the committed group offsets for partitions that no restore point covers. Each offset is capped at the end of
+ * the restored log, because an offset beyond the end would make a consumer reset its position or skip new records.
  */
 export function restoredOffsets({ snapshot, topics }: RestorePlan): readonly RestoredOffset[] {
   const byId = new Map(topics.map((topic) => [topic.topicId, topic]))

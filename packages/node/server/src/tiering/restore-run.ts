@@ -115,8 +115,8 @@ export class RestoreRun {
     else plan = await this.restoreLogs(client, plan, plan.point)
     const offsets = restoredOffsets(plan)
     await this.restoreGroups(client, offsets)
-    // Save the new leader epochs and producer IDs to the bucket before any client writes. Otherwise another restore
-    // would reuse them.
+    // Save a snapshot with the new leader epochs and producer IDs before clients can write. Otherwise a second restore
+    // from this bucket would assign the same epochs and IDs again.
     this.progress = 'saving a snapshot of the restored cluster'
     const owner = await takeover.confirm()
     const source = { broker, bucket, client }
@@ -143,7 +143,8 @@ export class RestoreRun {
       token,
       progress: (text) => (this.progress = text),
     })
-    // First check that the old cluster is gone. A running cluster replaces manifests, which can look like damage.
+    // Make sure that the old cluster is gone before checking for damage. A cluster that is still running keeps
+    // replacing manifests, which can make the bucket look damaged.
     if (!this.request.force) {
       await takeover.checkAbandoned()
       refuse(await this.damaged(plan))
@@ -155,8 +156,9 @@ export class RestoreRun {
   }
 
   /**
-   * Restores the metadata, and returns the plan updated with the actual topics. Topics from an earlier attempt are
-   * kept, even if a late write has since changed the bucket.
+   * Restores the metadata, and returns the plan updated to match the topics that now exist. These can differ from the
+   * planned topics: a topic that an earlier attempt created is kept as it is, even if the bucket has changed since that
+   * attempt.
    */
   private async restoreMetadata(plan: RestorePlan): Promise<RestorePlan> {
     const { image, world } = this.broker
@@ -187,7 +189,9 @@ export class RestoreRun {
     return { ...plan, topics }
   }
 
-  /** Restores the logs, and returns the plan updated with the groups and schemas found in them. */
+  /**
+   * Restores the partition logs. Returns the plan, updated with the groups and schemas that the restored logs contain.
+   */
   private async restoreLogs(client: Client, plan: RestorePlan, point: RestorePoint): Promise<RestorePlan> {
     const { broker, bucket, context } = this
     const { allowMissing } = this.request
@@ -203,8 +207,8 @@ export class RestoreRun {
   }
 
   /**
-   * Aborts transactions whose marker was in a missing object, since they would block consumers forever. Mirror topics
-   * get their markers from the source instead.
+   * Aborts transactions whose commit or abort marker was lost with a missing object, because they would block consumers
+   * forever. Mirror topics are skipped, since they get their markers from the source cluster.
    */
   private async abortHanging({ admin: { transactions } }: Client, { topics }: RestorePlan): Promise<void> {
     this.progress = 'aborting the transactions that have lost their markers'
@@ -274,8 +278,8 @@ export class RestoreRun {
   }
 
   /**
-   * Checks the request's URL against the broker's own. The URL is never opened, so a client cannot direct the broker to
-   * another location.
+   * Throws unless the bucket URL in the request matches the broker's `remote.log.storage.url`. The request's URL is
+   * only compared, never opened, so a client cannot direct the broker to another location.
    */
   private checkLocation(): void {
     const own = storageLocation(brokerConfigValue(this.broker.config.properties, 'remote.log.storage.url'))

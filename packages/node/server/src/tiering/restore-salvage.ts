@@ -13,8 +13,8 @@ import type { PlannedPartition, PlannedTopic, RestorePlan } from './restore-plan
 import type { RestoreContext } from './restore-tasks.ts'
 
 /**
- * Writes a manifest of the intact segments for each damaged remote tier in the restore point, so that reads and uploads
- * can continue.
+ * For each partition whose tiered data is damaged, writes a new manifest that lists only the intact segments, so that
+ * reads and uploads can continue.
  */
 export async function salvageTiers(context: RestoreContext, plan: RestorePlan): Promise<RestorePlan> {
   if (plan.point === null || plan.damage.length === 0) return plan
@@ -38,7 +38,8 @@ async function salvage(
   if (log === undefined || head === null || (await checkTier(bucket, partition, head)) === null) return planned
   const { version, startOffset } = head
   const segments = await intactSegments(bucket, partition, head)
-  // Record the segments that the new manifest omits, because they may hold the only copy of their records.
+  // Record how many segments the new manifest omits, so that they are not deleted from the bucket. They may hold the
+  // only copy of their records.
   const unlisted = { segments: Math.max(0, head.segments - segments.length), version: 0 }
   const last = segments.at(-1)
   if (last === undefined) return { ...planned, unlisted, head: { ...NO_TIER_HEAD, version, startOffset } }

@@ -40,13 +40,20 @@ export function changedDefaults(saved: Saved, properties: Properties, overrides:
   return new Map(changed)
 }
 
-/** Ranks a retention value by how much it keeps. If brokers had different values, the one that keeps the most wins. */
+/**
+ * Converts a retention setting to a number that is higher the more data the setting keeps. If the brokers had different
+ * values, the restore picks the value with the highest number.
+ */
 function keptAmount(value: string): number {
   if (value === 'compact' || Number(value) < 0) return Number.MAX_VALUE
   return Number(value) || 0
 }
 
-/** Returns a topic's saved settings. The old `defaults` that the topic relied on are added as explicit settings. */
+/**
+ * Returns a topic's saved settings. `defaults` holds the old values of the broker defaults that have changed since. If
+ * the topic relied on such a default, the old value becomes an explicit topic setting, so that the topic behaves as
+ * before.
+ */
 export function pinnedSettings(
   saved: Saved,
   topic: string,
@@ -76,8 +83,8 @@ export function hasOlderBrokers(image: ClusterImage): boolean {
 }
 
 /**
- * Throws if any broker runs a release without restore points, because it would let clients write to logs that are being
- * loaded.
+ * Throws if any broker runs a release that does not support restore points. Such a broker would let clients write to
+ * logs that are still being restored.
  */
 export function checkUpgraded(image: ClusterImage): void {
   if (hasOlderBrokers(image))

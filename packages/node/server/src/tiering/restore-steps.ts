@@ -25,8 +25,8 @@ const TRIES = 3
 /** Sends a restore step to the controller. Resolves once this broker's metadata image reflects it. */
 export async function sendStep(controller: ControllerLink, step: RestoreStep): Promise<void> {
   const { key, request, response } = RestoreMetadataApi
-  // Use the old record form, because the active controller may run Millrace 0.1. In a finalized cluster, the controller
-  // converts the records.
+  // Encode the records in the format of Millrace 0.1, which the active controller may still run. If the cluster's
+  // upgrade has been finalized, the controller converts them to the new format.
   const encode = (records: readonly MetadataRecord[]): Uint8Array => encodeBatch(records.map(settingForm))
   const topics = step.topics.map((topic) => ({ ...topic, records: encode(topic.records) }))
   const body = encodeToBytes(request, 0, { ...step, records: encode(step.records), topics })
@@ -56,8 +56,8 @@ export async function sendStep(controller: ControllerLink, step: RestoreStep): P
 }
 
 /**
- * Groups the topics into restore steps. A topic is never split across steps, so its partitions never exist without
- * their tier heads.
+ * Groups the topics into restore steps. A topic is never split across steps, so each partition is created together with
+ * its tier head (the metadata about its tiered data).
  */
 export function* topicSteps(plan: RestorePlan): Iterable<readonly RestoredTopic[]> {
   const { topics } = plan
@@ -91,11 +91,12 @@ export function restoredTopic(
     if (unlisted.segments > 0) holds.push({ belowEpoch: leaderEpoch, aboveVersion: unlisted.version })
     if (holds.length > 0) records.push(holdsRecord(topicId, partition, holds))
   }
-  // Give each abandoned partition an empty tier head, using the leader epoch as a version in this cluster's range. If
-  // the partition is added again, its versions will then be higher than those of its old objects.
+  // An abandoned partition is one that has objects in the bucket but is not restored. Give it an empty tier head whose
+  // version is higher than the versions of those objects. The new leader epoch serves as that version. If the partition
+  // is added again, its versions continue from there.
   //
-  // Without this, sweeps would delete objects that later restore points need, and another restore would adopt the
-  // abandoned records.
+  // Without this head, the bucket cleanup would delete objects that later restore points need, and a second restore
+  // would bring the abandoned records back.
   for (const partition of abandonedPartitions)
     records.push({ name: 'tierHead', value: { ...NO_TIER_HEAD, topicId, partition, version: leaderEpoch } })
   return { topicId, name, partitions: partitions.length, replicationFactor, leaderEpoch, records }

@@ -70,7 +70,10 @@ export interface RestoreContext {
   readonly progress: (text: string) => void
 }
 
-/** Runs a task on the leaders of all partitions. Resolves with descriptions of the damage that they skipped. */
+/**
+ * Runs a task on the leaders of all partitions. Resolves with descriptions of any damaged data that the leaders had to
+ * skip.
+ */
 export async function runTask(
   context: RestoreContext,
   point: RestorePoint,

@@ -106,8 +106,8 @@ function replayNote({ topic }: Source, name: string): string {
 }
 
 /**
- * Returns a note on how to restore the topic's scheduled records. They are not restored automatically, because
- * consumers may have handled them since the restore point.
+ * Returns a note that tells the operator how to restore the topic's scheduled records. These records are not restored
+ * automatically, because they may already have been delivered and consumed after the restore point was taken.
  */
 function scheduleNotes({ point, topic }: Source, name: string): readonly string[] {
   const schedule = point.image.topicByName(scheduleTopic(topic.name))

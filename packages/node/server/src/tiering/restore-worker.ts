@@ -150,8 +150,9 @@ export class RestoreWorker {
   }
 
   /**
-   * Returns the task's logs that this broker leads, or null while any is still being created. Logs share packs, so
-   * loading only some of them would download packs twice.
+   * Returns those logs of the task that this broker leads, or null while any of them is still being created. The logs
+   * must be loaded together because one pack (an object in the bucket) holds batches of many logs. Loading them
+   * separately would download the same pack twice.
    */
   private async findLeaderLogs(point: RestorePoint): Promise<readonly LeaderLog[] | null> {
     const { image, replicas, config } = this.broker
@@ -240,8 +241,8 @@ export class RestoreWorker {
   }
 
   /**
-   * Throttles a topic restore to the download rate limit. It also waits for the new topic's uploads, because the disk
-   * may only have room for the local retention.
+   * Throttles a topic restore to the download rate limit. Also waits while the new topic has too many segments left to
+   * upload, because the disk may have room only for the topic's local retention, not for the whole topic.
    */
   private async pace({ partition }: SavedLog, bytes: number): Promise<void> {
     const { tiering, bucket, status } = this

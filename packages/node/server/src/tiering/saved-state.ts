@@ -31,8 +31,8 @@ export function topicDefault(name: string, image: ClusterImage, properties: Prop
 }
 
 /**
- * Reads the cluster state that is not part of the metadata. Anything unreadable is carried over from `before`, with its
- * original timestamp.
+ * Reads the cluster state that is not part of the metadata: group offsets, log end offsets and schemas. Any part that
+ * cannot be read is copied from the previous state (`before`), with its original timestamp.
  */
 export async function readState(source: StateSource, before: SavedState): Promise<Omit<SavedState, 'takenMs'>> {
   const { image, config } = source.broker
@@ -55,7 +55,7 @@ async function readEnds({ broker, client, bucket }: StateSource, before: SavedSt
   const ends: SavedOffset[] = []
   for (const chunk of toChunks(allPartitions(topics), PARTITIONS_PER_CALL)) {
     const readMs = broker.world.clock.wallMs()
-    // Query each leader separately, so that an unresponsive one does not hide the others' offsets.
+    // Query each leader separately, so that one unresponsive leader does not fail the lookup for all the others.
     const each = Array.from(Map.groupBy(chunk, ({ leader }) => leader).values(), async (led) => {
       const found = await client.admin
         .partitionOffsets(
@@ -80,14 +80,15 @@ function* allPartitions(topics: readonly TopicImage[]): Iterable<PartitionImage>
 }
 
 /**
- * Reads the offsets of all groups. Listings silently omit the groups of an unavailable coordinator, so a known group is
- * dropped only when its coordinator confirms that it has no offsets.
+ * Reads the offsets of all groups. A group that is missing from the listing may still exist, because the listing
+ * silently omits the groups of an unavailable coordinator. A previously saved group is therefore dropped only when its
+ * coordinator confirms that the group has no offsets.
  */
 async function readGroups(source: StateSource, before: SavedState): Promise<Pick<SavedState, 'offsets' | 'groupsMs'>> {
   const { broker, client, bucket } = source
   const startedMs = broker.world.clock.wallMs()
   const homes = broker.image.topicByName(OFFSETS_TOPIC)?.partitions
-  // Stop if `__consumer_offsets` does not exist, because a request for a group would create it.
+  // Return early if `__consumer_offsets` does not exist, because querying a group would create that topic.
   if (homes === undefined) return { offsets: [], groupsMs: startedMs }
   const known = await bucket.runInTurns(groupInSteps(before.offsets, ({ group }) => group))
   const listed = await client.admin.groups.list().catch(() => null)

@@ -51,8 +51,8 @@ export async function writeSnapshot(
 }
 
 /**
- * Takes the cluster's snapshots while this node is the active broker with the lowest ID. It is harmless if two nodes do
- * so at once.
+ * Saves snapshots of the cluster to the bucket. Only the active broker with the lowest ID writes them, but no harm is
+ * done if two brokers write at the same time.
  */
 export class Snapshots {
   failures = 0
@@ -160,8 +160,8 @@ export class Snapshots {
   }
 
   /**
-   * Whether this node should write the snapshots. A broker that has lost contact with the controller must not, because
-   * its metadata is stale.
+   * Whether this node should write the snapshots, as the active broker with the lowest ID. False if the node has lost
+   * contact with the controller, because its metadata is then stale.
    */
   private get isWriter(): boolean {
     const { image, config } = this.broker

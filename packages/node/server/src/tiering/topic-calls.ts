@@ -90,8 +90,9 @@ export async function repeat<T>(
 function drain(broker: BrokerContext, { topicId, attempt }: { topicId: Uuid; attempt: Uuid }): Drained {
   const { image, groups, sharePartitions } = broker
   const { name, partitions = [] } = image.topics.get(topicId) ?? {}
-  // Check that this broker's metadata includes the current deletion attempt. A lagging broker may have closed the topic
-  // for an earlier attempt, and would briefly reopen it while catching up.
+  // Report partitions as drained only if this broker's metadata includes the current deletion attempt. On a lagging
+  // broker, the topic may be closed because of an earlier attempt, and would briefly accept writes again while the
+  // broker catches up.
   const isCurrent = [...image.table('topicDeletion').values()].some((row) => row.attempt === attempt)
   const led = partitions.flatMap(({ partition }) => findLeader(broker, topicId, partition) ?? [])
   const isDrained = ({ copied, produced }: Replica): boolean =>
@@ -105,8 +106,8 @@ function drain(broker: BrokerContext, { topicId, attempt }: { topicId: Uuid; att
 }
 
 /**
- * Appends to the restored logs the transaction markers and offset gaps from after the restore point. Returns the
- * partitions in which those appends are committed.
+ * Completes the restored logs of an undeleted topic. Appends the transaction markers that each log has missed since the
+ * restore point, and a gap batch up to `nextOffset`. Returns the partitions in which these appends are committed.
  */
 function complete(broker: BrokerContext, { topicId, incarnation, transactions, ends }: Completion): number[] {
   const { image, world } = broker
@@ -143,8 +144,8 @@ function restoreGroup(
   { incarnation, ...positions }: Omit<RestorePositions, 'kind' | 'reply'> & { readonly incarnation: number },
 ): Promise<ErrorCode> {
   return new Promise((resolve) => {
-    // Refuse until this broker has seen the undelete. Otherwise it would remove the restored positions when it applies
-    // the earlier deletion.
+    // Refuse the request until this broker's metadata includes the undelete. A lagging broker may not even have applied
+    // the topic's deletion yet, and applying it would remove the positions that are restored here.
     if (topicIncarnation(image, positions.topicId) !== incarnation) return resolve(ErrorCode.UNKNOWN_TOPIC_ID)
     groups.submit<{ readonly error: ErrorCode }>({
       groupId: positions.groupId,

@@ -1,4 +1,5 @@
-// Deletes a topic recoverably: closes it, takes a restore point, and then deletes it.
+// Deletes a topic in such a way that it can be undeleted: stops writes to the topic, takes a restore point, and only
+// then deletes the topic.
 import { deletedWith, MillraceError, type Uuid } from '@millrace/base'
 import type { Backups, BrokerContext } from '@millrace/broker'
 import type { DeletionReport } from '@millrace/client'
@@ -33,9 +34,9 @@ type Target = Pick<TopicImage, 'id' | 'name'> & { readonly incarnation: number }
 /**
  * Takes a final restore point, and deletes the topic.
  *
- * If no restore point can be taken, the topic is left unchanged and the result describes the problem. A script may
- * react by deleting the topic by name, so the call rejects whenever that would be unsafe: if the name now refers to
- * another topic, or if the failure came after the restore point was taken.
+ * If no restore point can be taken, the topic is left unchanged, and the call resolves with a report of the problem. A
+ * script may then fall back to deleting the topic by name. That fallback is unsafe if the name now refers to another
+ * topic, or if the failure came after the restore point was taken. In these two cases, the call rejects instead.
  */
 export async function backUpAndDelete(
   context: RestoreContext,
@@ -78,14 +79,15 @@ async function abandon({ node, bucket, attempt }: RestoreContext, topicId: Uuid)
   // This rejects if the broker is stopping, in which case another broker reopens the topic.
   await bucket.sleep(0)
   await reopen(node.broker.context, topicId, attempt)
-  // A delete request whose response was lost has by now been applied or fenced, so the metadata is conclusive.
+  // An earlier delete request may have succeeded even though its response was lost. After `reopen`, that request can no
+  // longer take effect, so the metadata reliably shows whether the topic was deleted.
   const key = image.topics.has(topicId) ? null : (image.table('topicDeletion').get(topicId)?.point ?? null)
   return key === null ? undefined : (await listPoints(bucket)).find((point) => point.key === key)?.takenMs
 }
 
 /**
- * Throws unless the name still refers to the same topic and incarnation. The client was authorized by name, and a slow
- * attempt must not delete a topic that has since been undeleted.
+ * Throws if the name now refers to a different topic, because the client was authorized only for that name. Also throws
+ * if the topic has been deleted and undeleted in the meantime, so that a slow attempt does not delete it again.
  */
 function checkSameTopic(image: ClusterImage, { id, name, incarnation }: Target): void {
   if (image.topicByName(name)?.id === id && topicIncarnation(image, id) === incarnation) return
@@ -103,8 +105,8 @@ async function closeAndBackUp(context: RestoreContext, target: Target): Promise<
   const { attempt, bucket } = context
   const { image, controller } = context.node.broker.context
   const { id, name } = target
-  // Take a first restore point before closing the topic. This makes the final one quick, and leaves the topic open if
-  // the bucket is down.
+  // Take a preliminary restore point while the topic still accepts writes. The final restore point then has little left
+  // to upload. Also, if the bucket is down, the deletion fails before any writes are blocked.
   await takePoint(context)
   const [oldest] = await listPoints(bucket)
   const expired = [...image.table('topicDeletion')].flatMap(([topicId, { point }]) =>
@@ -123,7 +125,10 @@ async function closeAndBackUp(context: RestoreContext, target: Target): Promise<
   return takePoint(context)
 }
 
-/** Waits until the topic's logs stop growing, and gives applications time to finish the records that they hold. */
+/**
+ * Waits until the topic's logs stop growing, and gives consumers time to process the records that they have already
+ * fetched.
+ */
 async function drain(context: RestoreContext, { id: topicId, name, partitions }: TopicImage): Promise<void> {
   const { clock } = context.node.broker.context.world
   const beganUs = clock.monotonicUs()
@@ -141,8 +146,8 @@ async function drain(context: RestoreContext, { id: topicId, name, partitions }:
 }
 
 /**
- * Takes a restore point. Waits as long as the upload makes progress, so that a large backlog does not cause records to
- * be lost.
+ * Takes a restore point. A large backlog takes long to upload, and giving up could lose those records. The call
+ * therefore keeps waiting while the upload makes progress, for up to `MAX_POINT_MINUTES`.
  */
 async function takePoint({ node, bucket, progress }: RestoreContext): Promise<Point> {
   let latest = 'taking a restore point'

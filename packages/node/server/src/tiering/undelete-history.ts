@@ -36,8 +36,9 @@ interface Cursor<R extends Replay = Replay> {
 }
 
 /**
- * Replays the coordinators' logs from the restore point, then from the next restore point, then from the live leaders.
- * The next point covers the time of the deletion, whose records compaction may since have removed from the live logs.
+ * Replays the coordinators' logs from three sources, in order: the restore point, the next restore point, and the
+ * current leaders. The next restore point is needed for the records from around the time of the deletion, because
+ * compaction may have removed those from the leaders' logs.
  */
 export async function readHistory(
   context: UndeleteContext,
@@ -85,15 +86,18 @@ class HistoryReader {
   }
 
   /**
-   * Reads the committed records from the partition's leader, and waits for open transactions that commit offsets for
-   * the deleted topics.
+   * Reads the committed records from the partition's leader. If an open transaction contains offset commits for the
+   * deleted topics, waits for that transaction to end.
    */
   async readLeader(cursor: Cursor): Promise<void> {
     const { context } = this
     const { topic, topicId, partition } = cursor.partition
     const { earliest, latest } = await context.client.admin.offsets(topic, partition)
     cursor.offset = Math.max(cursor.offset, earliest)
-    /** Resolves with the last stable offset if the cursor has reached the high watermark, and otherwise with 0. */
+    /**
+     * Reads and replays the next records. Resolves with the last stable offset if the cursor has reached the high
+     * watermark, or with 0 if it has not.
+     */
     const readMore = async (): Promise<number> => {
       const { offset } = cursor
       const read = await this.leaders.read({ topic, topicId, partition, offset }).catch(() => null)

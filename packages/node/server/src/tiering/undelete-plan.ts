@@ -94,8 +94,9 @@ async function findSource(context: RestoreContext, { topic: name, atMs }: Restor
     if (id === present?.id || topicSource(point.image, id) !== null) return false
     return chosen === null || id === chosen.image.topicByName(name)?.id
   }
-  // The next newer restore point, or an error message if that point is damaged. Only damage right around the deletion
-  // matters, because the damaged point may be the last one that contains the topic.
+  // The loop goes from the newest restore point to the oldest. `successor` is the point visited last, or an error
+  // message if that point is damaged. A damaged point blocks the undelete only if it directly follows the point in
+  // which the topic is found, because it might hold a newer copy of the topic.
   let successor: RestorePoint | string | null = null
   for (const listed of points.toReversed()) {
     context.progress(`reading the restore point of ${isoTime(listed.takenMs)}`)
@@ -152,8 +153,8 @@ function notDeleted(name: string): MillraceError {
 }
 
 /**
- * Returns the error for repeating a successful undelete. It must not advise replacing the topic that was just brought
- * back.
+ * Returns the error for an undelete that has already succeeded. The usual "name is taken" error would be wrong here,
+ * because it would advise replacing the topic that was just brought back.
  */
 function alreadyUndeleted(name: string, { takenMs }: RestorePoint): MillraceError {
   return refusal(
@@ -171,7 +172,8 @@ function nameTaken(name: string, { takenMs }: RestorePoint): MillraceError {
 }
 
 /**
- * Throws if a companion topic's name is taken, because the topic would then come back without its scheduled records.
+ * Throws if a companion topic, such as the topic's schedule topic, has been recreated under the same name. The deleted
+ * companion could not be restored, so the topic would come back without its scheduled records.
  */
 function checkCompanionsFree(image: ClusterImage, name: string, point: RestorePoint): void {
   for (const companion of deletedWith(name)) {

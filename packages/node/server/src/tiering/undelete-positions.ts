@@ -1,6 +1,6 @@
 // Replays the coordinators' logs to find the groups' last positions in deleted topics, and the outcomes of open
-// transactions. The replay continues past the restore point, so that records finished before the deletion are not
-// processed again.
+// transactions. The replay continues past the restore point, so that groups do not reprocess the records that they
+// consumed between the restore point and the deletion.
 import { getOrInsert, scheduleTarget, type Uuid, ZERO_UUID } from '@millrace/base'
 import {
   decodeSnapshotRecord,
@@ -35,7 +35,8 @@ export type GroupOffset = SharePartitionKey & RestoredOffset
 export type QueueState = SharePartitionKey & ShareState
 
 /**
- * An offset commit in `__consumer_offsets`. The later record in the log wins, regardless of when its transaction ended.
+ * An offset commit in `__consumer_offsets`. Of two commits for the same group and partition, the one with the higher
+ * `logOffset` wins, even if its transaction ended first.
  */
 interface Commit {
   readonly logOffset: number
@@ -125,7 +126,8 @@ export class QueueReplay implements Replay {
 }
 
 /**
- * A transaction that included a deleted topic at the restore point. Its outcome may be unknown because of compaction.
+ * A transaction that was in progress at the restore point and involved one of the deleted topics. Its outcome is
+ * unknown if compaction has removed the record of how it ended.
  */
 export interface FollowedTransaction extends TransactionOutcome {
   readonly transactionalId: string
@@ -178,9 +180,11 @@ export class TransactionReplay implements Replay {
   }
 
   /**
-   * Treats a scheduler transaction that committed after the restore point as aborted, if both its schedule and its
-   * target are restored. The point may contain its tombstones but not its delivered records, so those records must be
-   * scheduled again.
+   * Treats a scheduler's transaction as aborted if it committed after the restore point, and both the schedule topic
+   * and the target topic are being restored.
+   *
+   * Such a transaction writes records to the target and tombstones to the schedule topic. The restore point may contain
+   * only the tombstones, so committing would lose the records. After an abort, they are delivered again.
    */
   private undoDelivery(transaction: FollowedTransaction): FollowedTransaction {
     const { transactionalId: schedule, outcome } = transaction

@@ -10,9 +10,9 @@ import { tieredPartition } from './restore-points.ts'
 const RETRY_WINDOW_MS = 15 * 60_000
 
 /**
- * Rebuilds a log's producer state from its newest remote segments, because the bucket has no producer snapshot. The
- * state covers the log up to the first offset in the restore point's pack files. Resolves with null if the segments
- * have no producers. `pace` is called after each download.
+ * Rebuilds a log's producer state by replaying its newest tiered segments, because the bucket has no producer snapshot.
+ * The result is the state as of `log.tailOffset`, where the log's untiered records begin. Resolves with null if the
+ * segments have no producers. `pace` is called after each download.
  */
 export async function readTieredProducers(
   bucket: Bucket,
@@ -26,8 +26,8 @@ export async function readTieredProducers(
   const producers = new ReplicaProducers()
   let end = -1
   for await (const { batches } of readTier(bucket, partition, { ...log.head, startOffset })) {
-    // Reset the state at a hole in the log. Older sequence numbers are stale, and would get the producers' next batches
-    // rejected.
+    // If offsets are missing before these batches, discard the state built so far. Its sequence numbers may be out of
+    // date, which would make the broker reject the producers' next batches.
     if (baseOffset(batches, 0) !== end) producers.load(null, baseOffset(batches, 0))
     for (const batch of splitBatches(batches)) {
       producers.replay(batch, 0)

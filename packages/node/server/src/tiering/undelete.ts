@@ -1,5 +1,6 @@
-// Undeletes a topic with its ID, its companion topics and its groups' positions. The topics stay closed until the last
-// step, and every step is idempotent, so any broker can resume an interrupted attempt.
+// Undeletes a topic with its original ID, its companion topics (such as its schedule topic) and its groups' positions.
+// The topics stay closed to clients until the last step. Every step is idempotent, so any broker can resume an
+// interrupted attempt.
 import { ErrorCode, isoTime, MillraceError, scheduleTarget } from '@millrace/base'
 import type { UndeleteReport } from '@millrace/client'
 import { partitionIdKey, type RestoredTopic, topicIncarnation, topicSource } from '@millrace/metadata'
@@ -23,7 +24,8 @@ export async function undeleteTopic(
 ): Promise<UndeleteReport> {
   const { image, controller } = context.node.broker.context
   const step = { attempt: context.attempt, records: [], topics: [] }
-  // Send the controller a no-op to refresh the metadata image. Another broker may just have deleted the topic.
+  // Send the controller a no-op step, which brings this broker's metadata up to date. Another broker may have just
+  // deleted the topic, and the plan must see that deletion.
   await sendStep(controller, { ...step, step: 'topic' })
   const plan = await planUndelete(context, request)
   const { point, topic } = plan
@@ -43,8 +45,8 @@ export async function undeleteTopic(
     records: [],
     leaderEpoch: topicIncarnation(image, restored.topicId),
   }))
-  // Read the history after creating the topics. Only then is a transaction that is still open guaranteed to write its
-  // markers to them.
+  // Read the transaction history only after the topics have been created. A coordinator writes no marker to a topic
+  // that does not exist, so a transaction that ended between the read and the creation would never get its marker.
   const undeletion = new Undeletion(context, plan, await readHistory(context, plan, ids))
   for (const restored of topics) await undeletion.fill(restored)
   await sendStep(controller, { ...step, step: 'open', topics })
@@ -52,7 +54,10 @@ export async function undeleteTopic(
 }
 
 interface RestoredLog extends SavedLog {
-  /** The highest position of any group. New records begin here, so that no group skips them or has to rewind. */
+  /**
+   * The offset of the first new record after the undelete. It is no lower than the position of any group, so that no
+   * group skips new records or has to rewind.
+   */
   nextOffset: number
 }
 
@@ -86,15 +91,16 @@ class Undeletion {
       queues: queues.filter((state) => this.logs.has(partitionIdKey(state))),
       offsets: offsets.flatMap((commit) => {
         const log = this.logs.get(partitionIdKey(commit))
-        // Clear the leader epoch of an offset beyond the restored end, or the consumer would detect a log truncation.
+        // If a committed offset lies beyond the end of the restored log, clear its leader epoch. With the epoch, the
+        // consumer would conclude that the log was truncated.
         return log === undefined ? [] : [commit.offset > log.endOffset ? { ...commit, leaderEpoch: -1 } : commit]
       }),
     }
   }
 
   /**
-   * Restores a topic's group positions, and then its logs. Positions come first, because a consumer that waits for them
-   * stalls on all its other topics too.
+   * Restores a topic's group positions, and then its logs. The positions come first because a consumer that is waiting
+   * for its committed offsets in this topic cannot consume its other topics either.
    */
   async fill(topic: RestoredTopic): Promise<void> {
     const { context } = this

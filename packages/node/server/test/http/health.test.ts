@@ -95,7 +95,10 @@ describe('a node with full disks', () => {
   const status = { ...RUNNING, directories: [{ ...DIRECTORY, state: 'full' as const }] }
   const FULL = { fullDirectories: ['disk'] }
 
-  /** Builds an image in which node 1 is full and follows node 2. `isr` decides whether its replica is in sync. */
+  /**
+   * Builds a metadata image in which node 1 has a full disk, and follows node 2 in one partition. `isr` is that
+   * partition's ISR.
+   */
   function cluster(others: readonly Partial<BrokerImage>[], isr = [2, 1]): ClusterImage {
     const usual = { rack: null, directories: ['disk'], fullDirectories: [], offlineDirectories: [] }
     const brokers = [FULL, ...others].map((overrides, at) => [at + 1, { ...usual, id: at + 1, ...overrides }] as const)

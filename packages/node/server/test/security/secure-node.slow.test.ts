@@ -74,7 +74,10 @@ async function start(settings: Readonly<Record<string, string>>, world = secureW
   })
 }
 
-/** The setting that the error message names, for cases where it differs from the missing setting. */
+/**
+ * Maps an omitted setting to the text that the error message must contain, if that text is not simply the setting's
+ * name.
+ */
 const NAMED: Readonly<Record<string, string>> = {
   'listener.name.certificates.ssl.client.auth': 'ssl.client.auth=required',
   'listener.name.controller.ssl.principal.mapping.rules': 'ssl.principal.mapping.rules',

@@ -11,7 +11,7 @@ import { tokenVerifier } from '../../src/security/tokens.ts'
 const ISSUER = 'https://login.example'
 const SETTINGS = { issuer: ISSUER, audience: ['kafka'], clockSkewSeconds: 30, refreshMs: 3_600_000, nameClaim: 'azp' }
 
-/** Creates a signing key of the issuer. Without `kid`, its tokens do not identify their key. */
+/** Creates a signing key for the token issuer. If `kid` is omitted, tokens signed with this key carry no key ID. */
 async function keyOf(kid?: string) {
   const { privateKey, publicKey } = await generateKeyPair('ES256')
   const jwk: JWK = { ...(await exportJWK(publicKey)), alg: 'ES256', ...(kid === undefined ? {} : { kid }) }
@@ -66,7 +66,8 @@ describe('the keys of an issuer', () => {
     })
     await new Promise<void>((listening) => server.listen(0, '127.0.0.1', listening))
     reads = 0
-    // Use an integer start time. With a fraction, rounding could make an elapsed hour come out as slightly less.
+    // Use an integer start time. With a fractional one, floating-point rounding could make an elapsed hour measure
+    // slightly less than an hour.
     const start = Math.ceil(performance.now())
     passedMs = 0
     vi.spyOn(performance, 'now').mockImplementation(() => start + passedMs)

@@ -3,7 +3,7 @@ import { apiByKey, type RequestHeader } from '@millrace/protocol'
 import { OBSERVER_CLIENT_ID } from '../imitation/gateway.ts'
 import { decodeFrame, type Piece, RequestSplitter } from '../request-splitter.ts'
 
-/** A connection that sends more than this while one of its requests is held is closed. */
+/** The maximum number of bytes that may queue up behind a held request. A connection that sends more is closed. */
 const MAX_QUEUED_BYTES = 128 * 1024 * 1024
 
 type Predicate = (header: RequestHeader, request: unknown) => boolean
@@ -20,8 +20,8 @@ export interface Hold {
 }
 
 /**
- * Holds requests on their way to a node. Later requests of the same connection wait behind a held one, and all of them
- * are lost if the connection closes first.
+ * Holds back requests on their way to a node. Later requests on the same connection queue up behind the held request.
+ * If the connection closes before the release, all of these requests are lost.
  */
 export class RequestHolds {
   private readonly rules = new Set<Rule>()

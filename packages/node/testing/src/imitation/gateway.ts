@@ -1,6 +1,6 @@
-// A gateway stands between a node and one client connection. It enforces the API versions and the request size of a
-// service, and lets an interceptor replace requests and responses. Every response comes from the node, so that their
-// order is kept.
+// A gateway sits between a node and one client connection, to imitate another Kafka service. It enforces that service's
+// API versions and request size limit, and lets an interceptor rewrite requests and responses. The gateway never
+// responds by itself: every response originates in the node, which keeps the responses in order.
 import { setImmediate } from 'node:timers'
 import { type ByteHandler, type ByteStream, type ByteStreams, ErrorCode, type Logger } from '@millrace/base'
 import {
@@ -18,8 +18,8 @@ import { decodeFrame } from '../request-splitter.ts'
 import type { ServiceProfile } from './services.ts'
 
 /**
- * The client ID used by the test cluster's own methods. Gateways let it through unchanged, so that these methods work
- * whichever service is imitated.
+ * The client ID used by the test cluster's own methods. Gateways pass requests with this ID through unchanged, so that
+ * the methods work whichever service is imitated.
  */
 export const OBSERVER_CLIENT_ID = 'test-cluster-observer'
 
@@ -174,8 +174,8 @@ class Gateway implements ByteStream, ByteHandler {
 }
 
 /**
- * Rewrites an ApiVersions response to match the imitated service. If the service lacks the request's version, the
- * result is an error in version 0 (KIP-511).
+ * Rewrites an ApiVersions response to match the imitated service. If the service does not support the version of the
+ * request, the result is an error response encoded as version 0 (KIP-511).
  */
 function limitVersions(
   { versions, hasFeatures }: ServiceProfile,

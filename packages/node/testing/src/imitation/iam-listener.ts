@@ -23,8 +23,8 @@ const MECHANISMS = ['OAUTHBEARER', 'SCRAM-SHA-512']
 const DENIED_PRODUCER_ID = { errorCode: ErrorCode.CLUSTER_AUTHORIZATION_FAILED, producerId: -1, producerEpoch: -1 }
 
 /**
- * The IAM authentication of one MSK broker. It checks a client's token, and logs in to the node with PLAIN on its
- * behalf.
+ * Imitates the IAM authentication of one MSK broker. It checks the client's token, and then logs in to the node with
+ * SASL PLAIN on the client's behalf.
  */
 export class IamListener {
   private readonly users: IamUsers
@@ -46,8 +46,8 @@ export class IamListener {
       if (api.key === InitProducerIdApi.key && (request as InitProducerIdRequest).transactionalId === null)
         return user === null || this.users.mayWriteIdempotently(user) ? {} : { response: DENIED_PRODUCER_ID }
       if (api.key !== SaslAuthenticateApi.key || mechanism !== 'OAUTHBEARER') return {}
-      // Reject re-authentication as if the role's session name had changed. MSK does this only sometimes, but
-      // applications must handle it.
+      // Always reject re-authentication, with the error that MSK returns when the IAM role's session name has changed.
+      // Real MSK does this only sometimes, but applications must handle it.
       if (user !== null) return rejection('Cannot change principals during re-authentication')
       if (!this.admitConnection()) return rejection('Too many connects')
       const message = Buffer.from((request as SaslAuthenticateRequest).authBytes).toString()
@@ -72,8 +72,8 @@ function handshake(mechanism: string): Interception {
 }
 
 /**
- * Fails an authentication by sending the node an empty SASL message, which makes it reject the client and close the
- * connection.
+ * Makes an authentication fail by replacing the client's SASL message with an empty one. The node then rejects the
+ * client and closes the connection.
  */
 function rejection(errorMessage: string): Interception {
   return { request: { authBytes: new Uint8Array() }, response: { errorMessage } }

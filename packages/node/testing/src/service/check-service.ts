@@ -10,8 +10,8 @@ import { type PlannedScenario, planScenarios, triggerOf } from './scenarios.ts'
 import { compare, conclude, type Expectation, suggestIgnore } from './verdict.ts'
 
 /**
- * How far input timestamps are backdated. The test cluster shifts recent timestamps when its clock jumps, which would
- * make runs differ.
+ * How far the timestamps of input records are backdated. After a clock jump, the test cluster rewrites timestamps that
+ * are close to the current time. Backdating avoids this, so that every run gets the same timestamps.
  */
 const INPUT_AGE_MS = 121_000
 /** The maximum time for which output is held. Longer holds would hit clients' request timeouts. */
@@ -19,9 +19,11 @@ const MAX_COMMIT_WINDOW_MS = 20_000
 const NO_FAULTS = 'The service runs without faults.'
 
 /**
- * Checks whether a service in any language loses, doubles or reorders records when it fails. It runs the service twice
- * without faults and then through each scenario, each time on a new cluster, and compares the results. It rejects if
- * the service does not work without faults. Findings do not reject, so assert the `verdict`.
+ * Checks whether a service in any language loses, duplicates or reorders records when it fails. The check runs the
+ * service twice without faults and then once per scenario, each time on a new cluster, and compares the results.
+ *
+ * The promise rejects if the service does not work even without faults. Problems found in a scenario do not cause a
+ * rejection, so assert on the report's `verdict`.
  *
  * @example
  * const report = await checkService({ command: ['node', 'billing.js'], inputs: { orders }, outputs: ['invoices'] })
@@ -62,8 +64,8 @@ class ServiceCheck {
     const results: ServiceRunResult[] = []
     for (const scenario of scenarios)
       results.push(await this.runScenario(scenario, first, { ...unordered, orderedTopics }))
-    // Confirm unexpected results with a third fault-free run. The first two can miss a slowly changing value, such as
-    // the current minute.
+    // Before blaming unexpected results on a fault, run a third time without faults. The output may contain a slowly
+    // changing value, such as the current minute, that happened to be equal in the first two runs.
     if (results.some(({ finding }) => finding?.differences.some(({ kind }) => kind === 'unexpected'))) {
       const { unstable } = await this.runControl('no-faults-3', unordered)
       if (unstable !== null) return { ...unstable, runs: this.runs.filter((run) => !results.includes(run)) }
@@ -98,7 +100,10 @@ class ServiceCheck {
     return recording
   }
 
-  /** Runs without faults again. The input arrives in another valid order, on which the results must not depend. */
+  /**
+   * Runs the service again without faults, but writes the input in a different valid order. The results must be the
+   * same as in the first run.
+   */
   private async runControl(
     name: string,
     expectation: Expectation,
@@ -153,7 +158,8 @@ class ServiceCheck {
     if (interruption instanceof NotExercised)
       return this.report({ name, description, outcome: 'not exercised', reason }, recording)
     const differences = compare(expectation, results)
-    // A stall with correct results passes, because a service need not retry a failed commit until its next record.
+    // If the results are correct, the scenario passes even if the service stalled. After a failed commit, a service may
+    // legitimately wait for its next record before it commits again.
     if (differences.length === 0) return this.report({ name, description, outcome: 'passed', reason }, recording)
     const finding = explainFailure(name, recording, { differences, ignore: expectation.ignore })
     return this.report({ name, description, outcome: 'failed', finding }, recording)

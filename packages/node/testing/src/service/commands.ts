@@ -26,7 +26,8 @@ export async function waitFor(
     if (await isMet()) return true
     if (leftMs <= 0) return false
     await sleep(POLL_INTERVAL_MS)
-    // Count at most one second per poll. If this process stalls, the service has no broker and is not to blame.
+    // Deduct at most one second per poll from the timeout. The broker runs in this process, so time during which this
+    // process is stalled must not count against the service.
     leftMs -= Math.min(steadyNow() - startMs, 1_000)
   }
 }

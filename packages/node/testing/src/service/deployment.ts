@@ -15,8 +15,8 @@ export class Stall extends MillraceError {
 }
 
 /**
- * A step that the service has yet to complete. On a timeout, the error says that the service "did not" do `what`, and
- * suggests `fix`.
+ * A step that the service has yet to complete. On a timeout, `what` completes the message "The service did not ...",
+ * and `fix` is the suggested remedy.
  */
 export interface Pending {
   readonly what: string
@@ -37,8 +37,8 @@ const GRACE_PERIOD_MS = 10_000
 const IDLE_POLL_INTERVAL_MS = 200
 
 /**
- * Runs the instances of a service, like an orchestrator. When an instance is gone, the broker's clock is advanced past
- * its session and transaction timeouts, to avoid waiting for them.
+ * Runs the instances of a service, like an orchestrator. When an instance is gone, the broker's clock is advanced so
+ * that the instance's session and transactions time out immediately.
  */
 export class Deployment {
   private readonly deps: DeploymentDeps
@@ -67,7 +67,10 @@ export class Deployment {
     this.restartsLeft ??= MAX_RESTARTS
   }
 
-  /** Signals an instance immediately. The returned function waits for its exit, and kills it after the grace period. */
+  /**
+   * Sends a signal to an instance immediately. The returned function waits for the instance to exit, and kills it if
+   * the grace period runs out.
+   */
   end(instance: number, signal: 'SIGKILL' | 'SIGTERM', kind: 'fault' | 'process' = 'fault'): () => Promise<void> {
     const { traffic, settings } = this.deps
     const group = this.active.get(instance)
@@ -177,7 +180,10 @@ export class Deployment {
       )
   }
 
-  /** Resolves with true once every transaction has its markers, so that all committed output can be read. */
+  /**
+   * Advances the clock so that open transactions time out. Resolves with true if all transactions had already
+   * completed, in which case all committed output can be read.
+   */
   private async expireTransactions(): Promise<boolean> {
     const { cluster, traffic } = this.deps
     const open = await cluster.client.admin.transactions.list({ states: ['Ongoing', 'PrepareCommit', 'PrepareAbort'] })

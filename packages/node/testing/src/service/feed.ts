@@ -62,8 +62,8 @@ export class Feed {
   }
 
   /**
-   * Describes the missing commits, or resolves with null once the service has committed all input so far and all its
-   * intermediate records.
+   * Describes the offsets that the service has yet to commit. Resolves with null once the service has committed all
+   * input written so far, as well as all records in its intermediate topics.
    */
   readonly pendingCommits = async (): Promise<Pending | null> => {
     const { cluster, traffic, settings } = this.deps
@@ -76,7 +76,8 @@ export class Feed {
     const unknown = this.partitions.filter(
       (partition) => !all.some((progress) => partitionName(progress) === partition),
     )
-    // Group offsets are not read atomically, so check whether one group has since produced new work for another.
+    // The groups' offsets are not read atomically. While they were being read, one group may have written new records
+    // for another group that already looked caught up, so check for such records.
     const hasNewWork = traffic.events
       .slice(seenEvents)
       .some(({ records = [] }) => records.some(({ topic }) => all.some((progress) => progress.topic === topic)))

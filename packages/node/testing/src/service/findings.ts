@@ -105,10 +105,11 @@ export function explainFailure(
 const SHOWN_EVENTS = 14
 
 /**
- * Selects the events to show: faults, instance starts, failed requests, and requests that carry the record.
+ * Selects the events to show for a finding: faults, instance starts, failed requests, and requests that carry the
+ * affected record.
  *
- * Faults and starts divide the run into periods. Each period also keeps its first fetch and its first and last commit,
- * except that the final period omits its last commit.
+ * Faults and instance starts divide the run into periods. For context, the first fetch and the first commit of each
+ * period are also shown. So is the last commit of every period but the final one.
  */
 function selectEvents(
   events: readonly RecordedEvent[],

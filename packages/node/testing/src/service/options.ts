@@ -6,8 +6,9 @@ import type { ServiceReport, ServiceRunResult } from './report.ts'
 /** A service, its input, and the results to compare. */
 export interface ServiceCheckOptions {
   /**
-   * Starts one instance in the foreground: a program with its arguments, or a line for the shell. It gets the variables
-   * `KAFKA_BROKERS`, `MILLRACE_INSTANCE` (1 or 2), and `MILLRACE_RUN_DIR`, a directory that is new in each run.
+   * The command that starts one instance in the foreground: either a program with its arguments, or a shell command
+   * line. Its environment includes `KAFKA_BROKERS`, `MILLRACE_INSTANCE` (1 or 2) and `MILLRACE_RUN_DIR` (a fresh
+   * directory for each run).
    */
   readonly command: string | readonly string[]
   /** The records that the service consumes, by topic. A dozen records, three for each of four keys, work well. */
@@ -15,11 +16,14 @@ export interface ServiceCheckOptions {
   /** The topics that the service writes. Their committed records are compared. Default: none. */
   readonly outputs?: readonly string[]
   /**
-   * The delivery guarantee, which decides whether output topics may have duplicates. Duplicate effects are never
-   * allowed. Default `at-least-once`.
+   * The delivery guarantee, which decides whether output topics may have duplicates. Side effects outside Kafka (see
+   * `effects`) must never be duplicated, whatever the guarantee. Default `at-least-once`.
    */
   readonly guarantee?: ServiceReport['guarantee']
-  /** A shell command that prints the effects outside Kafka, one on each line, or a function that returns them. */
+  /**
+   * Lists the service's side effects outside Kafka: either a shell command that prints one effect per line, or a
+   * function that returns the effects.
+   */
   readonly effects?: string | ((runDirectory: string) => readonly unknown[] | Promise<readonly unknown[]>)
   /** A shell command or a function that clears the effects and the stored state of the service before each run. */
   readonly reset?: string | ((runDirectory: string) => unknown)
@@ -27,11 +31,14 @@ export interface ServiceCheckOptions {
   readonly ignore?: readonly string[]
   /** The scenarios to run, each of which must then be exercised. Default: all except `reject-output`. */
   readonly scenarios?: readonly string[]
-  /** The path of a file or directory for `millrace apply`. Input of a topic that has a schema is encoded with it. */
+  /**
+   * The path of a file or directory for `millrace apply`. If an input topic has a schema, its records are encoded with
+   * that schema.
+   */
   readonly apply?: string
   /** Further topics, such as lookup tables. Their records are written before the service starts. */
   readonly topics?: Readonly<Record<string, TestTopic>>
-  /** The partition count for topics that have none in `apply` or `topics`. Default 2. */
+  /** The default partition count, used unless `apply` or `topics` specifies a count for the topic. Default 2. */
   readonly partitions?: number
   /** Whether to start a schema registry, at `SCHEMA_REGISTRY_URL`. Default: only if `apply` has schemas. */
   readonly registry?: boolean
@@ -43,7 +50,10 @@ export interface ServiceCheckOptions {
   readonly env?: Readonly<Record<string, string>>
   /** How long the service may take for one step, such as starting or committing its input. Default 60 s. */
   readonly timeoutMs?: number
-  /** How long results may take to appear after their input is committed, as with an outbox. Default 1 s. */
+  /**
+   * How long results may take to appear after the service has committed its input, for example because they go through
+   * an outbox. Default 1 s.
+   */
   readonly settleMs?: number
   /** Aborting this signal kills the service and rejects the check. */
   readonly signal?: AbortSignal

@@ -7,8 +7,9 @@ export interface ProcessOptions {
 }
 
 /**
- * A command and all its descendants, such as `npm start` with its shell and Node processes. A watchdog kills them when
- * its pipe to this process closes, so none survives even if this process is killed.
+ * A command and all its descendants, such as `npm start` with its shell and Node processes. A watchdog process holds a
+ * pipe to the current process, and kills the whole group when the pipe closes. Nothing is left running even if the
+ * current process is killed.
  */
 export class ProcessGroup {
   private readonly child: ChildProcess
@@ -29,8 +30,9 @@ export class ProcessGroup {
     this.watchdog.on('error', () => this.kill())
     for (const stream of ['stdout', 'stderr'] as const)
       child[stream].setEncoding('utf8').on('data', (text: string) => onOutput(text, stream))
-    // If the command crashes, kill its children, as a container would. Do not do so after SIGTERM, when a wrapper may
-    // exit long before the service. The pipes close once the last process that shares them has exited.
+    // If the command crashes, kill its children, as a container would. After SIGTERM, leave them running, because a
+    // wrapper may exit long before the service has shut down. The `close` event fires only when every process that
+    // shares the command's pipes has exited.
     child.on('exit', (code) => {
       if (code !== 0 && !this.isTerminating) this.signal('SIGKILL')
     })

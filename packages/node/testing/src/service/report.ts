@@ -4,7 +4,10 @@ import { pluralize, terminalText } from '@millrace/base'
 export interface ServiceEvent {
   /** Milliseconds since the start of the run. */
   readonly atMs: number
-  /** The instance, 1 or 2. It is null for input, and for requests if both instances share a `port`. */
+  /**
+   * The service instance that the event belongs to: 1 or 2. Null for input events. Also null for requests if the `port`
+   * option is set, because both instances then use the same port and cannot be told apart.
+   */
   readonly instance: number | null
   readonly kind: 'input' | 'read' | 'output' | 'commit' | 'transaction-end' | 'group' | 'process' | 'fault'
   readonly text: string
@@ -55,9 +58,9 @@ export interface ServiceRunResult {
 /** The result of `checkService`. */
 export interface ServiceReport {
   /**
-   * The overall outcome. `unstable` means that results differ even without faults. `inconclusive` means that no
-   * scenario was exercised, that a requested scenario was not exercised, or that the service hung or exited before a
-   * scenario's fault.
+   * The overall outcome. `unstable` means that results differ even between runs without faults. `inconclusive` means
+   * that too little was tested: no scenario could inject its fault, an explicitly requested scenario could not, or the
+   * service hung or exited before a fault was injected.
    */
   readonly verdict: 'passed' | 'failed' | 'unstable' | 'inconclusive'
   /** The verdict, as a sentence. */

@@ -41,7 +41,7 @@ const MAX_BATCH_BYTES = 100 * 1024 * 1024
 /** The acknowledgement types that finish a record: accept and reject. */
 const FINISHING = new Set([1, 3])
 
-/** Summarizes a request for the trace, or returns null if it does not belong there. */
+/** Summarizes a request for the trace, or returns null for a request that is not traced. */
 export function summarize(api: string, request: unknown, nameOf: TopicName): RequestSummary | null {
   switch (api) {
     case 'Produce': {
@@ -119,7 +119,10 @@ export function fetchPositions(
   )
 }
 
-/** Describes the records that a Fetch or ShareFetch response delivers. A batch may begin before the fetch position. */
+/**
+ * Describes the offset ranges that a Fetch or ShareFetch response delivers. A batch may begin before the requested
+ * offset, so `positions` is needed to leave out those earlier records.
+ */
 export function deliveredRanges(
   { responses }: FetchResponse | ShareFetchResponse,
   positions: ReadonlyMap<string, number>,

@@ -1,4 +1,4 @@
-// The results of a run, and the form in which they are compared. This file is pure.
+// Defines the results of a run, and normalizes them for comparison. This file has no side effects.
 import { errorMessage, isJsonObject } from '@millrace/base'
 import { invalid } from './options.ts'
 
@@ -18,7 +18,10 @@ export interface Normalized {
   readonly text: string
 }
 
-/** Returns a function that sorts the fields of a result and removes what is ignored. Throws for an invalid pattern. */
+/**
+ * Returns a function that normalizes a result by sorting its fields and removing the parts that match an `ignore` rule.
+ * Throws if a rule is an invalid regular expression.
+ */
 export function normalizer(ignore: readonly string[]): (result: Result) => Normalized {
   const { patterns = [], paths = [] } = Object.groupBy(ignore, (rule) => (/^\/.+\/$/.test(rule) ? 'patterns' : 'paths'))
   const expressions = patterns.map(compile)
@@ -46,7 +49,10 @@ function compile(rule: string): RegExp {
   }
 }
 
-/** Returns the sorted values of each field, by its path. The elements of an array share the path of the array. */
+/**
+ * Collects the values that each field has across all results. Returns them sorted, keyed by the field's path. The
+ * elements of an array count as values of the array's own path.
+ */
 export function valuesByPath(results: readonly Result[]): ReadonlyMap<string, string> {
   const leaves = (value: unknown, path: string): (readonly [string, string])[] => {
     if (Array.isArray(value)) return value.flatMap((item) => leaves(item, path))

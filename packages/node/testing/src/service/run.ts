@@ -110,7 +110,8 @@ async function record(deps: DeploymentDeps, plan: RunPlan): Promise<Recording> {
   const feed = new Feed({ settings, cluster, traffic, topics }, input)
   const deployment = new Deployment(deps)
   const context = { settings, cluster, traffic, commands, topics, feed, deployment }
-  // This creates the offsets topic. Clients back off for up to a second if they find no coordinator.
+  // Query a group's offsets so that the offsets topic is created now. Otherwise the service's client would find no
+  // coordinator at first, and back off for up to a second.
   await cluster.client.admin.groups.offsets('millrace-service-check')
   await commands.reset()
   // Ignore errors, because the service may not have created its table or file yet.
@@ -151,8 +152,9 @@ async function finish(context: RunContext, { fault, isComplete }: RunPlan): Prom
 }
 
 /**
- * Waits until the input is committed, by which time most services have written their results. For services that commit
- * first, a missing result counts as lost after two `settleMs` periods without any change.
+ * Waits until the service has committed its input and written its results. Most services write their results first, but
+ * some commit first. If results are still missing after the commit, the wait therefore continues until nothing has
+ * changed for two `settleMs` periods.
  */
 async function settle(context: RunContext, isComplete: RunPlan['isComplete']): Promise<void> {
   const { settings, topics, commands, deployment, feed } = context
@@ -162,7 +164,8 @@ async function settle(context: RunContext, isComplete: RunPlan['isComplete']): P
   for (let quiet = 0; ;) {
     await deployment.until(feed.pendingFetches)
     await deployment.until(feed.pendingCommits)
-    // Ignore errors, since a database may be locked while the service runs. The final read after shutdown reports them.
+    // Ignore errors in reading the effects, because the service may keep its database locked while it runs. A lasting
+    // error is reported by the final read, after the service has stopped.
     const results = [...(await topics.read()), ...(await commands.effects().catch(() => []))]
     const current = results.map((result) => JSON.stringify(result)).sort()
     quiet = isDeepStrictEqual(current, previous) ? quiet + 1 : 0

@@ -1,5 +1,6 @@
-// Each scenario begins once a single instance has committed the first phase of the input, and ends with a single
-// instance. Faults are triggered by requests, never by timing, so a scenario can be reproduced from its name alone.
+// Each scenario begins with one running instance, which has committed the first part of the input. It also ends with
+// one running instance. Faults are triggered by requests, never by timing, so a scenario can be reproduced from its
+// name alone.
 import { nearestName, partitionName } from '@millrace/base'
 import type { GroupMember } from '@millrace/client'
 import { Stall } from './deployment.ts'
@@ -9,7 +10,10 @@ import type { Trigger } from './traffic.ts'
 
 export interface Fault {
   readonly trigger: Trigger
-  /** How long the service gets to commit while its output is held. It exceeds the service's commit interval. */
+  /**
+   * How long to hold back the service's output before killing the service. This is longer than the service's commit
+   * interval, so that a service that commits without waiting for its output has time to do so.
+   */
   readonly commitWindowMs: number
 }
 
@@ -17,8 +21,8 @@ export interface Scenario {
   readonly name: string
   readonly description: string
   /**
-   * The request that triggers the fault. `work` is output or a commit, whichever comes first, and `final-commit` is the
-   * end of a transaction or a commit outside one.
+   * The kind of request that triggers the fault. `work` means the first request that is either output or an offset
+   * commit. `final-commit` means the end of a transaction, or a non-transactional offset commit.
    */
   readonly at: 'output' | 'commit' | 'transaction-end' | 'final-commit' | 'work'
   readonly inject: (context: RunContext, fault: Fault) => Promise<void>
@@ -84,7 +88,8 @@ const SCENARIOS: readonly Scenario[] = [
     at: 'work',
     inject: terminate,
   },
-  // Optional, because a service may validly dead-letter the record, which the comparison would report as a loss.
+  // This scenario is optional because a correct service may send the rejected record to a dead letter topic. The check
+  // would report that record as lost.
   {
     name: 'reject-output',
     description: 'The broker rejects the output once, with an error that clients do not retry.',
@@ -143,8 +148,8 @@ async function provoke({ feed, deployment, settings }: RunContext, hasCome: () =
 }
 
 /**
- * Runs a step that prepares the fault. A stall here makes the check inconclusive, because it could be either a bug or a
- * setup problem.
+ * Runs a step that must succeed before the fault can be injected. If the service stalls here, the check is inconclusive
+ * rather than failed, because the cause could be the test setup as well as a bug in the service.
  */
 async function asPrecondition<T>(step: Promise<T>, hint = ''): Promise<T> {
   try {
@@ -201,7 +206,8 @@ async function terminate(context: RunContext, { trigger }: Fault): Promise<void>
   const hold = traffic.hold(trigger)
   await provoke(context, hold.hasArrived)
   const untilExit = deployment.end(1, 'SIGTERM')
-  // Give the service time to exit. If it does not wait for its held request, the request is lost.
+  // Before releasing the held request, give the service time to exit. A service that exits without waiting for the
+  // response then loses the request.
   await deployment.within(settings.settleMs, () => traffic.openConnections === 0)
   hold.release()
   await untilExit()
@@ -260,7 +266,8 @@ async function pauseUntilReplaced(context: RunContext, { trigger }: Fault): Prom
   const { deployment, feed, traffic } = context
   await initialMembers(context)
   let isPaused = false
-  // Stop holding new requests after the pause. With a fixed port, the second instance's requests would be held too.
+  // Hold requests only until the first instance is paused. With a fixed `port`, the two instances cannot be told apart,
+  // so the second instance's requests would otherwise be held too.
   const hold = traffic.hold((request) => !isPaused && trigger(request))
   await provoke(context, hold.hasArrived)
   const resume = await deployment.pause()

@@ -19,8 +19,8 @@ const PHASES = 3
 
 /**
  * Divides the input into phases, preserving the order within each key. Every partition gets a record in the first
- * phase, so that it has a committed offset before the fault. Keys with enough records appear in all phases, which tests
- * that their state survives the fault.
+ * phase, so that the service has committed an offset there before the fault. A key with enough records appears in every
+ * phase, which tests that the service's state for that key survives the fault.
  */
 export function splitPhases(records: readonly InputRecord[]): readonly (readonly InputRecord[])[] {
   const phases = new Map<InputRecord, number>()
@@ -102,7 +102,8 @@ export class ServiceTopics {
       await this.schemas.format.prepareDecode?.(bytes, { topic, part })
       return parseExactJson(this.schemas.format.decode(bytes, { topic, part }))
     } catch {
-      // Fall back to the raw value, because other binary data (such as a number) can also begin with the magic byte.
+      // The value could not be decoded with a schema, so use it as it is. Other binary data, such as a number, can also
+      // begin with the schema registry's magic byte.
       return plainValue(bytes)
     }
   }

@@ -1,5 +1,6 @@
-// Each instance of the service has its own listener, so the port identifies a request's sender. Requests pass through
-// the holds before the gateway, so the gateway sees exactly what the broker receives.
+// Each instance of the service has its own listener, so the port identifies a request's sender. A request first passes
+// `RequestHolds`, which may delay or drop it, and then the gateway that traces it. The trace therefore shows exactly
+// what the broker receives.
 import type { ByteStreams, Logger } from '@millrace/base'
 import type { FetchRequest, FetchResponse, ProduceRequest } from '@millrace/protocol'
 import type { ExtraListeners } from '../cluster-node.ts'
@@ -41,9 +42,9 @@ interface Strike {
  */
 const MAX_FETCH_WAIT_MS = 250
 /**
- * The cap on a fetch's wait time after a lost commit response. librdkafka queues FindCoordinator behind its fetch. If
- * that takes longer than its 100 ms retry backoff, it keeps dropping the coordinator, and a correct service appears
- * stuck.
+ * The cap on a fetch's wait time after a commit response was dropped. librdkafka then sends FindCoordinator, which has
+ * to wait behind the pending fetch. If the wait exceeds librdkafka's 100 ms retry backoff, the client drops its
+ * coordinator again and again, and a correct service appears stuck.
  */
 const RECOVERY_FETCH_WAIT_MS = 20
 const MAX_EVENTS = 100_000
@@ -80,7 +81,10 @@ export class Traffic implements ExtraListeners {
     return this.holds.reduce((sum, { openConnections }) => sum + openConnections, 0)
   }
 
-  /** Whether the service has a position in a partition, so that it gets new records even if it starts at `latest`. */
+  /**
+   * Whether the service has fetched from a partition. From then on, the service receives every new record of the
+   * partition, even with `auto.offset.reset=latest`.
+   */
   hasFetched(partition: string): boolean {
     return this.fetched.has(partition)
   }
@@ -135,7 +139,8 @@ export class Traffic implements ExtraListeners {
       if (api !== 'Fetch' && api !== 'ShareFetch') return work
       const fetch = request as FetchRequest
       for (const [partition, offset] of fetchPositions(fetch, this.nameOf)) positions.set(partition, offset)
-      // A ShareFetch counts only once it succeeds, because the broker sets the group's start offset while handling it.
+      // For a ShareFetch, mark the partitions as fetched only after a successful response. The share group has no start
+      // offset until the broker has handled the request.
       const markFetched = (): void => positions.forEach((_, partition) => this.fetched.add(partition))
       if (api === 'Fetch') markFetched()
       return {
@@ -183,8 +188,8 @@ export class Traffic implements ExtraListeners {
   }
 
   /**
-   * Summarizes a request. An auto-commit that only repeats earlier offsets does not count as work, so it cannot trigger
-   * a fault.
+   * Summarizes a request. Returns null for a commit that only repeats offsets that are already committed, so that an
+   * idle auto-commit cannot trigger a fault.
    */
   private summarize(instance: number | null, api: string, request: unknown): RequestSummary | null {
     const summary = summarize(api, request, this.nameOf)

@@ -12,8 +12,8 @@ export interface Expectation {
 }
 
 /**
- * Compares how often each result occurs, so that records that also repeat without faults are not reported as
- * duplicates.
+ * Returns the differences between the expected and the actual results. The number of occurrences of each result is
+ * compared, so a record that also repeats in the fault-free run is not reported as a duplicate.
  */
 export function compare(expectation: Expectation, results: readonly Result[]): readonly ServiceDifference[] {
   const normalize = normalizer(expectation.ignore)
@@ -81,7 +81,10 @@ export function suggestIgnore(expectation: Expectation, results: readonly Result
   return rules
 }
 
-/** Derives the verdict from the scenarios' outcomes. With `needsAll`, every scenario must have been exercised. */
+/**
+ * Derives the verdict from the scenarios' outcomes. With `needsAll`, the check passes only if every scenario was able
+ * to inject its fault.
+ */
 export function conclude(
   scenarios: readonly Pick<ServiceRunResult, 'outcome'>[],
   { needsAll }: { readonly needsAll: boolean },

@@ -1,5 +1,6 @@
-// Sends the requests in `requests.ts` under each ACL set in `rules.ts`, to Millrace or Apache Kafka. Clients do not
-// authenticate, so each ACL set has a client with its own IP address. All clients run concurrently.
+// Sends the requests in `requests.ts` under each ACL set in `rules.ts`, to Millrace or Apache Kafka. The clients do not
+// authenticate, so the ACLs tell them apart by host: each ACL set has one client with its own IP address. All clients
+// run concurrently.
 import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -233,14 +234,14 @@ async function prepareAndAsk(
       for (const request of REQUESTS) if (request !== DELETION) await ask(client, request)
     }),
   )
-  // Run the deletions sequentially, because the topic must exist for each of them.
+  // Let the clients attempt the deletion one at a time, so that the topic can be recreated before each attempt.
   for (const client of clients) {
     await operator.restore()
     await ask(client, DELETION)
   }
 }
 
-/** Formats the outcomes: for each request, its distinct outcomes and the ACL sets that produce each. */
+/** Formats the report. For each request, it lists the distinct outcomes, and which ACL sets led to each outcome. */
 export function report(answers: Answers): string {
   const lines: string[] = []
   for (const { name } of REQUESTS) {

@@ -13,8 +13,8 @@ const NAMES: ReadonlySet<string> = new Set(['name', 'topic', 'topicName', 'group
 const INTERNAL = /^__/
 
 /**
- * Reduces a response to its authorization facts: the resources it names, which are denied, and the authorized
- * operations. Other errors are ignored, because they depend on the cluster's state.
+ * Reduces a response to what matters for authorization: the resources in it, whether access to each was denied, and the
+ * authorized operations. Other errors are ignored, because they depend on the cluster's state.
  */
 export function normalForm(response: unknown): string {
   return facts(response).join(' ')

@@ -1,4 +1,5 @@
-// Copies orders and refunds to invoices and audit. Its argument selects a bug.
+// A test service that copies the topics `orders` and `refunds` to the topics `invoices` and `audit`. The command-line
+// argument selects a deliberate bug.
 const { mkdirSync } = require('node:fs')
 const { Kafka, logLevel } = require('kafkajs')
 

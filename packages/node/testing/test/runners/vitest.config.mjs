@@ -2,7 +2,7 @@ export default {
   test: {
     include: ['*.spec.mjs'],
     globals: true,
-    // Node loads the packages itself, as it does when they are installed in node_modules.
+    // Let Node load the packages instead of Vitest, as happens when they are installed in node_modules.
     server: { deps: { external: [/\/packages\/[^/]+\/[^/]+\/src\//] } },
     globalSetup: './start-shared-cluster.mjs',
     testTimeout: 120_000,

@@ -16,7 +16,8 @@ function expecting(results: readonly Result[], more: Partial<Expectation> = {}):
 }
 
 /**
- * What happens before a record is handled: nothing, a crash that replays some records, or one that skips the record.
+ * One step of a simulated service: a record's key, and the crash (if any) that occurs before the record is handled. A
+ * crash can replay earlier records or skip this record.
  */
 const STEP = fc.record({
   key: fc.nat(2),

@@ -14,7 +14,7 @@ export interface Job {
   /** The size of a record's value. */
   readonly bytes: number
   readonly seconds: number
-  /** How many records the topic has; 0 when the client writes them. */
+  /** The number of records in the topic to be read, or 0 if the job writes records instead. */
   readonly records: number
   /** A module that imports packages from the directory in which the client is installed. */
   readonly installed: string

@@ -28,7 +28,10 @@ export interface DistantCluster extends AsyncDisposable {
   readonly far: readonly string[]
 }
 
-/** Starts three nodes with their data on disk. Each has two listeners, and one of them advertises a proxy. */
+/**
+ * Starts three nodes with their data on disk. Each node has two listeners: a direct one, and one that advertises the
+ * address of a proxy that adds latency.
+ */
 export async function startDistantCluster(): Promise<DistantCluster> {
   await using stack = new AsyncDisposableStack()
   const directory = mkdtempSync(join(tmpdir(), 'millrace-live-'))

@@ -31,7 +31,8 @@ export class Measurement implements Disposable {
   }
 
   /**
-   * Lets the consumer join its group and warm up the JIT. A consumer that cannot catch up is measured with its backlog.
+   * Lets the consumer join its group and warm up the JIT. If the consumer cannot catch up with the warm-up traffic, the
+   * measurement starts anyway, with that backlog.
    */
   async warmUp(): Promise<void> {
     for (let at = 0; at < PARTITIONS; at++) this.traffic.send()

@@ -25,8 +25,8 @@ interface Schedule {
 type Program = Pick<LiveJob, 'client' | 'mode'>
 
 /**
- * Installs and measures the clients, and reports the results. Returns false if a Millrace mode falls behind where
- * kafkajs keeps up.
+ * Installs and measures the clients, and reports the results. Returns false if a Millrace consumer falls behind at a
+ * rate at which kafkajs keeps up.
  */
 export async function runLiveProfile(options: LiveOptions): Promise<boolean> {
   const programs = choosePrograms(options)
@@ -48,7 +48,8 @@ export async function runLiveProfile(options: LiveOptions): Promise<boolean> {
 }
 
 /**
- * Selects the programs to run. Those with the same handler run consecutively, so that they see similar machine load.
+ * Selects the programs to run. Programs with the same kind of handler are compared with each other, so they run
+ * consecutively, under similar machine load.
  */
 function choosePrograms(options: LiveOptions): Program[] {
   const modes = parseNames('mode', options.modes, Object.keys(HANDLERS) as Mode[])
@@ -80,7 +81,8 @@ async function measureAll(programs: readonly (Program & ComparedClient)[], sched
   const warmHandlers = new Set<string>()
   for (const { client, mode, title, installed, missing = '' } of programs) {
     const job = installed && { client, mode, bootstrap: cluster.far, installed: installed.module }
-    // Warm up the nodes with an extra run, or the first client with each handler would pay for their JIT compilation.
+    // Do an extra, discarded run for each kind of handler. Otherwise the first client to be measured would be slowed
+    // down by JIT compilation in the nodes.
     if (job !== null && !warmHandlers.has(HANDLERS[mode])) await measure(writer, job, { rates: [1_000], seconds: 2 })
     warmHandlers.add(HANDLERS[mode])
     const result = job === null ? { samples: [], missing } : await measure(writer, job, schedule)

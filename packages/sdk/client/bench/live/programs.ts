@@ -1,4 +1,5 @@
-// The programs of the live profile. Each uses its client's defaults, except where a comment gives a reason.
+// The consumer programs that `sdk.ts --live` measures. Each uses its client's default settings, except where a comment
+// explains a change.
 import type { Readable } from 'node:stream'
 import type kafkajs from 'kafkajs'
 import type * as millrace from '../../src/index.ts'
@@ -6,7 +7,7 @@ import type { Load } from '../clients/measure.ts'
 
 export const PARTITIONS = 3
 
-/** The handler of each mode. Modes are compared with others that have the same handler. */
+/** The kind of handler that each consumption mode uses. Only modes with the same kind of handler are compared. */
 export const HANDLERS = {
   loop: 'record',
   run: 'record',
@@ -110,7 +111,7 @@ async function runConfluent(context: Context): Promise<void> {
   await consumer.connect()
   await consumer.subscribe({ topics: [topic] })
   if (mode !== 'transactions') return await consumer.run(plainHandler(context))
-  // Each transaction sends once, so lingering would only delay it.
+  // Disable lingering. Each transaction has only one send, so there are no further records to wait for.
   const producer = kafka.producer({ kafkaJS: { transactionalId: topic }, 'linger.ms': 0 })
   await producer.connect()
   await consumer.run({ eachBatch: copyingHandler(context, producer, { consumer }) })

@@ -29,15 +29,16 @@ export interface LiveResults {
 
 export interface Verdict {
   /**
-   * Whether every Millrace mode keeps up wherever kafkajs does. Null if a result needed for the comparison is missing.
+   * Whether every Millrace consumption mode keeps up at all rates at which kafkajs keeps up. Null if a result needed
+   * for the comparison is missing.
    */
   readonly passed: boolean | null
   readonly text: string
 }
 
 /**
- * The share of records that a consumer must handle to count as keeping up. Batches in progress at the start and end of
- * a measurement shift it by a few percent.
+ * The percentage of the sent records that a consumer must handle to count as keeping up. It is below 100 because the
+ * batches in progress at the start and end of a measurement skew the count by a few percent.
  */
 const KEEPS_UP_PERCENT = 95
 

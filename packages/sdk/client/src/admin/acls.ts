@@ -40,7 +40,10 @@ const OPERATIONS = [
 ] as const
 const PERMISSIONS = ['unknown', 'any', 'deny', 'allow'] as const
 
-/** The names of an ACL enum, without those that only filters use. `unknown` stands for a value from a newer broker. */
+/**
+ * The values of an ACL enum, excluding `any` and `match`, which are valid only in filters. `unknown` stands for a value
+ * from a newer broker.
+ */
 type EnumName<Names extends readonly string[]> = Exclude<Names[number], 'any' | 'match'>
 
 /** An ACL, which allows or denies an operation. */
@@ -73,7 +76,7 @@ export interface NewAcl extends Omit<Acl, 'patternType' | 'host' | 'permission'>
   readonly patternType?: Acl['patternType']
   /** The IP address of the clients to which the ACL applies. Default `*`, which means all. */
   readonly host?: string
-  /** Whether the ACL allows or denies the operation. A denial overrides every ACL that allows it. Default `allow`. */
+  /** Whether the ACL allows or denies the operation. `deny` takes precedence over `allow`. Default `allow`. */
   readonly permission?: Acl['permission']
 }
 
@@ -228,7 +231,8 @@ const narrowFilter: argument.Validator = {
   ...filter,
   expected: "a filter with at least one value; { resourceType: 'any' } selects all ACLs",
   fits: (value) => filter.fits(value) && Object.values(value as object).some((field) => field !== undefined),
-  // If any filter field is missing, reject unknown properties, because they may be misspellings of that field.
+  // Reject unknown properties unless the filter has all of its fields. An unknown property may be a misspelled field,
+  // and ignoring it would delete more ACLs than intended.
   parts: (value, at) => (Object.keys(fields).every((name) => name in value) ? filter : strictFilter).parts?.(value, at),
 }
 

@@ -58,11 +58,14 @@ import {
 import { TransactionAdmin } from './transactions.ts'
 
 /**
- * Describes and changes a cluster. Calls are retried within the client's `retryTimeoutMs`, for example when the
- * controller changes; the last argument of each accepts `signal` and `timeoutMs`. They reject with `KafkaError` if a
- * broker returns an error, and with `TimeoutError` if no broker responds. If the response to a change was lost and the
- * retry finds the change applied, the call succeeds. A call with several items rejects with `BatchError` if some of
- * them fail; the error holds the results of the others.
+ * Describes and changes a cluster. The last argument of each method accepts `signal` and `timeoutMs`.
+ *
+ * Calls are retried within the client's `retryTimeoutMs`, for example when the controller changes. If a response was
+ * lost and the retry finds that the change is already applied, the call succeeds.
+ *
+ * A call rejects with `KafkaError` if a broker returns an error, and with `TimeoutError` if no broker responds. A call
+ * with several items rejects with `BatchError` if some items fail. That error also holds the results of the successful
+ * items.
  */
 export class Admin extends BackupAdmin {
   /** Lists, describes, changes and deletes consumer groups and share groups. */
@@ -107,7 +110,10 @@ export class Admin extends BackupAdmin {
     this.transactions = new TransactionAdmin(this.calls)
   }
 
-  /** Creates a topic, and waits up to 5 s until all brokers know it. Rejects with `KafkaError` if it exists. */
+  /**
+   * Creates a topic, and waits up to 5 s until all brokers know about it. Rejects with `KafkaError` if the topic
+   * already exists.
+   */
   async createTopic(topic: NewTopic, options: ChangeOptions = {}): Promise<void> {
     check('admin.createTopic', ADMIN.createTopic, { topic, options })
     unwrapOne(await this.calls.run(options, (call) => createTopics(call, [topic], options.validateOnly)))
@@ -169,8 +175,8 @@ export class Admin extends BackupAdmin {
   }
 
   /**
-   * The operations on an existing topic for which this client is authorized; null if the broker is too old to report
-   * them.
+   * Returns the operations that this client may perform on an existing topic, or null if the broker is too old to
+   * report them.
    */
   async authorizedTopicOperations(
     topic: string,
@@ -348,9 +354,9 @@ export class Admin extends BackupAdmin {
   }
 
   /**
-   * Writes an encoded batch unchanged, for tools that mirror topics, and resolves with its base offset when all in-sync
-   * replicas have it. A request whose response is lost is retried, so only a batch with a producer id and a sequence
-   * number is written exactly once.
+   * Writes an encoded batch unchanged, for tools that mirror topics. Resolves with the batch's base offset once all
+   * in-sync replicas have the batch. If the response is lost, the request is retried, which can write the batch twice
+   * unless it has a producer ID and a sequence number.
    */
   async writeBatch(topicPartition: TopicPartition, batch: Uint8Array, options: CallOptions = {}): Promise<number> {
     check('admin.writeBatch', ADMIN.writeBatch, { topicPartition, batch, options })

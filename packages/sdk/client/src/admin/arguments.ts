@@ -1,5 +1,5 @@
-// Argument validation for `client.admin` and `client.admin.groups`. The other admin APIs define theirs next to their
-// types.
+// Argument validation for `client.admin` and `client.admin.groups`. The other admin APIs keep their validators next to
+// their types.
 import { argument } from '@millrace/base'
 import type { NewOffset, OffsetCopy } from '../cluster/committed-offsets.ts'
 import { abortSignal } from '../options.ts'

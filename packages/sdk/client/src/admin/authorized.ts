@@ -38,8 +38,8 @@ export async function listTopics(call: AdminCall, options: TopicListOptions): Pr
 }
 
 /**
- * Returns the groups that this client may describe. It probes with FindCoordinator, which needs that permission and
- * works on any broker, even while the coordinator is down.
+ * Returns the groups that this client may describe. The permission is tested with a FindCoordinator request, which
+ * requires Describe on the group. Any broker can answer that request, even while the group's coordinator is down.
  */
 export async function describableGroups(call: AdminCall, groups: readonly GroupListing[]): Promise<GroupListing[]> {
   const allowed = new Set<string>()

@@ -67,9 +67,9 @@ export class BackupAdmin {
   }
 
   /**
-   * Stops the writes and deliveries of a topic, takes a restore point and deletes the topic, so that `undeleteTopic`
-   * loses nothing. If no point can be taken, it deletes nothing and reports the problem. A broker does the work, and
-   * continues if the call is cancelled.
+   * Deletes a topic so that `undeleteTopic` can bring it back without loss. The broker stops writes and deliveries,
+   * takes a restore point, and only then deletes the topic. If no restore point can be taken, nothing is deleted and
+   * the result describes the problem. The broker continues even if the call is cancelled.
    */
   async backUpAndDeleteTopic(name: string, options: DeletionOptions = {}): Promise<DeletionReport> {
     check('admin.backUpAndDeleteTopic', RESTORE.delete, { name, options })
@@ -78,7 +78,8 @@ export class BackupAdmin {
 
   /**
    * Brings back a deleted topic from the bucket, with its ID, its scheduled records and the positions of its groups.
-   * Rejects with `MillraceError` REQUEST_REFUSED if that is refused or fails. An interrupted call can be repeated.
+   * Rejects with `MillraceError` REQUEST_REFUSED if the undelete is refused or fails. An interrupted call can be
+   * repeated.
    */
   async undeleteTopic(name: string, options: UndeleteOptions = {}): Promise<UndeleteReport> {
     check('admin.undeleteTopic', RESTORE.undelete, { name, options })

@@ -33,7 +33,7 @@ export interface BackupReport {
 
 /** The state of a cluster's restore points. */
 export interface BackupStatus extends Pick<BackupReport, 'bytes' | 'uncoveredTopics'> {
-  /** The time of the newest point, in milliseconds since the Unix epoch; null if none is known. */
+  /** The time of the newest restore point, in milliseconds since the Unix epoch, or null if none is known. */
   readonly pointAt: number | null
   /**
    * The time since the newest restore point was taken or last confirmed to be current. Without a restore point, the
@@ -82,7 +82,10 @@ export function backupStatus(call: AdminCall): Promise<BackupStatus | null> {
   })
 }
 
-/** Polls a backup on the broker with the lowest ID. If that broker fails, the next one starts a new restore point. */
+/**
+ * Asks the broker with the lowest ID for the progress of a backup. If that broker fails, the broker with the next
+ * lowest ID starts the backup over.
+ */
 async function pollBackup(call: AdminCall, backupId: string): Promise<BackUpClusterResponse> {
   const broker = await lowestBroker(call)
   const connection = await call.connection(broker)

@@ -16,7 +16,7 @@ export interface CallOptions {
    */
   readonly signal?: AbortSignal
   /**
-   * The overall timeout of the call, including retries after retriable errors. Default: retries within the client's
+   * The overall timeout of the call, including retries. If it is omitted, retriable errors are retried for the client's
    * `retryTimeoutMs`.
    */
   readonly timeoutMs?: number
@@ -33,8 +33,8 @@ export class AdminCalls {
   }
 
   /**
-   * Rejects with `AbortError` when `signal` is aborted, or with `TimeoutError` after `timeoutMs`, if `work` is not done
-   * by then.
+   * Runs `work` as one admin call. Rejects with `AbortError` if `signal` is aborted first, or with `TimeoutError` if
+   * `work` takes longer than `timeoutMs`.
    */
   async run<T>(options: CallOptions, work: (call: AdminCall) => Promise<T>): Promise<T> {
     const { signal, timeoutMs } = options
@@ -81,7 +81,10 @@ export class AdminCall {
     return this.cluster.options.requestTimeoutMs
   }
 
-  /** Looks up the brokers and the controller again before each retry, because they may have changed. */
+  /**
+   * Runs `attempt` with retries. The brokers and the controller are looked up again before each retry, because they may
+   * have changed.
+   */
   retry<T>(what: string, attempt: () => Promise<T>): Promise<T> {
     return withRetries(what, this.retryPolicy, async (tries) => {
       if (tries > 0) await this.cluster.refreshBrokers().catch(() => undefined)
@@ -147,7 +150,10 @@ export class AdminCall {
     })
   }
 
-  /** Returns an error as the outcome of a single item, or throws it if the whole call was aborted. */
+  /**
+   * Returns the error, to be stored as the outcome of a single item. If the whole call was aborted, throws the error
+   * instead.
+   */
   toItemError(error: Error): Error {
     if (this.retryPolicy.signal.aborted) throw error
     return error

@@ -52,13 +52,15 @@ export interface ConfigEntry {
   readonly sensitive?: true
   readonly documentation: string | null
   /**
-   * With the option `synonyms`: the settings that can supply the value, such as the broker's, in order of precedence.
+   * The settings from which this setting can take its value, such as the broker's default, in order of precedence.
+   * Present only if the `synonyms` option is set.
    */
   readonly synonyms?: readonly ConfigSynonym[]
 }
 
 /**
- * A setting from which another one can inherit its value. Its name and unit may differ, as with `log.retention.hours`.
+ * A setting from which another setting can inherit its value. The two may differ in name and unit, as
+ * `log.retention.hours` and `retention.ms` do.
  */
 export interface ConfigSynonym {
   readonly name: string
@@ -99,7 +101,10 @@ export interface ConfigReplacement extends ConfigResource {
 
 /** Options of `configs.describe`. */
 export interface DescribeConfigsOptions extends CallOptions {
-  /** If false, the entries omit their documentation, which is most of a response about many topics. Default true. */
+  /**
+   * Whether each entry includes the setting's documentation. Turn this off when describing many topics, because the
+   * documentation makes up most of the response. Default true.
+   */
   readonly documentation?: boolean
   /** Also returns the other settings that can supply each value. Default false. */
   readonly synonyms?: boolean
@@ -228,7 +233,8 @@ const APPEND = 2
 const SUBTRACT = 3
 
 /**
- * Alters configs incrementally. Retries are safe, because even an append is skipped if the list already has the value.
+ * Alters configs incrementally. Retrying is safe even for `append`, because the broker does not append a value that the
+ * list already has.
  */
 export async function alterConfigs(
   call: AdminCall,
@@ -304,8 +310,8 @@ function toAlterOp(change: ConfigChange): { readonly configOperation: number; re
 }
 
 /**
- * Sends one request to each named broker, and one for all other resources. Returns the outcomes in the order of
- * `resources`.
+ * Sends the resources that belong to a specific broker to that broker, and all other resources in one further request.
+ * Returns the outcomes in the order of `resources`.
  */
 async function byBroker<I extends ConfigResource, R>(
   resources: readonly I[],

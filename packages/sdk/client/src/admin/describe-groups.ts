@@ -40,7 +40,8 @@ export async function queryCoordinators<T>(
   { what, groupIds, query }: GroupsQuery<T>,
 ): Promise<readonly Outcome<T>[]> {
   const responses = new Map<string, Outcome<T>>()
-  // Responses are limited in size, so a coordinator may need several queries. Keep the partial results between them.
+  // Responses are limited in size, so a coordinator may answer only some of the groups. Save those outcomes before
+  // throwing, so that the retry queries only the remaining groups.
   const send: Query<Outcome<T>> = async (connection, ids, coordinator) => {
     const found = await query(connection, ids, coordinator)
     const temporary = [...found.values()].find(isRetriable)
@@ -67,8 +68,8 @@ export async function queryCoordinators<T>(
 }
 
 /**
- * Describes groups of any type. Each type has its own API, so it tries KIP-848 groups first, then classic groups, then
- * share groups.
+ * Describes groups of any type. Each group type has its own describe API, so the APIs are tried in turn: first for
+ * KIP-848 groups, then for classic groups, then for share groups.
  */
 async function describeAll(
   connection: Connection,

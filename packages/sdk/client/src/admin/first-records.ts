@@ -11,8 +11,8 @@ import { type AdminCall, offsetOptions } from './calls.ts'
 /** The maximum number of non-empty fetch responses that one call reads from each leader. */
 const MAX_ROUNDS = 8
 /**
- * The delays between retries of an empty fetch, while the broker downloads remote records. A long poll would block
- * other admin calls.
+ * The delays between retries of a fetch that is empty because the broker is still downloading remote records. Retries
+ * are used instead of a long poll, which would block other admin calls.
  */
 const PAUSES_MS = [50, 100, 200, 400, 500, 750]
 /**
@@ -30,8 +30,8 @@ export interface FirstRecord {
   /**
    * The outcome of the search:
    * - `found`: there is a record at `offset`.
-   * - `open`: a later call may get further. The log ends here, a transaction is open, the read limit was reached, or
-   *   remote storage is slow.
+   * - `open`: no record was found yet, but a later call may find one. The search stopped at the log end, at an open
+   *   transaction or at the read limit, or because remote storage was slow.
    * - `denied`: this client is not authorized to read the topic.
    */
   readonly state: 'found' | 'open' | 'denied'
@@ -43,13 +43,16 @@ interface Search extends TopicPartition {
   /** Whether the search can make no further progress in this call. */
   isDone: boolean
   /**
-   * The number of empty fetch responses. Within a partition, the search with the lowest count goes first, so that an
-   * offset in remote storage does not delay local offsets.
+   * How many empty fetch responses this search has received. Of several searches in one partition, the one with the
+   * lowest count is fetched next, so that a search that waits for remote storage does not delay the others.
    */
   emptyResponses: number
 }
 
-/** Reads from these offsets, skipping deleted records, transaction markers, aborted records and compaction gaps. */
+/**
+ * Finds the first record at or after each offset, skipping deleted records, transaction markers, aborted records and
+ * compaction gaps.
+ */
 export async function firstRecords(
   call: AdminCall,
   positions: readonly (TopicPartition & { readonly offset: number })[],
@@ -85,7 +88,8 @@ async function searchAt(call: AdminCall, leader: number, searches: readonly Sear
   const { cluster, retryPolicy } = call
   const pausesMs = [...PAUSES_MS]
   for (let round = 0; round < MAX_ROUNDS && !retryPolicy.signal.aborted;) {
-    // Fetch only one offset per partition, because a response does not say which offset it is for.
+    // Include each partition only once per fetch. Responses do not repeat the fetch offset, so two results for one
+    // partition could not be told apart.
     const open = Array.from(
       Map.groupBy(
         searches.filter(({ isDone }) => !isDone).sort((a, b) => a.emptyResponses - b.emptyResponses),

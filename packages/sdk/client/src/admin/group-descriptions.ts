@@ -33,8 +33,8 @@ export interface GroupListOptions extends CallOptions {
   /** Lists only the groups of one of these types, such as `classic`, `consumer` or `share`. Default: all. */
   readonly types?: readonly string[]
   /**
-   * Omits the groups that this client may not describe. Otherwise, a client that may describe the cluster sees all
-   * groups. Default: false.
+   * Omits the groups that this client may not describe. Without this option, a client with Describe permission on the
+   * cluster sees all groups. Default: false.
    */
   readonly describableOnly?: boolean
 }
@@ -50,8 +50,8 @@ export interface DescribeGroupsOptions extends CallOptions {
 /** Options of `groups.offsets` and `groups.alterOffsets`. */
 export interface GroupOffsetsOptions extends CallOptions {
   /**
-   * Makes `offsets` return negative offsets, and `alterOffsets` accept -1. kafkajs commits such offsets when it resets
-   * a group, and consumers ignore them. Default false.
+   * Allows negative offsets: `offsets` includes them in its result, and `alterOffsets` accepts -1. kafkajs commits
+   * negative offsets when it resets a group, and consumers treat them as "no committed offset". Default false.
    */
   readonly raw?: boolean
 }
@@ -60,7 +60,7 @@ export interface GroupOffsetsOptions extends CallOptions {
 export interface MemberRef {
   /** The ID that the coordinator has given the member. */
   readonly memberId?: string
-  /** The ID of a static member, which is its consumer's option `instanceId`. */
+  /** The ID of a static member, as set with the consumer option `instanceId`. */
   readonly instanceId?: string | null
 }
 
@@ -97,8 +97,8 @@ export interface GroupMember {
 export interface GroupDescription {
   readonly groupId: string
   /**
-   * `classic`: a member assigns the partitions; `consumer`: the coordinator does (KIP-848); `share`: members share
-   * partitions (KIP-932).
+   * The type of the group. In a `classic` group, one of the members assigns the partitions. In a `consumer` group, the
+   * coordinator assigns them (KIP-848). In a `share` group, the members share partitions (KIP-932).
    */
   readonly type: 'classic' | 'consumer' | 'share'
   /**

@@ -18,8 +18,8 @@ export interface PartitionLag extends TopicPartition {
    */
   readonly lag: number | null
   /**
-   * The member that currently owns the partition; null if there is none, and in a share group, whose members share
-   * partitions.
+   * The member that currently owns the partition, or null if the partition is unassigned. Always null in a share group,
+   * where partitions have no single owner.
    */
   readonly member: GroupMember | null
 }

@@ -65,7 +65,7 @@ export class GroupAdmin {
       })
       return options.describableOnly === true ? describableGroups(call, listed) : listed
     })
-    // Two brokers can list the same group while its coordinator is moving.
+    // Remove duplicates, because two brokers can list the same group while its coordinator is moving.
     const groups = new Map(found.map((group) => [group.groupId, group]))
     return [...groups.values()]
       .filter(
@@ -89,8 +89,8 @@ export class GroupAdmin {
   }
 
   /**
-   * Returns the raw metadata of each member of a classic group, by member ID. A Kafka Connect worker, for example,
-   * includes its API's URL there. Empty for other group types, and during a rebalance.
+   * Returns the raw metadata of each member of a classic group, by member ID. For example, the metadata of a Kafka
+   * Connect worker contains the URL of its REST API. The map is empty for other group types, and during a rebalance.
    */
   async memberMetadata(groupId: string, options: CallOptions = {}): Promise<ReadonlyMap<string, Uint8Array>> {
     check('admin.groups.memberMetadata', GROUPS.memberMetadata, { groupId, options })
@@ -145,9 +145,9 @@ export class GroupAdmin {
   }
 
   /**
-   * Commits offsets for a group without members, and creates the group if it does not exist. Resolves when they are
-   * replicated. Rejects with UNKNOWN_MEMBER_ID if the group has members. After an error some of the offsets may be
-   * committed.
+   * Commits offsets for a group without members, creating the group if it does not exist. Resolves when the offsets are
+   * replicated. Rejects with UNKNOWN_MEMBER_ID if the group has members. If the call fails, some of the offsets may
+   * still have been committed.
    */
   async alterOffsets(groupId: string, offsets: readonly NewOffset[], options: GroupOffsetsOptions = {}): Promise<void> {
     const validator = options?.raw === true ? GROUPS.alterRawOffsets : GROUPS.alterOffsets
@@ -156,8 +156,8 @@ export class GroupAdmin {
   }
 
   /**
-   * `offsetsOfAll` for tools that mirror offsets between clusters. It also reports which offsets are copies, and which
-   * a transaction may still change.
+   * Like `offsetsOfAll`, but for tools that mirror offsets between clusters. For each offset, it also reports whether
+   * the offset was copied from another cluster, and whether an open transaction may still change it.
    */
   async markedOffsets(
     groupIds: readonly string[],
@@ -173,9 +173,9 @@ export class GroupAdmin {
   }
 
   /**
-   * Like `alterOffsets`, for offsets mirrored from another cluster. A mirrored offset can replace only the previous
-   * mirrored one, and is silently skipped if another client has committed since. Rejects with GROUP_SUBSCRIBED_TO_TOPIC
-   * if a member is subscribed to the topic. Only Millrace brokers support it.
+   * Like `alterOffsets`, but for offsets mirrored from another cluster. If another client has committed an offset since
+   * the previous copy, that commit is kept and the mirrored offset is silently skipped. Rejects with
+   * GROUP_SUBSCRIBED_TO_TOPIC if a member is subscribed to the topic. Only Millrace brokers support this call.
    */
   async copyOffsets(groupId: string, offsets: readonly OffsetCopy[], options: CallOptions = {}): Promise<void> {
     check('admin.groups.copyOffsets', GROUPS.copyOffsets, { groupId, offsets, options })
@@ -380,7 +380,8 @@ export class GroupAdmin {
 }
 
 /**
- * A static member is identified by its instance id alone, so that the request also applies if it has just restarted.
+ * Returns a function that builds a member's entry in a LeaveGroup request. A static member is identified by its
+ * instance ID alone, so that it is removed even if it has just restarted with a new member ID.
  */
 function toLeavingMember(
   reason = 'removed by an administrator',

@@ -53,8 +53,8 @@ export interface LogDir {
 /** Options of `logDirs.describe`. */
 export interface LogDirOptions extends CallOptions {
   /**
-   * Only the replicas of these partitions are listed; an empty list returns the directories without replicas. Default:
-   * all.
+   * The partitions whose replicas are listed. With an empty list, all directories are still described, but no replicas
+   * are listed. Default: all partitions.
    */
   readonly partitions?: readonly TopicPartition[]
 }
@@ -65,7 +65,7 @@ export interface LogDirMove extends TopicPartition {
   readonly path: string
 }
 
-/** Describes the directories in which brokers store their logs, and moves replicas between those of one broker. */
+/** Describes the brokers' log directories, and moves replicas between directories on the same broker. */
 export class LogDirAdmin {
   private readonly calls: AdminCalls
 

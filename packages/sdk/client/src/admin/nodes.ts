@@ -47,8 +47,9 @@ export interface NodeDebugReport {
 type Request = Pick<DebugNodeRequest, 'nodeId' | 'action'> & Partial<DebugNodeRequest>
 
 /**
- * Inspects the brokers and controllers of a Millrace cluster, and changes what they log until their next restart. All
- * calls need `alter-configs` on the cluster. They reject with `MillraceError` REQUEST_REFUSED for Apache Kafka.
+ * Inspects the brokers and controllers of a Millrace cluster, and changes their logging. Such changes last until the
+ * node restarts. All calls need the `alter-configs` permission on the cluster. On Apache Kafka, they reject with
+ * `MillraceError` REQUEST_REFUSED.
  */
 export class NodeAdmin {
   private readonly calls: AdminCalls
@@ -120,8 +121,8 @@ function send<Result>(call: AdminCall, request: Request): Promise<Result> {
 }
 
 /**
- * Returns a connection that reaches the node. Clients cannot address a controller or a fenced broker, so the first
- * reachable broker relays requests to them.
+ * Returns a connection that reaches the node. Clients cannot connect to a controller or a fenced broker. For such a
+ * node, the connection goes to the first reachable broker, which relays the requests.
  */
 async function connectionFor(call: AdminCall, nodeId: number): Promise<Connection> {
   const { cluster } = call

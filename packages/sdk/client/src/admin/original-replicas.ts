@@ -5,8 +5,9 @@ import type { Admin } from './admin.ts'
 const TIMEOUT_MS = 3_000
 
 /**
- * Returns the topics without the replicas that reassignments are adding, since those count toward neither the
- * replication factor nor `min.insync.replicas`. If this user cannot list reassignments, all replicas are kept.
+ * Returns the topics' metadata without any replicas that an ongoing reassignment is adding. Such replicas count toward
+ * neither the replication factor nor `min.insync.replicas`. If this user cannot list reassignments, the metadata is
+ * returned unchanged.
  */
 export async function withOriginalReplicas(
   admin: Admin,
@@ -27,7 +28,9 @@ export async function withOriginalReplicas(
   }))
 }
 
-/** Returns the replication factor that a new companion topic inherits from its owner topic. */
+/**
+ * Returns the replication factor of the topic `owner`, for a new companion topic (such as a schedule topic) to inherit.
+ */
 export async function inheritedReplicationFactor(admin: Admin, owner: TopicMetadata): Promise<number> {
   const [{ partitions } = owner] = await withOriginalReplicas(admin, [owner])
   return Math.min(...new Set(partitions.map(({ replicas }) => replicas.length)))

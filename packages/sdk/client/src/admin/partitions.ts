@@ -67,14 +67,14 @@ export function reassignments(call: AdminCall, wanted?: string): Promise<readonl
 const ELECTIONS = { preferred: 0, unclean: 1 }
 
 /**
- * `preferred`: the first replica of each partition becomes its leader. `unclean`: a replica that is not in sync becomes
- * the leader of a partition that has none, which can lose records.
+ * The type of a leader election. `preferred` makes each partition's first replica the leader. `unclean` lets an
+ * out-of-sync replica take over a leaderless partition, which can lose records.
  */
 export type Election = keyof typeof ELECTIONS
 
 /**
- * Elects leaders. Each outcome is true if the partition got a new leader, and false if it needed none. If no replica is
- * available, the partition fails without retries.
+ * Elects leaders. Each outcome is true if the partition got a new leader, and false if no election was needed. If a
+ * partition has no eligible replica, its outcome is an error, and the election is not retried.
  */
 export function electLeaders(
   call: AdminCall,

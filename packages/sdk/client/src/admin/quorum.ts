@@ -11,7 +11,7 @@ const { listOf, objectOf, text, integerAtLeast } = argument
 /** A node that replicates the metadata log. */
 export interface QuorumReplica {
   readonly id: number
-  /** The id of its metadata log directory; the zero UUID (22 `A` characters) if it has none. */
+  /** The ID of the node's metadata log directory, or the zero UUID (22 `A` characters) if the node has no such ID. */
   readonly directoryId: string
   readonly logEndOffset: number
   /** When the node last fetched from the leader, in milliseconds since the Unix epoch, or -1 if unknown. */
@@ -62,8 +62,8 @@ export class QuorumAdmin {
     const request = { topics: [{ topicName: METADATA, partitions: [{ partitionIndex: 0 }] }] }
     return this.calls.run(options, (call) =>
       call.retry('metadata quorum', async () => {
-        // Use any broker, since all forward the request to the active controller. The controller that this client knows
-        // may have failed.
+        // Send the request to any broker, because the cached controller may have failed. Every broker forwards this
+        // request to the active controller.
         const response = await call.sendToAny(
           DescribeQuorumApi,
           request,

@@ -32,8 +32,9 @@ export interface QuotaChange<Value extends number | string = number> {
 }
 
 /**
- * Selects quotas: `any` matches every name and the default. Entities with additional components match too, unless
- * `strict` is set.
+ * A filter for quota entities. The value `any` matches every name, and also the default entity. Unless `strict` is set,
+ * an entity may have components that the filter does not mention: a filter for a user also matches that user's
+ * per-client quotas.
  */
 export interface QuotaFilter {
   /** Selects the quotas of this user, of the default user (null), or of any user. */
@@ -83,7 +84,10 @@ export class QuotaAdmin {
     )
   }
 
-  /** Sets and removes quotas; others are kept. Rejects with `BatchError` if any entity fails. */
+  /**
+   * Sets and removes quotas. Quotas that are not mentioned stay unchanged. Rejects with `BatchError` if any entity
+   * fails.
+   */
   async alter(changes: readonly QuotaChange<number | string>[], options: ChangeOptions = {}): Promise<void> {
     check('admin.quotas.alter', QUOTAS.alter, { changes, options })
     const outcomes = await this.calls.run(options, (call) =>

@@ -54,7 +54,7 @@ export interface PartitionProducer {
   /** The timestamp of the producer's last record, in milliseconds since the Unix epoch, or -1 if unknown. */
   readonly lastTimestamp: number
   readonly coordinatorEpoch: number
-  /** The first offset of its open transaction in this partition; null if there is none. */
+  /** The first offset of the producer's open transaction in this partition, or null if no transaction is open. */
   readonly transactionStart: number | null
 }
 
@@ -145,7 +145,7 @@ function explainRefusal(outcome: Outcome<number>): Outcome<number> {
 /** Produce up to version 12, the last that identifies topics by name. */
 const ProduceByNameApi = withMaxVersion(12, ProduceApi)
 
-/** Writes a batch unchanged. Resolves with the offset of its first record, when all in-sync replicas have it. */
+/** Writes a batch unchanged. Resolves with its base offset once all in-sync replicas have the batch. */
 export function writeBatch(
   call: AdminCall,
   topicPartition: TopicPartition,
@@ -238,7 +238,10 @@ function toOutcomes<P extends ErrorFields & { readonly partitionIndex: number },
   )
 }
 
-/** Sends one request to the leader of each partition, and again to the new leader if it has changed. */
+/**
+ * Groups the items by partition leader, and sends one request to each leader. If a partition's leader has changed, its
+ * item is retried at the new leader.
+ */
 function sendToLeaders<I extends TopicPartition, R>(
   call: AdminCall,
   what: string,
@@ -247,8 +250,8 @@ function sendToLeaders<I extends TopicPartition, R>(
 ): Promise<readonly Outcome<R>[]> {
   const { cluster, retryPolicy } = call
   /**
-   * The topic ID of each item whose request got no response. Requests carry only names, so a retry must check that the
-   * topic was not recreated.
+   * The topic ID of each item whose request got no response. Requests identify topics only by name, so a retry first
+   * compares this ID to make sure that the topic has not been recreated.
    */
   const unanswered = new Map<I, string>()
   const sendOnce = (connection: Connection, requested: readonly I[]): Promise<readonly Outcome<R>[]> => {

@@ -13,15 +13,15 @@ const { flag, objectOf, optional, text, integerAtLeast } = argument
 /** Options of the calls that read a restore point. */
 export interface RestorePointOptions extends CallOptions {
   /**
-   * Uses the newest restore point that is not after this time, in milliseconds since the Unix epoch. Default: the
-   * newest.
+   * Selects the newest restore point taken at or before this time, in milliseconds since the Unix epoch. Default: the
+   * newest restore point.
    */
   readonly at?: number | Date
   /** Called whenever the work has advanced. */
   readonly onProgress?: (progress: string) => void
 }
 
-/** Options of the calls that use the cluster's own bucket, so that its URL is optional. */
+/** Options of the calls that use the cluster's own bucket. The cluster knows that bucket, so its URL is optional. */
 export interface BucketOptions extends CallOptions {
   /** If set, the call is refused unless this matches the cluster's `remote.log.storage.url`. */
   readonly url?: string
@@ -79,8 +79,8 @@ export interface TopicRestoreReport {
 /** Options of `admin.undeleteTopic`. */
 export interface UndeleteOptions extends RestorePointOptions, Pick<RestoreOptions, 'dryRun' | 'maxReplicationFactor'> {
   /**
-   * If several topics have had this name, selects the one that existed at this time. That topic is still restored to
-   * its state at deletion. Default: the most recent topic with the name.
+   * If several topics have had this name, selects the one that existed at this time. The time only selects the topic,
+   * which always comes back as it was when it was deleted. Default: the most recent topic with the name.
    */
   readonly at?: number | Date
 }
@@ -98,7 +98,10 @@ export interface DeletionReport {
   readonly pointAt: number | null
   /** Whether the cluster has a bucket. Without one, every deletion is final. */
   readonly hasBucket: boolean
-  /** Why the topic was not deleted, or null. `admin.deleteTopic` deletes it without a restore point. */
+  /**
+   * Why the topic was not deleted, or null if it was. To delete the topic anyway, without a restore point, use
+   * `admin.deleteTopic`.
+   */
   readonly problem: string | null
 }
 
@@ -118,8 +121,8 @@ export interface UndeleteReport {
   /** The companion topics that are also undeleted, such as the schedule topic. */
   readonly companions: readonly string[]
   /**
-   * The topic's partitions. Those added after the restore point are not restored, but are listed if a group had read
-   * them.
+   * The topic's partitions. A partition that was added after the restore point cannot be restored. It is listed here
+   * only if a group had read from it.
    */
   readonly partitions: readonly {
     readonly partition: number
@@ -127,8 +130,8 @@ export interface UndeleteReport {
     /** The end of the partition in the restore point. */
     readonly endOffset: number
     /**
-     * How many offsets beyond `endOffset` groups had already read. These offsets stay empty, and further records may
-     * also be lost.
+     * How far groups had read beyond `endOffset`. The records at those offsets are lost, and the offsets are not
+     * reused. This is a lower bound on the loss, because it excludes records that no group had read.
      */
     readonly missing: number
   }[]
@@ -145,11 +148,14 @@ export interface BackupVerification {
   readonly bytes: number
   /** The topics whose records are not in the restore point. */
   readonly excludedTopics: readonly string[]
-  /** Missing and corrupt objects. The point is intact if there are none. */
+  /** The missing and corrupt objects. The restore point is intact if this list is empty. */
   readonly damage: readonly string[]
 }
 
-/** What a partition has after a restore, and what it lacks. Times are in milliseconds since the Unix epoch. */
+/**
+ * The offsets that a restore recovered in one partition, and how many records were lost. Times are in milliseconds
+ * since the Unix epoch.
+ */
 export interface RestoredPartition {
   readonly partition: number
   readonly startOffset: number
@@ -158,10 +164,14 @@ export interface RestoredPartition {
   /** The number of offsets at or above `endOffset` that are known to be lost. */
   readonly missing: number
   /**
-   * When the old end offset was last recorded, or null if never. `missing` does not count records written after that.
+   * When the old cluster last recorded this partition's end offset, or null if it never did. `missing` is based on that
+   * offset, so it does not count records written later.
    */
   readonly countedAt: number | null
-  /** The highest timestamp in the last restored segment. Null if it was in the future when the segment was uploaded. */
+  /**
+   * The highest record timestamp in the last restored segment. Null if that timestamp is implausible, because it is
+   * later than the segment's upload.
+   */
   readonly lastTimestamp: number | null
   /**
    * Whether the report's `damage` names this partition. Records below `endOffset` may then be lost too, and `missing`
@@ -182,7 +192,9 @@ export interface RestoredTopic {
   readonly partitions: readonly RestoredPartition[]
 }
 
-/** A group's offset that was above the restored end of its partition. */
+/**
+ * A group's committed offset that the restore had to lower, because it was beyond the end of the restored partition.
+ */
 export interface LoweredOffset {
   readonly group: string
   readonly topic: string
@@ -300,8 +312,8 @@ export async function runRestore<Action extends keyof Results>(
 }
 
 /**
- * Takes a restore point and deletes the topic. If the cluster does not support this, reports that without looking up
- * the topic.
+ * Takes a restore point and deletes the topic. If the cluster does not support this, the report says so, whether or not
+ * the topic exists.
  */
 export async function backUpAndDelete(
   call: AdminCall,

@@ -43,7 +43,10 @@ export interface NewScramCredential extends ScramCredential {
   readonly iterations?: number
 }
 
-/** A credential as a cluster stores it. It can verify a client, but cannot be used to authenticate as one. */
+/**
+ * A SCRAM credential as a cluster stores it. A broker can use it to verify a login, but a client cannot use it to log
+ * in.
+ */
 export interface StoredScramCredential extends ScramCredential {
   readonly iterations: number
   readonly salt: Uint8Array
@@ -76,8 +79,8 @@ export class ScramAdmin {
   }
 
   /**
-   * The credentials of certain users, in input order. Rejects with `BatchError` RESOURCE_NOT_FOUND for a user without
-   * one.
+   * Returns the credentials of the given users, in input order. Rejects with `BatchError` (RESOURCE_NOT_FOUND) if a
+   * user has no credential.
    */
   async describe(users: readonly string[], options: CallOptions = {}): Promise<readonly ScramUser[]> {
     check('admin.scram.describe', SCRAM.describe, { users, options })
@@ -114,8 +117,8 @@ export class ScramAdmin {
   }
 
   /**
-   * Imports credentials from another cluster, so that its users keep their passwords. Only Millrace brokers accept
-   * them: Apache Kafka would treat the keys as a password.
+   * Imports stored credentials from another cluster, so that users keep their passwords. This works only with Millrace
+   * brokers. Apache Kafka would mistake the stored keys for a password.
    */
   async import(credentials: readonly StoredScramCredential[], options: CallOptions = {}): Promise<void> {
     check('admin.scram.import', SCRAM.import, { credentials, options })

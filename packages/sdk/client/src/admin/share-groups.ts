@@ -35,8 +35,8 @@ export class ShareGroupAdmin {
   }
 
   /**
-   * The start offsets of a group with its lag, sorted; empty if the group does not exist. Partitions that it has never
-   * fetched are left out.
+   * Returns a share group's start offset and lag in each partition, sorted. Partitions that the group has never fetched
+   * are left out. The list is empty if the group does not exist.
    */
   async offsets(groupId: string, options: CallOptions = {}): Promise<readonly ShareOffset[]> {
     check('admin.shareGroups.offsets', GROUPS.offsets, { groupId, options })

@@ -10,8 +10,8 @@ import { idsUnsupported, matchesTopic, isName, reference, formatTopicRef, type T
 /** The first DeleteTopics version that can delete by ID as well as by name. */
 const DELETES_BY_ID = 6
 /**
- * How long to wait for the other brokers after the first response. A healthy broker responds from memory, and a
- * deletion must not wait for a stalled one.
+ * When looking up topic IDs on all brokers, how long to wait for the remaining responses after the first has arrived.
+ * The wait is short because a healthy broker responds from memory, and a stalled broker must not delay the deletion.
  */
 const LATER_RESPONSES_MS = 100
 
@@ -36,18 +36,18 @@ export async function deleteTopics(call: AdminCall, topics: readonly TopicRef[])
 }
 
 /**
- * Deletes topics so that a retry cannot delete a recreated topic. It looks up the topic IDs before the first request,
- * which uses names. If the response is lost, retries use those IDs.
+ * Deletes topics in such a way that a retry cannot delete a topic that was recreated in the meantime. The topic IDs are
+ * looked up in advance. The first request deletes by name. If its response is lost, the retries delete by ID.
  */
 class TopicDeletion {
-  /** The topics whose deletion was retried, so an earlier request may already have deleted them. */
+  /** The topics whose deletion has been retried. An earlier request may already have deleted them. */
   readonly repeated = new Set<TopicRef>()
   private readonly requested = new Set<TopicRef>()
   private readonly call: AdminCall
   private readonly names: readonly string[]
   /**
-   * The ids that brokers knew before the first request. There are several if a topic was recreated and some brokers
-   * have stale metadata.
+   * The topic IDs that the brokers reported for each name before the first delete request. A name has several IDs if
+   * the topic was recreated and some brokers have stale metadata.
    */
   private idsBefore: TopicIds | null = null
 
@@ -108,8 +108,8 @@ function withIds(ref: TopicRef, ids: TopicIds): readonly TopicRef[] {
 }
 
 /**
- * The current topic ids according to all brokers that respond promptly. Rejects if none responds: only a broker can
- * confirm that a topic does not exist.
+ * Returns the topics' current IDs, collected from all brokers that respond promptly. Rejects if no broker responds,
+ * because an empty result would wrongly mean that the topics do not exist.
  */
 async function fetchTopicIds(call: AdminCall, names: readonly string[]): Promise<TopicIds> {
   const { cluster } = call

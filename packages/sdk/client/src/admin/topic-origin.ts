@@ -6,8 +6,8 @@ export interface TopicOrigin {
   readonly topicId: string
   readonly isPromoted: boolean
   /**
-   * Each partition's end offset when the mirror was promoted. Beyond it, the records differ from the source's. An entry
-   * is null or missing if unknown.
+   * Each partition's end offset when the mirror topic was promoted. From that offset on, the topic's records are no
+   * longer copies of the source's records. An entry is null or missing if the offset is unknown.
    */
   readonly endOffsets: readonly (number | null)[]
 }

@@ -49,8 +49,9 @@ export async function topicPage(
 }
 
 /**
- * Returns a function that joins a topic with its partitions from the previous page. A topic that was recreated between
- * the pages is omitted, because its first partitions are unknown.
+ * A topic's partitions can be split across pages. Returns a function that merges such a topic with its partitions from
+ * the previous page (`partialTopic`). If the topic was recreated between the two pages, it is omitted, because the new
+ * topic's first partitions were never listed.
  */
 function joinedTo(partialTopic: DescribedTopic | null): (topic: DescribedTopic) => readonly DescribedTopic[] {
   return (topic) => {

@@ -26,7 +26,7 @@ export interface NewTopic {
   /** The number of brokers that store each partition. Default: `default.replication.factor` of the broker. */
   readonly replicationFactor?: number
   /**
-   * The replicas' brokers for each partition, preferred leader first. Use this instead of `partitions` and
+   * The IDs of the brokers that host each partition, preferred leader first. Use this instead of `partitions` and
    * `replicationFactor`.
    */
   readonly assignments?: readonly (readonly number[])[]
@@ -76,8 +76,8 @@ export async function createTopics(
 }
 
 /**
- * Whether the existing topic's partitions differ from the requested ones, which shows that this request did not create
- * it.
+ * Whether the existing topic has a different partition count than was requested. If so, the topic cannot have been
+ * created by an earlier attempt of this request.
  */
 async function hasOtherPartitions(
   { cluster }: AdminCall,
@@ -216,8 +216,8 @@ export async function topicsAt(
 }
 
 /**
- * Waits until all reachable brokers report the expected partition counts. A timeout is ignored, because the change
- * itself was made.
+ * Waits until all reachable brokers report the expected partition counts. A timeout is not an error, because the topics
+ * or partitions have already been created.
  */
 async function waitForPropagation(call: AdminCall, wanted: ReadonlyMap<string, number>): Promise<void> {
   if (wanted.size === 0) return

@@ -45,8 +45,8 @@ export interface TransactionListOptions extends CallOptions {
 /** A transaction that is open in a partition. `read_committed` consumers cannot read past its first offset. */
 export interface PartitionTransaction extends OpenTransaction {
   /**
-   * The transactional ID, or null for a hanging transaction. No coordinator knows a hanging transaction, so it stays
-   * open until `abort` is called.
+   * The transactional ID, or null for a hanging transaction (one that no coordinator knows about). A hanging
+   * transaction stays open until `abort` is called.
    */
   readonly transactionalId: string | null
   readonly firstOffset: number
@@ -130,8 +130,8 @@ export class TransactionAdmin {
     const unknown = open.filter(({ transactionalId }) => transactionalId === null)
     if (unknown.length === 0) return open
     await this.expectCoordinators(options)
-    // Check again, because a transaction unknown to the coordinators may simply have completed between the two
-    // requests.
+    // Query the partitions again before reporting these transactions as hanging. The coordinators may not have listed a
+    // transaction simply because it completed after the first query.
     const still = await this.withoutIds(unknown, options)
     return open.filter(
       (transaction) => transaction.transactionalId !== null || still.some((two) => isSame(transaction, two)),
@@ -156,8 +156,9 @@ export class TransactionAdmin {
   }
 
   /**
-   * Aborts hanging transactions in a partition, so that `read_committed` consumers can continue. Use it only if the
-   * coordinator does not complete them, and `fenceProducers` otherwise. Rejects with `BatchError` if any fails.
+   * Aborts hanging transactions in a partition, so that `read_committed` consumers can continue. Use this only for
+   * transactions that no coordinator will complete. For all others, use `fenceProducers`. Rejects with `BatchError` if
+   * any abort fails.
    */
   async abort(transactions: readonly OpenTransaction[], options: CallOptions = {}): Promise<void> {
     check('admin.transactions.abort', TRANSACTIONS.abort, { transactions, options })

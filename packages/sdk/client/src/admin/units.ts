@@ -2,8 +2,8 @@ import { ErrorCode, settingValue } from '@millrace/base'
 import { KafkaError } from '../errors.ts'
 
 /**
- * Converts durations and sizes, such as `7d` and `10GB`, into the numbers that brokers take. Throws `KafkaError`
- * INVALID_CONFIG for an ambiguous one.
+ * Converts durations and sizes, such as `7d` and `10GB`, into the plain numbers that brokers expect. Throws
+ * `KafkaError` INVALID_CONFIG if a value is ambiguous.
  */
 export function convertUnits<T>(settings: Readonly<Record<string, T>>, what: string): Record<string, T | string> {
   return Object.fromEntries(

@@ -27,8 +27,8 @@ export interface StoredBatches {
    */
   readonly bytes: Uint8Array
   /**
-   * Whether no other partition's data preceded this one in the response. The broker then returns at least one batch,
-   * unless there is none or it is still being downloaded from remote storage.
+   * Whether no earlier partition in the response had data. If true, an empty result was not caused by the response size
+   * limit: either there is no batch at the offset, or the broker is still downloading it from remote storage.
    */
   readonly wasFirst: boolean
   readonly highWatermark: number
@@ -36,8 +36,8 @@ export interface StoredBatches {
   readonly lastStableOffset: number
   readonly logStart: number
   /**
-   * The epoch of the leader that was queried. Responses with different epochs may come from replicas that are compacted
-   * differently.
+   * The epoch of the leader that was queried. If the epoch changes between reads, the batches may come from another
+   * replica, in which compaction has removed different records.
    */
   readonly leaderEpoch: number
 }
@@ -45,28 +45,32 @@ export interface StoredBatches {
 const SETTINGS = { minBytes: 1, committedOnly: false }
 const IDLE_WAIT_MS = 500
 /**
- * The fetch wait for busy partitions. It is short, so that a partition that runs out of batches does not delay the
- * rest.
+ * The maximum wait of a fetch for busy partitions (those whose last read returned batches). It is short, so that a
+ * partition that has run out of batches does not delay the other partitions.
  */
 const BUSY_WAIT_MS = 20
 /**
- * Each idle partition adds this much to the pause between long polls. A record in any partition ends the poll, so
- * without a pause, thousands of partitions would saturate the client and the broker.
+ * The minimum interval between long polls grows by this much for each idle partition. A record in any one partition
+ * ends the poll for all of them. With thousands of partitions, polling again immediately would saturate the client and
+ * the broker.
  */
 const BACKOFF_PER_PARTITION_MS = 0.25
 const PARTITION_BYTES = 1024 * 1024
 const MAX_BYTES = 8 * 1024 * 1024
 /**
- * While responses are withheld, the fetch size is halved at this interval. Apache Kafka withholds any response that
- * exceeds the remaining quota of its ten-second window.
+ * While throttled fetches return no data, the fetch size is halved at this interval. Apache Kafka sends no data at all
+ * if the response would exceed the quota that is left in its ten-second window, so a smaller fetch may succeed.
  */
 const HALVED_AFTER_MS = 5_000
 const MIN_BYTES = 16 * 1024
-/** The longest throttle time that is honored. A broker may return days, but the quota may be raised in the meantime. */
+/**
+ * The longest throttle time that is honored. A broker can ask for a pause of several days, but the reader tries again
+ * sooner, in case the quota has been raised.
+ */
 const MAX_THROTTLE_MS = 30_000
 /**
- * How long a response may be withheld before the read fails. Apache Kafka never sends a batch larger than ten seconds'
- * worth of quota.
+ * How long throttled fetches may return no data before the read fails. The read could otherwise wait forever, because
+ * Apache Kafka never sends a batch that is larger than ten seconds' worth of quota.
  */
 const MAX_WITHHELD_MS = 120_000
 const WITHHELD =
@@ -82,8 +86,8 @@ interface PendingRead extends FetchPosition {
 }
 
 /**
- * The connections for one kind of fetch. A broker handles a connection's requests sequentially, so separate lanes keep
- * one kind from blocking another.
+ * The connections for one kind of fetch: either for busy partitions or for idle ones. A broker handles a connection's
+ * requests sequentially, so on a shared connection a long poll would block the fetches for busy partitions.
  */
 interface Lane {
   readonly pool: ConnectionPool
@@ -93,9 +97,11 @@ interface Lane {
 }
 
 /**
- * Reads raw batches from any partitions, for tools that mirror topics. It tracks no positions and does not retry: each
- * call reads once. The calls for a broker share two requests: one for the partitions that had batches at the last call,
- * and a long poll for the others.
+ * Reads raw batches from any partitions, for tools that mirror topics. The reader tracks no positions and does not
+ * retry errors.
+ *
+ * Concurrent reads from the same broker are combined into two fetch requests: a quick one for the partitions whose last
+ * read returned batches, and a long poll for the idle partitions.
  */
 export class BatchReader {
   private readonly cluster: Cluster
@@ -103,8 +109,8 @@ export class BatchReader {
   private readonly busy: Lane
   private readonly idle: Lane
   /**
-   * The offset at which each idle partition last returned no batches. A caller at a lower offset may still have batches
-   * to read.
+   * The offset at which each idle partition last returned no batches. Only a read at exactly this offset uses the long
+   * poll, because a read at a lower offset may still find batches.
    */
   private readonly quiet = new Map<string, number>()
   private readonly refresher: MetadataRefresher
@@ -125,11 +131,11 @@ export class BatchReader {
   }
 
   /**
-   * Reads the batches at a position, waiting up to half a second for some. The wait is shorter on the first call, and
-   * after a call that returned batches.
+   * Reads the batches at a position. If there are none yet, waits up to half a second. The wait is shorter on the first
+   * call, and after a call that returned batches.
    *
-   * While throttled, it waits up to two minutes and then rejects with THROTTLING_QUOTA_EXCEEDED. It also rejects with
-   * `KafkaError` for a partition error, and with other errors if the leader does not respond.
+   * Rejects with `KafkaError` for a partition error, and with other errors if the leader does not respond. If the
+   * broker throttles the client, the call waits up to two minutes and then rejects with THROTTLING_QUOTA_EXCEEDED.
    */
   read({ topic, topicId, partition, offset: next }: BatchPosition): Promise<StoredBatches> {
     return new Promise((resolve, reject) => {
@@ -139,7 +145,7 @@ export class BatchReader {
     })
   }
 
-  /** Closes the reader's connections. It cannot be used afterwards. */
+  /** Closes the reader and its connections. Pending and later reads reject with `ClosedError`. */
   close(): void {
     this.isClosed = true
     for (const { pool } of [this.busy, this.idle]) pool.close()
@@ -183,7 +189,8 @@ export class BatchReader {
       const leader = this.cluster.isRecreated(pending) ? -1 : this.cluster.leader(pending.topic, pending.partition)
       const lane = this.quiet.get(readKey(pending)) === pending.next ? this.idle : this.busy
       const together = requests.get(lane)?.get(leader) ?? new Map<string, PendingRead>()
-      // Fetch only one offset per partition, because a response does not say which offset it is for.
+      // Include each partition only once per fetch. Responses do not repeat the fetch offset, so two results for one
+      // partition could not be told apart.
       const key = `${pending.topic}/${pending.partition}`
       if (leader < 0) this.refuse(pending, this.withoutLeader(pending))
       else if (lane.requested.has(leader) || together.has(key)) left.push(pending)

@@ -22,7 +22,10 @@ export class Bootstrap {
   private readonly options: BootstrapOptions
   private readonly signal: AbortSignal
   private discovered: readonly Address[] = []
-  /** The latest call of `discoverBrokers`. Null before the first search, and after a search that reached no broker. */
+  /**
+   * The latest call of `discoverBrokers`, or null if a new call is needed: initially, and after no broker could be
+   * reached.
+   */
   private discovery: Promise<void> | null = null
 
   constructor(options: BootstrapOptions, signal: AbortSignal) {

@@ -24,16 +24,20 @@ export interface Reply<R> {
 /** A broker that has not responded within this time may be unreachable, so the next one is tried in parallel. */
 const HEAD_START_MS = 1_000
 /**
- * How long a failed broker is skipped. It is short enough for the broker to be queried again before an unknown topic is
- * declared missing.
+ * How long lookups skip a broker that has failed. This is shorter than the time for which the client keeps looking for
+ * an unknown topic, so that the broker is asked again before the topic is reported as missing.
  */
 const FAILURE_BACKOFF_MS = 2_000
-/** How long the last lookup of a subject (such as a topic) is remembered. It exceeds the usual time between lookups. */
+/**
+ * How long the client remembers which broker served the last lookup of a subject, such as a topic. This is longer than
+ * the usual time between lookups, so that the next lookup can go to a different broker.
+ */
 const IDLE_MS = 3_600_000
 
 /**
- * The known brokers, and which one to query. A broker that is partitioned from its cluster still responds, with stale
- * leaders and coordinators, and nothing in its response indicates that. So a repeated lookup goes to the next broker.
+ * Tracks the known brokers, and chooses which one to query. A broker that is cut off from its cluster still responds,
+ * but with stale leaders and coordinators, and the client cannot tell this from the response. A repeated lookup
+ * therefore goes to a different broker than the previous one did.
  */
 export class Brokers {
   private readonly options: ConnectionOptions
@@ -73,8 +77,8 @@ export class Brokers {
   }
 
   /**
-   * Sends a request to any broker. It sticks to one broker while that responds, so that the application never sees
-   * metadata go back in time.
+   * Sends a request to any broker. The same broker is used for as long as it responds, because another broker could
+   * return older metadata than the application has already seen.
    */
   sendToAny<R>(request: AnyRequest<R>): Promise<Reply<R>> {
     return this.bootstrap.search(() =>
@@ -83,8 +87,9 @@ export class Brokers {
   }
 
   /**
-   * Sends a lookup to the next broker in the rotation for these subjects. Bootstrap addresses are normally tried only
-   * if no broker responds. With `orBootstrap`, they also join the rotation when no other broker is left.
+   * Sends a lookup for the given subjects, such as topics. Repeated lookups of a subject rotate through the known
+   * brokers. Bootstrap addresses are normally tried only if no known broker responds. With `orBootstrap`, they are also
+   * preferred to asking the same broker twice in a row.
    */
   async lookUp<R>(
     subjects: readonly string[],
@@ -105,8 +110,9 @@ export class Brokers {
   }
 
   /**
-   * Tries these addresses in order until one responds. A rejection, such as an authentication failure, stops the
-   * search, unless a different address (`accepted`) has already accepted this client.
+   * Tries these addresses in order until one responds. If a broker rejects the client, for example because
+   * authentication fails, the search normally ends with that error. `accepted` is an address that has accepted this
+   * client before. If it is given, rejections from other addresses do not end the search.
    */
   sendInOrder<R>(
     addresses: readonly Address[],
@@ -124,8 +130,8 @@ export class Brokers {
       }
       const sendOverOwn = (): Promise<R> => pool.connect(from).then(sendOver)
       const borrowed = mayBorrow && pool.existing(from) === null ? this.idleConnection(from) : null
-      // The connection may be shared with a producer, so retry if the producer closes it. Only closing `pool` cancels
-      // the request.
+      // A producer may share this connection and close it. In that case, retry on a connection from `pool`. The request
+      // is cancelled only if `pool` itself is closed.
       const response = await (borrowed === null ? sendOverOwn() : sendOver(borrowed)).catch((error: Error) =>
         error instanceof ClosedError && !isOver() ? sendOverOwn() : Promise.reject(error),
       )
@@ -140,15 +146,15 @@ export class Brokers {
           if (!(error instanceof ClosedError) && !isUnsupported(error)) failed(address)
           throw error
         }),
-      // Double the head start for each unanswered request, so that an expensive one does not hit all brokers in quick
-      // succession.
+      // The head start is the wait before the next broker is tried in parallel. Double it for each unanswered request,
+      // so that an expensive request does not hit all brokers in quick succession.
       headStartMs: () => Math.min(HEAD_START_MS, connectTimeoutMs, requestTimeoutMs) * 2 ** unanswered,
       slow: failed,
       isFinal: (error, address) =>
         error instanceof ClosedError ||
         (error instanceof KafkaError && (accepted === undefined || accepted === formatAddress(address))),
-      // Prefer a retriable error once the cluster has been reached, so that one wrong address does not make an outage
-      // fatal.
+      // If all addresses fail but the cluster was reachable before, prefer to report a retriable error. Otherwise a
+      // non-retriable error from one misconfigured address would turn a temporary outage into a fatal failure.
       choose: (errors) =>
         (this.running.size > 0 ? errors.findLast(isRetriable) : undefined) ?? (errors.at(-1) as Error),
     })

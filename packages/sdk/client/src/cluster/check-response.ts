@@ -21,7 +21,7 @@ export function responseError(response: ErrorFields | undefined, what: string): 
   return new KafkaError(errorCode as ErrorCode, what, errorMessage || null)
 }
 
-/** Throws `KafkaError` if the response has an error, or if the broker omitted it. */
+/** Throws `KafkaError` if this part of a response has an error code or is missing. */
 export function checkResponse(response: ErrorFields | undefined, what: string): void {
   if (response?.errorCode !== ErrorCode.NONE) throw responseError(response, what)
 }
@@ -32,8 +32,8 @@ export function checkTopicResponse(response: ErrorFields | undefined, what: stri
 }
 
 /**
- * Like `checkTopicResponse`, for partitions. The response does not say whether the topic or only the partition is
- * unknown.
+ * Like `checkTopicResponse`, for partitions. Brokers use one error code for an unknown topic and an unknown partition,
+ * so the error message mentions both.
  */
 export function checkPartitionResponse(response: ErrorFields | undefined, what: string): void {
   checkExisting(response, what, 'the topic or the partition does not exist')

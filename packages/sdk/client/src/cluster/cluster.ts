@@ -27,7 +27,10 @@ export interface ClusterOptions extends ConnectionOptions, BootstrapOptions {
 /** Every broker knows a new topic within this time. A topic that is unknown for longer does not exist. */
 export const UNKNOWN_TOPIC_TIMEOUT_MS = 3_000
 
-/** Limits a lookup's retries. A bare signal uses the client's retry timeout, and an object supplies its own. */
+/**
+ * Limits a lookup's retries: either an abort signal alone, in which case the client's retry timeout applies, or an
+ * object with both a signal and a timeout.
+ */
 export type LookupLimit = AbortSignal | Pick<RetryPolicy, 'signal' | 'timeoutMs' | 'setting'>
 
 /** The client's metadata of the cluster: brokers, topics and partition leaders. */
@@ -65,9 +68,9 @@ export class Cluster {
   }
 
   /**
-   * The metadata of a topic, requested if it is missing or stale. Rejects with `KafkaError` UNKNOWN_TOPIC_OR_PARTITION
-   * if the brokers do not know the topic for three seconds, and with `TimeoutError` if no broker responds within the
-   * retry timeout.
+   * Returns a topic's metadata, fetching it if the cached copy is missing or stale. Rejects with `KafkaError`
+   * UNKNOWN_TOPIC_OR_PARTITION if the topic is still unknown after three seconds, and with `TimeoutError` if no broker
+   * responds within the retry timeout.
    */
   async topic(name: string, limit: LookupLimit = this.signal): Promise<TopicMetadata> {
     const cachedTopic = this.topics.get(name)
@@ -84,8 +87,8 @@ export class Cluster {
   }
 
   /**
-   * Returns the error for a missing topic. A schedule topic is a special case: it exists only once a scheduler has
-   * created it for an existing target.
+   * Returns the error for a missing topic. If a schedule topic is missing, the error names the underlying cause: either
+   * its target topic does not exist, or no scheduler has created the schedule topic for that target.
    */
   private missingTopicError(name: string): KafkaError {
     const code = ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
@@ -104,8 +107,8 @@ export class Cluster {
   }
 
   /**
-   * Like `topic`, but keeps refreshing while `partition` is unknown, for as long as new partitions may take to
-   * propagate. A `partition` of `Infinity` forces one refresh.
+   * Like `topic`, but if the metadata lacks `partition`, keeps refreshing for a while, because a newly added partition
+   * takes time to reach all brokers. Pass `Infinity` as `partition` to force a single refresh.
    */
   async topicWith(partition: number, name: string, limit: LookupLimit = this.signal): Promise<TopicMetadata> {
     const isNew = this.cachedTopic(name) === null
@@ -139,7 +142,7 @@ export class Cluster {
     return this.topics.get(topic)?.partitions[partition]?.leader ?? -1
   }
 
-  /** Whether a topic's metadata is missing, or older than the fraction `share` of its maximum age. */
+  /** Whether a topic's cached metadata is missing, or older than `share * metadataMaxAgeMs`. */
   isStale(name: string, share = 1): boolean {
     const cachedTopic = this.topics.get(name)
     return (
@@ -153,8 +156,9 @@ export class Cluster {
   }
 
   /**
-   * Applies the new leader that a broker reported with an error (KIP-951). Returns false if that leader is not newer
-   * than the known one, or belongs to a deleted topic.
+   * Updates a partition's cached leader from the hint in an error response (KIP-951). Returns false if the hint is
+   * ignored because its leader epoch is not newer than the cached one, its broker is unknown, or the topic has been
+   * recreated.
    */
   updateLeader(
     topicPartition: { readonly topic: string; readonly topicId: string; readonly partition: number },
@@ -174,8 +178,9 @@ export class Cluster {
   }
 
   /**
-   * Refreshes the metadata of these topics, and drops nonexistent ones from the cache. Resolves with any other topic
-   * errors. Concurrent calls can share a request, so the errors may include topics that another call requested.
+   * Refreshes the metadata of these topics. A topic that does not exist is dropped from the cache, and all other
+   * per-topic errors are returned. Concurrent calls can share a request, so the errors may include topics that another
+   * call requested.
    */
   async update(names: readonly string[]): Promise<TopicErrors> {
     const running = this.refreshing
@@ -214,8 +219,9 @@ export class Cluster {
   }
 
   /**
-   * Like `broker`, but takes over the metadata connection if it is connected to the broker's advertised address. A
-   * connection to any other bootstrap address is not reused, because it may lead to a load balancer.
+   * Like `broker`, but takes over the existing metadata connection if that connection goes to the broker's advertised
+   * address. A connection to a different bootstrap address is not reused, because that address may be a load balancer
+   * that leads to any broker.
    */
   async adoptOrConnect(pool: ConnectionPool, id: number): Promise<Connection> {
     const address = this.addressOf(id)
@@ -224,8 +230,8 @@ export class Cluster {
   }
 
   /**
-   * Sends a request to one broker after another until one responds, so several may get it. Brokers that failed recently
-   * are tried last.
+   * Sends a request to one broker after another until one responds. The request may therefore be executed by several
+   * brokers. Brokers that failed recently are tried last.
    */
   async sendToAny<Q, R>(
     api: Api<Q, R>,
@@ -236,21 +242,27 @@ export class Cluster {
     return (await this.brokers.sendToAny({ pool, send })).response
   }
 
-  /** Looks something up, such as a group coordinator. Consecutive lookups of a subject go to different brokers. */
+  /**
+   * Sends a lookup request, such as FindCoordinator. Consecutive lookups with the same `subject` go to different
+   * brokers, in case one broker has stale metadata.
+   */
   async lookUp<Q, R>(subject: string, api: Api<Q, R>, request: Versioned<Q>): Promise<R> {
     const send = (connection: Connection): Promise<R> => connection.sendPromptly(api, request, connection.promptMs)
     return (await this.brokers.lookUp([subject], { pool: this.pool, send, mayBorrow: true })).response
   }
 
   /**
-   * Lets lookups borrow a pool's idle connections. The pool's requests must be safe to retry. Returns a function that
-   * ends the loan.
+   * Lets lookups borrow a pool's idle connections. Use this only for a pool whose own requests are safe to retry.
+   * Returns a function that stops the lending.
    */
   lend(pool: ConnectionPool): () => void {
     return this.brokers.lend(pool)
   }
 
-  /** The retry policy with the client's backoff, and by default its retry timeout. */
+  /**
+   * Returns a retry policy with the client's backoff settings. The timeout is the client's retry timeout, unless
+   * `limit` has its own.
+   */
   retryPolicy(limit: LookupLimit = this.signal): RetryPolicy {
     const { retryBackoffMs: backoffMs, retryBackoffMaxMs: backoffMaxMs, retryTimeoutMs: timeoutMs } = this.options
     return { world: this.world, backoffMs, backoffMaxMs, timeoutMs, ...('signal' in limit ? limit : { signal: limit }) }

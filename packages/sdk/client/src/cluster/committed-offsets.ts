@@ -18,8 +18,8 @@ export interface CommittedOffset extends TopicPartition {
 /** A committed offset, with the details needed to mirror offsets between clusters. */
 export interface MarkedOffset extends CommittedOffset {
   /**
-   * How many times the offset was mirrored from another cluster. It is 0 if a local client committed it, or while
-   * members are reading its topic.
+   * How many times this partition's offset has been mirrored from another cluster. It is 0 if a client of this cluster
+   * committed the offset, and also while members of the group are reading the topic.
    */
   readonly copies: number
   /** Whether an open transaction may still change the offset. If so, `offset` is -1. */
@@ -47,7 +47,10 @@ export interface ReadOffset extends NewOffset {
 
 /** An offset that is mirrored from another cluster. */
 export interface OffsetCopy extends NewOffset {
-  /** The copy's sequence number: the `copies` of the offset that it replaces, plus one. Default 1. */
+  /**
+   * The sequence number of this mirrored offset. Set it to the `copies` value of the offset being replaced, plus one.
+   * Default 1.
+   */
   readonly copies?: number
 }
 
@@ -69,8 +72,8 @@ export interface ConsumerGroupMetadata {
 }
 
 /**
- * OffsetFetch up to version 9, the last that identifies topics by name. Later versions use IDs, so that an offset never
- * applies to a recreated topic.
+ * OffsetFetch limited to version 9, the last version that identifies topics by name. Later versions use topic IDs,
+ * which keep a deleted topic's offsets from being applied to a new topic of the same name.
  */
 const OffsetFetchByNameApi = withMaxVersion(9, OffsetFetchApi)
 export const OffsetCommitByNameApi = withMaxVersion(9, OffsetCommitApi)
@@ -179,7 +182,10 @@ function toCommittedOffset({ result, ...offset }: FetchedOffset): CommittedOffse
 interface GroupsQuery<T> {
   readonly requireStable: boolean
   readonly memberEpoch: number
-  /** Converts a fetched offset. If it throws, the error becomes that group's outcome. */
+  /**
+   * Converts a fetched offset. If this function throws, the error becomes the outcome of the group that the offset
+   * belongs to.
+   */
   readonly convert: (response: FetchedOffset) => T
 }
 

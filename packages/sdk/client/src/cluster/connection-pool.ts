@@ -3,7 +3,10 @@ import { ClosedError } from '../errors.ts'
 import { backoff } from '../retry.ts'
 import { Connection, type ConnectionOptions } from './connection.ts'
 
-/** The backoff after a broker has rejected the client, so that a wrong password does not flood it with attempts. */
+/**
+ * The backoff after a broker has rejected the client, so that a client with a wrong password does not flood the broker
+ * with login attempts.
+ */
 const REJECTED_BACKOFF_MS = 1_000
 /**
  * The backoff after two consecutive failed connection attempts. Calls for many partitions would otherwise reconnect in

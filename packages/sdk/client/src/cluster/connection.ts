@@ -80,8 +80,8 @@ export class Connection {
   /** Settles when the socket is connected, or closed. */
   private readonly connecting = Promise.withResolvers<void>()
   /**
-   * When the broker rejected the client, in milliseconds on the client's clock. An immediate retry would be rejected
-   * too.
+   * The time on the client's clock at which the broker rejected the client. The pool uses it to delay reconnecting,
+   * because an immediate retry would be rejected too.
    */
   rejectedAt = Number.NEGATIVE_INFINITY
   /**
@@ -97,8 +97,9 @@ export class Connection {
   private readonly broken = Promise.withResolvers<never>()
 
   /**
-   * Correlation IDs continue from the `previous` connection, as in Java and librdkafka. This lets a broker that is cut
-   * off from its cluster recognize a reconnecting client.
+   * Correlation IDs continue from the `previous` connection, as in the Java client and librdkafka. A Millrace broker
+   * that is cut off from its cluster uses this to tell a reconnecting client from a new one, when it redirects clients
+   * to other brokers.
    */
   constructor(address: Address, options: ConnectionOptions, previous?: Connection) {
     this.correlationId = previous?.correlationId ?? 0
@@ -137,7 +138,10 @@ export class Connection {
     return this.waiting.length === 0 && this.held === null
   }
 
-  /** Whether the broker has just responded. A connection that was silent for longer may have been dropped unnoticed. */
+  /**
+   * Whether the broker has responded within the last `PROMPT_MS`. A connection that has been silent for longer may have
+   * been dropped without the client noticing.
+   */
   get isFresh(): boolean {
     return this.options.world.now() - this.respondedAt < PROMPT_MS
   }
@@ -174,16 +178,16 @@ export class Connection {
   }
 
   /**
-   * Like `send`, with a short timeout. The timeout applies only if the connection is idle, because it would otherwise
-   * abort a slow request ahead of this one.
+   * Like `send`, but with a short timeout if the connection is idle. A busy connection gets the normal timeout, because
+   * this request may be queued behind a slow one, and a timeout would close the connection and fail both.
    */
   sendPromptly<Q, R>(api: Api<Q, R>, request: Versioned<Q>, timeoutMs?: number): Promise<R> {
     return this.send(api, request, this.isIdle ? timeoutMs : undefined)
   }
 
   /**
-   * Sends a request that gets no response (acks=0). Resolves when the operating system has the bytes, so it can time
-   * out if the broker stops reading.
+   * Sends a request that gets no response (acks=0). Resolves when the operating system has accepted the bytes. The call
+   * can still time out, if the broker stops reading from the socket.
    */
   async sendOnly<Q>(api: Api<Q>, request: Q, timeoutMs = this.options.requestTimeoutMs): Promise<void> {
     this.check()
@@ -229,7 +233,10 @@ export class Connection {
     return this.withTimeout(connectTimeoutMs, problem, this.connecting.promise)
   }
 
-  /** Awaits the promise. If it takes too long, the connection fails with a `TimeoutError`, and so does the result. */
+  /**
+   * Awaits the promise for at most `timeoutMs`. On a timeout, fails the whole connection and rejects with
+   * `TimeoutError`.
+   */
   private async withTimeout<T>(timeoutMs: number, problem: string, promise: Promise<T>): Promise<T> {
     const late = Promise.withResolvers<never>()
     let isOver = false

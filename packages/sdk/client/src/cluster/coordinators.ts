@@ -22,13 +22,19 @@ interface SendOptions<R> {
   /** The response timeout. */
   readonly timeoutMs: number
   readonly signal?: AbortSignal
-  /** Receives the response to each attempt, even if it arrives after the signal was aborted. */
+  /**
+   * Called for each attempt with the promise of its response. This lets the caller see a response that arrives after
+   * the signal was aborted.
+   */
   readonly sent?: (response: Promise<R>) => void
 }
 
 interface QueryOptions<T> {
   readonly retryPolicy?: RetryPolicy
-  /** Collects the responses as they arrive, so that they are kept if other groups fail. */
+  /**
+   * A map that receives each group's response as it arrives, so that the caller keeps these responses even if the query
+   * fails for other groups.
+   */
   readonly responses?: Map<string, T>
 }
 
@@ -98,7 +104,8 @@ export class Coordinators {
     { retryPolicy = this.cluster.retryPolicy(), responses = new Map<string, T>() }: QueryOptions<T> = {},
   ): Promise<ReadonlyMap<string, T>> {
     await withRetries(what, retryPolicy, async (tries) => {
-      // Refresh the broker list, so that lookups have other brokers to fall back on even if the client uses no topic.
+      // Refresh the broker list, so that coordinator lookups can fall back on other brokers. A client that uses no
+      // topics might otherwise never learn about those brokers.
       if (tries > 0 || this.cluster.brokerIds.length === 0) void this.cluster.update([]).catch(() => undefined)
       const open = groupIds.filter((groupId) => !responses.has(groupId))
       const coordinators = await Promise.all(open.map((groupId) => this.find(groupId)))
@@ -184,8 +191,8 @@ export class Coordinators {
   }
 
   /**
-   * Whether the coordinator has left the cluster and been replaced. Other moves need no check, because a live broker
-   * rejects requests for groups that it no longer coordinates.
+   * Whether the coordinator's broker has left the cluster and another broker has taken over the group. A move away from
+   * a live broker needs no such check, because that broker rejects the group's requests with an error.
    */
   private async hasMoved(groupId: string, coordinator: Coordinator): Promise<boolean> {
     await this.cluster.update([])

@@ -1,6 +1,6 @@
 // Works out which permission a denied request lacked. The error code gives only the resource type. The operation
-// follows from the API, and is the same in Apache Kafka and Millrace. The resource name comes from the error's position
-// in the response, or from the request.
+// follows from the API, and is the same in Apache Kafka and Millrace. The resource name is taken from the part of the
+// response that contains the error, or from the request.
 import { ZERO_UUID } from '@millrace/base'
 import { type Api, BackUpClusterApi, DebugNodeApi, MetadataApi, RestoreClusterApi } from '@millrace/protocol'
 import { type Denial, DENIAL_CODES } from '../security/authorization-error.ts'

@@ -17,8 +17,8 @@ export interface HedgedRequest<C, R> {
 
 /**
  * Sends a hedged request, and resolves with the first response. The next candidate is tried when the current one fails
- * or is slow. Slow attempts are not cancelled, so a dead candidate costs only its head start and a busy one can still
- * respond. `candidates` must not be empty.
+ * or has not responded within `headStartMs`. Earlier attempts keep running, so a candidate that is merely busy can
+ * still be the first to respond. `candidates` must not be empty.
  */
 export async function firstResponse<C, R>(candidates: readonly C[], search: HedgedRequest<C, R>): Promise<R> {
   const { promise, resolve, reject } = Promise.withResolvers<R>()

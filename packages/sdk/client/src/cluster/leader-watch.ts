@@ -8,7 +8,10 @@ import { type Connection, PROMPT_MS } from './connection.ts'
 /** How often to check, while a request is pending, whether another broker has taken over the role. */
 const CHECK_MS = 1_000
 
-/** A request to a broker that may silently lose its role, because it is stalled or partitioned. */
+/**
+ * Describes a request to watch. If the broker is stalled or cut off by a network partition, it can lose its role as
+ * leader or coordinator without ever responding.
+ */
 export interface Watch {
   readonly pool: ConnectionPool
   readonly address: Address
@@ -17,8 +20,8 @@ export interface Watch {
 }
 
 /**
- * Connects and sends, but fails with `ConnectionError` as soon as another broker has taken over. A broker that is
- * merely slow gets the full timeout of the request.
+ * Connects and sends a request. Rejects with `ConnectionError` as soon as another broker has taken over as leader or
+ * coordinator. A broker that is merely slow gets the request's full timeout.
  */
 export async function unlessMoved<R>(
   { world, options }: Cluster,
@@ -53,8 +56,8 @@ export interface LeaderRequest {
 }
 
 /**
- * Sends a request to a partition leader through `unlessMoved`, refreshing the leaders once the response is overdue.
- * Rejects as `Cluster.broker` does.
+ * Sends a request to a partition leader. If the response is overdue, refreshes the metadata, and abandons the request
+ * if the leader has changed (see `unlessMoved`). Rejects with `ConnectionError` if the broker is unknown.
  */
 export async function sendToLeader<R>(
   cluster: Cluster,
@@ -64,8 +67,8 @@ export async function sendToLeader<R>(
   const address = cluster.addressOf(leader)
   const dueAt = cluster.world.now() + holdsMs
   const isElsewhere = ({ topic, partition, fromFollower }: LeaderRequest['partitions'][number]): boolean => {
-    // Give up on an unresponsive follower after a timeout. The metadata will show no replacement, but the leader has
-    // the same records.
+    // Unlike a failed leader, a failed follower gets no successor in the metadata. So give up on a follower after a
+    // timeout. The same records can be read from the leader.
     if (fromFollower) return cluster.world.now() > dueAt + PROMPT_MS
     const present = cluster.leader(topic, partition)
     return present >= 0 && formatAddress(cluster.addressOf(present)) !== formatAddress(address)

@@ -13,15 +13,15 @@ const { objectOf, optional, integerAtLeast } = argument
 /** The timestamp that requests the first offset. */
 export const EARLIEST = -2
 /**
- * The timestamp that requests the end: the offset after the last record, or the last stable offset if only committed
- * records are read.
+ * The special ListOffsets timestamp that requests the end of a partition: the offset after the last record, or the last
+ * stable offset with `read_committed`.
  */
 export const LATEST = -1
 /** The debugging replica id, for which a broker returns its log end offset. */
 const DEBUGGING_REPLICA = -2
 /**
- * The other special timestamps, with the first ListOffsets version that supports them: an older broker would treat them
- * as real timestamps.
+ * Maps the special timestamps other than `EARLIEST` and `LATEST` to the first ListOffsets version that supports each.
+ * The client must check this, because an older broker would treat them as real timestamps.
  */
 const KNOWN_SINCE: ReadonlyMap<number, number> = new Map([
   [-3, 7],

@@ -34,11 +34,15 @@ export type MetadataTopic = MetadataResponse['topics'][number]
 
 /** A new topic propagates to all brokers within this time. */
 const OLD_METADATA_MS = 2_000
-/** How many past topic IDs are remembered per name. A broker's metadata is never this many deletions behind. */
+/**
+ * How many past topic IDs are remembered per name, in order to recognize stale metadata. No broker lags so far that it
+ * has missed this many recreations of a topic.
+ */
 const MAX_IDS = 10
 /**
- * How long the client ignores metadata with a former topic ID or older leaders. If brokers report nothing newer for
- * this long, the client accepts it: either the cache is wrong, or the cluster was restored from a backup.
+ * How long the client ignores metadata that looks stale because it has a former topic ID or lower leader epochs than
+ * the cache. If the brokers return nothing else for this long, the client accepts that metadata: either the cache is
+ * wrong, or the cluster was restored from a backup.
  */
 const ONLY_OLDER_MS = 60_000
 /** A topic counts as unused if its metadata has not been requested for this long (a day). */
@@ -60,7 +64,7 @@ export class MetadataCache {
    * The IDs that each topic name has had, oldest first. Each comes with the highest leader epoch seen for partition 0.
    */
   private readonly ids = new Map<string, readonly { readonly topicId: string; readonly leaderEpoch: number }[]>()
-  /** For each topic name, the broker that last reported its ID or its absence. */
+  /** For each topic name, the broker that last reported the topic's ID, or reported that the topic does not exist. */
   private readonly sources = new Map<string, number>()
   /** For each topic, when brokers began to report a former topic ID. */
   private readonly formerSince = new Map<string, number>()
@@ -91,8 +95,9 @@ export class MetadataCache {
   }
 
   /**
-   * Whether two brokers disagree about a topic's ID. IDs have no order, so either broker could be the stale one. A
-   * change is conclusive only if the same broker reported both states.
+   * Whether this broker contradicts what another broker reported about a topic's ID or existence. Topic IDs are not
+   * ordered, so there is no telling which broker is stale. There is no dispute if the same broker reported both the old
+   * and the new state.
    */
   isDisputed(topic: MetadataTopic, broker: number): boolean {
     const name = topic.name ?? ''
@@ -114,7 +119,10 @@ export class MetadataCache {
     )
   }
 
-  /** Applies a broker's metadata for a topic. Returns its error, unless the error is that the topic does not exist. */
+  /**
+   * Applies a broker's metadata for a topic. If the topic does not exist, it is removed from the cache. Any other error
+   * for the topic is returned.
+   */
   apply(topic: MetadataTopic, broker = -1): KafkaError | null {
     const name = topic.name ?? ''
     this.idle.touch(name, this.world.now())
@@ -147,7 +155,10 @@ export class MetadataCache {
     return true
   }
 
-  /** Stores a topic's fresh metadata. Returns false if it describes a previous incarnation of the topic. */
+  /**
+   * Stores newly fetched metadata of a topic. Returns false if the metadata is ignored because it describes an earlier,
+   * deleted topic of the same name.
+   */
   private update(name: string, fresh: TopicMetadata): boolean {
     const ids = this.ids.get(name) ?? []
     const present = ids.at(-1)?.topicId ?? ZERO_UUID
@@ -157,7 +168,8 @@ export class MetadataCache {
     const known = this.topics.get(name)
     const seen = ids.find((entry) => entry.topicId === topicId)?.leaderEpoch
     const leaderEpoch = Math.max(seen ?? -1, fresh.partitions[0]?.leaderEpoch ?? -1)
-    // Accept an undeleted topic as current, even though its former ID or lower partition count makes it look stale.
+    // An undeleted topic looks like stale metadata, because it has a former ID and may have fewer partitions. Recognize
+    // it by the large jump in its leader epoch, and accept it as current.
     const isUndeleted = seen !== undefined && seen >= 0 && leaderEpoch > seen + UNDELETED_EPOCHS
     const isFormer = topicId !== present && seen !== undefined && !isUndeleted
     if (isFormer && this.elapsedMs(this.formerSince, name) < ONLY_OLDER_MS) {
@@ -195,7 +207,8 @@ export class MetadataCache {
       this.olderSince.delete(name)
       return newest
     }
-    // Without topic IDs, a recreated topic looks like stale metadata that never goes away, so accept it sooner.
+    // Without topic IDs, a recreated topic cannot be told from stale metadata, because both have lower leader epochs
+    // than the cache. So ignore such metadata only for a short time.
     const limitMs = fresh.topicId === ZERO_UUID ? OLD_METADATA_MS : ONLY_OLDER_MS
     if (this.elapsedMs(this.olderSince, name) < limitMs) return newest
     this.olderSince.delete(name)
@@ -212,8 +225,8 @@ export class MetadataCache {
 }
 
 /**
- * Returns the newer of two versions of a partition. At least one must exist, since partitions are never removed from a
- * topic.
+ * Chooses between a partition's cached and fetched metadata by the higher leader epoch. If only one of the two is
+ * given, returns that one, because partitions are never removed from a topic.
  */
 function newer(known: PartitionMetadata | undefined, fresh: PartitionMetadata | undefined): PartitionMetadata {
   if (known === undefined || fresh === undefined) return (fresh ?? known) as PartitionMetadata

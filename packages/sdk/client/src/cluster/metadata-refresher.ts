@@ -7,9 +7,9 @@ import type { TopicErrors } from './metadata-requests.ts'
 export type Denials = ReadonlyMap<string, AuthorizationError>
 
 /**
- * Refreshes topic metadata after errors, with one request at a time for all pending topics. Failures are ignored
- * because the caller retries. Authorization errors are reported, since without metadata the caller would never find the
- * new leader.
+ * Refreshes topic metadata after errors, with one request at a time for all pending topics. Most failures of a refresh
+ * are ignored, because the caller retries. Authorization errors are passed on, because the caller would otherwise retry
+ * forever without finding the new leader.
  */
 export class MetadataRefresher {
   private readonly cluster: Cluster

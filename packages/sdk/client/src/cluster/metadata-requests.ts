@@ -39,8 +39,8 @@ export class MetadataRequests {
   }
 
   /**
-   * Updates these topics and the brokers, and resolves with the errors of topics. With `creates` a cluster may create
-   * missing topics.
+   * Fetches the broker list and the metadata of these topics, and resolves with the per-topic errors. `creates` allows
+   * the cluster to auto-create missing topics.
    */
   async update(names: readonly string[], { creates = false } = {}): Promise<TopicErrors> {
     const { brokers, topics } = this.deps
@@ -76,16 +76,17 @@ export class MetadataRequests {
   }
 
   /**
-   * Asks a second broker to confirm that topics were deleted or recreated, preferring the broker that reported the old
-   * state. Without confirmation nothing changes, because consumers discard their positions in a recreated topic.
+   * Asks a second broker to confirm that topics were deleted or recreated, preferably the broker that reported the old
+   * state. The cache is changed only after this confirmation, because a false alarm would make consumers discard their
+   * positions.
    */
   private async confirmChanges(names: readonly string[], others: MetadataResponse['brokers']): Promise<TopicErrors> {
     const { options, brokers, topics, signal } = this.deps
     const { world } = options
     const sources = new Set(names.map((name) => topics.sourceOf(name)))
     const judges = others.toSorted((a, b) => Number(sources.has(b.nodeId)) - Number(sources.has(a.nodeId)))
-    // Keep the deadline short, because the request's other topics are waiting. A slow broker is queried again on its
-    // next turn.
+    // Keep the deadline short, because the other topics of this metadata update are waiting too. If the second broker
+    // is too slow, a later refresh asks it again.
     const limit = { world, signal, deadline: world.now() + PROMPT_MS, problem: 'no second broker responded' }
     const reply = await withDeadline(brokers.sendInOrder(judges, this.request(names)), limit).catch(() => null)
     if (reply === null) {
@@ -151,8 +152,8 @@ function topicName({ name }: MetadataTopic): string {
 }
 
 /**
- * The broker that has responded; -1 if it was reached at an address other than its own, such as that of a load
- * balancer.
+ * Returns the ID of the broker that sent this response. Returns -1 if the request did not go to a broker's advertised
+ * address, but for example to a load balancer.
  */
 function respondingBroker({ response, from }: Metadata): number {
   const isRequested = (broker: Address): boolean => formatAddress(broker) === formatAddress(from)

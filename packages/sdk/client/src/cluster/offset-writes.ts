@@ -22,11 +22,14 @@ interface Renewal {
 }
 
 interface RenewalControls {
-  /** Returns whether the renewal may commit the partition. If so, transactions of that partition wait for it. */
+  /**
+   * Returns whether the renewal may recommit this partition's offset. If so, any transaction that commits an offset for
+   * the partition waits for the renewal.
+   */
   readonly claim: (partition: TopicPartition) => boolean
   /**
-   * Reports that the renewal got no response. Transactions on its partitions then fail until it ends, because waiting
-   * would block the partitions' revocation.
+   * Reports that the renewal's commit got no response. Until the renewal ends, transactions that commit offsets for the
+   * same partitions then fail instead of waiting. A waiting transaction would keep its partitions from being revoked.
    */
   readonly unanswered: () => void
 }
@@ -34,7 +37,8 @@ interface RenewalControls {
 const byProcess = new WeakMap<object, OffsetWrites>()
 
 /**
- * Keeps the renewal of an offset from undoing a transaction's commit. Kafka has no conditional commit, so otherwise:
+ * Keeps an offset renewal (recommitting an offset so that it does not expire) from undoing a transaction's commit.
+ * Kafka has no conditional commit, so this race would otherwise be possible:
  *
  * 1. A member reads the committed offset 100 in order to renew it.
  * 2. A record arrives, and its transaction commits 101.
@@ -52,7 +56,10 @@ export class OffsetWrites {
     return writes
   }
 
-  /** Calls `send`, which adds offsets to a transaction, once no renewal is committing any of their partitions. */
+  /**
+   * Calls `send`, which adds offsets to a transaction. If an offset renewal is committing any of the same partitions,
+   * waits for that renewal first.
+   */
   async inTransaction(
     { group, offsets }: { readonly group: string; readonly offsets: readonly TopicPartition[] },
     send: () => Promise<void>,

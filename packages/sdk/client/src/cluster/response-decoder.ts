@@ -13,7 +13,7 @@ export class ResponseDecoder {
   private readonly world: Pick<ClientWorld, 'afterReading'>
   private readonly failed: (error: Error) => void
   /**
-   * The last response that is still being decoded. Later ones wait for it, because the client relies on seeing a
+   * The latest response that is still being decoded. Later responses wait for it, because the client relies on seeing a
    * broker's metadata in order.
    */
   private last: Promise<unknown> | null = null

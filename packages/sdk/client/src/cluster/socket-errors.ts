@@ -20,7 +20,7 @@ export function socketError(
 }
 
 /**
- * Tags an error with the connection that it ended. The property is not enumerable, so it does not affect how errors
+ * Records on an error which connection failed with it. The property is not enumerable, so it does not affect how errors
  * compare or print.
  */
 export function withOrigin(error: Error, connection: NonNullable<ConnectionError['connection']>): Error {
@@ -28,7 +28,10 @@ export function withOrigin(error: Error, connection: NonNullable<ConnectionError
   return Object.defineProperty(error, 'connection', { value: connection, configurable: true })
 }
 
-/** The error for a broker that closed the connection before it responded to anything but ApiVersions. */
+/**
+ * Returns the error for a connection that the broker closed during the handshake, before answering any request other
+ * than ApiVersions.
+ */
 export function closedEarly(broker: string): ConnectionError {
   return Object.assign(
     new ConnectionError(`the connection to ${broker} was closed by the broker during the handshake`),

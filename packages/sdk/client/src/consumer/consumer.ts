@@ -70,8 +70,9 @@ export class Consumer<K = Uint8Array, V = Uint8Array> implements AsyncIterable<C
   }
 
   /**
-   * The next offset of each assigned partition, after gaps and control records. The list is empty until the first
-   * record is requested. It omits a partition whose start is not known yet, for example because it has no leader.
+   * The next offset to read in each assigned partition, past any gaps and control records. The list is empty until the
+   * first record is requested. A partition is omitted while its start offset is unknown, for example because the
+   * partition has no leader.
    */
   get position(): readonly ConsumerPosition[] {
     const { current } = this.loop
@@ -87,9 +88,9 @@ export class Consumer<K = Uint8Array, V = Uint8Array> implements AsyncIterable<C
   }
 
   /**
-   * Returns the same records in batches, each of one partition, which is faster. Use it instead of iterating the
-   * consumer. With `includeEmpty`, an empty batch reports that `position` has passed transaction markers or aborted
-   * records.
+   * Iterates over batches of records, each from one partition. This is a faster alternative to iterating the consumer
+   * record by record. With `includeEmpty`, an empty batch is yielded when `position` has only advanced past transaction
+   * markers or aborted records.
    */
   batches({ includeEmpty = false }: { readonly includeEmpty?: boolean } = {}): AsyncIterable<
     readonly ConsumedRecord<K, V>[]

@@ -62,8 +62,8 @@ export class Cursor {
   /** The start time of the current run of unknown-topic errors. */
   private unknownSince: number | null = null
   /**
-   * Whether the last failure was a storage error. Empty responses do not clear the flag, because a broker also sends
-   * them while it retries its remote storage.
+   * Whether the last failure was a storage error. An empty fetch response does not clear this flag, because a broker
+   * also returns empty responses while it is still retrying a read from remote storage.
    */
   isUnreadable = false
   /** The partition's leader at the time of the last fetch attempt. */
@@ -85,8 +85,9 @@ export class Cursor {
   }
 
   /**
-   * Whether the fetch position is known to have existed in this log. An offset that was supplied to the consumer,
-   * rather than read by it, may come from a different log.
+   * Whether the fetch position is known to have existed in this log. That is certain if the consumer reached the
+   * position by reading, or has seen the log extend that far. A start offset that was merely given to the consumer may
+   * stem from a different log.
    */
   get wasInLog(): boolean {
     const { offset } = this.queue.fetched
@@ -126,16 +127,17 @@ export class Cursor {
 }
 
 /**
- * A consumer's ownership of a partition, from assignment until it is revoked or lost: the state that outlives its
- * cursors.
+ * The state of a partition from its assignment to this consumer until it is revoked or lost. Unlike the partition's
+ * cursor, this state survives a seek.
  */
 export class OwnedPartition implements TopicPartition {
   readonly topic: string
   readonly partition: number
   cursor: Cursor
   /**
-   * The ownership state. While `draining`, only records that precede an already dispatched record are dispatched, to
-   * close the gaps before the commit. `released` and `lost` are final.
+   * The ownership state. `draining` means that the partition is being revoked. A record is then dispatched only if a
+   * later record has already been dispatched, because the later one cannot be committed without it. `released` and
+   * `lost` are final.
    */
   state: 'reading' | 'draining' | 'stopped' | 'released' | 'lost' = 'reading'
   isPaused = false
@@ -148,15 +150,15 @@ export class OwnedPartition implements TopicPartition {
   /** The number of running tasks, including those of earlier cursors. */
   running = 0
   readonly runningKeys = new Set<string>()
-  /** The partition's position in the fetch order. Receiving records moves it to the back. */
+  /** The partition's place in the fetch order. A partition that has received records moves to the back. */
   turn = 0
   /** The group's committed offset; -1 for none. */
   committed = UNKNOWN_OFFSET
   /** The first known position after the group assigned the partition. */
   startOffset: number | null = null
   /**
-   * The lowest offset that the application may commit. Lower offsets date from an earlier assignment, and other members
-   * have since consumed past them.
+   * The lowest offset that the application may commit. A lower offset must be left over from an earlier time when this
+   * consumer owned the partition, and committing it would undo other members' progress.
    */
   lowest = 0
   /**
@@ -193,17 +195,21 @@ export class OwnedPartition implements TopicPartition {
   }
 
   /**
-   * Whether an offset that the application commits must have come from an earlier ownership.
+   * Whether an offset that the application commits is left over from an earlier time when this consumer owned the
+   * partition. For example:
    *
    * 1. The application buffers records up to offset 100, and the partition moves to another member.
-   * 2. That member commits 500 and leaves. The partition returns, and this ownership starts at 500.
-   * 3. The application flushes its buffer and commits 100. The coordinator would accept it, and rewind the group.
+   * 2. That member commits 500 and leaves. The partition returns to this consumer, which resumes at 500.
+   * 3. The application flushes its buffer and commits 100. The coordinator would accept this, and rewind the group.
    */
   isStale(offset: number): boolean {
     return offset < this.lowest || (offset > this.reached && offset <= this.lostAt)
   }
 
-  /** Replaces the cursor, and discards its records. Omitted fields are kept. */
+  /**
+   * Replaces the cursor, and discards the buffered records. Fields that `changed` omits are copied from the old
+   * cursor's range.
+   */
   replaceCursor(changed: Partial<FetchRange>): void {
     const old = this.cursor
     this.reachedEarlier = this.reached

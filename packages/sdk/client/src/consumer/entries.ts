@@ -5,13 +5,16 @@ export class Entry {
   /** The entry's records. Empty for control records and gaps, and once the records are handled. */
   records: ConsumedRecord[]
   count = 0
-  /** The position before the records. It can be committed when all earlier entries are done. */
+  /** The offset at which this entry begins. It can be committed when all earlier entries are done. */
   readonly from: number
   readonly fromEpoch: number
   /** The offset after the records. */
   next: number
   bytes = 0
-  /** The memory used by the entry's own objects. It is charged only once the entry has had to wait. */
+  /**
+   * The memory that the entry uses in addition to its records. It is 0 until the entry has to wait, either for a retry
+   * or for another entry with the same key.
+   */
   overhead = 0
   isDone = false
   isRunning = false
@@ -63,8 +66,8 @@ export class EntryList {
 }
 
 /**
- * A queue per key of the entries that wait for an unfinished entry with that key. The queues are linked lists because
- * they can grow long.
+ * Holds the entries that must wait because an earlier entry with the same key is unfinished. There is one queue per
+ * key. The queues are linked lists because they can grow long.
  */
 export class KeyQueues {
   private readonly queues = new Map<string, { first: Entry | null; last: Entry | null }>()

@@ -1,8 +1,14 @@
-/** How far a member's handler time may be ahead of or behind the queue's virtual time. This bounds a member's wait. */
+/**
+ * The limit on how much more or less handler time a topic or partition can be charged than the queue's virtual time
+ * (`servedMs`). This bounds how long any of them has to wait for its turn.
+ */
 const MAX_LEAD_MS = 1_000
 /** The head start, in handler time, that an idle member has over members that have been busy. */
 const IDLE_CREDIT_MS = 20
-/** A call counts as stalled if it takes longer than both this and every recent call of the same member. */
+/**
+ * A handler call is treated as a one-off stall, and charged only in part, if it takes longer than this and also longer
+ * than every recent call for the same topic or partition.
+ */
 const MIN_STALL_MS = 100
 const PEAK_DECAY = 0.99
 
@@ -14,7 +20,7 @@ export class Member<T> {
   usedMs = 0
   /** The duration of the member's longest recent call. The value decays with each further call. */
   peakMs = 0
-  /** The number of batches in this member's current turn that emptied their partition's buffer. */
+  /** How many batches have emptied a partition's buffer during this member's current turn. See `countCompleteBatch`. */
   completeBatches = 0
 
   constructor(value: T) {
@@ -23,14 +29,18 @@ export class Member<T> {
 }
 
 /**
- * Shares the handlers equally (start-time fair queuing). The member with the fewest running calls comes first, and
- * among those the one that has used the least time. Equal members take turns.
+ * Divides handler time equally among its members, which are topics or partitions (start-time fair queuing). The member
+ * with the fewest running calls goes first. Ties go to the member that has used the least time, and members that are
+ * still tied take turns.
  */
 export class FairQueue<T> {
   private readonly order: Member<T>[] = []
   /** The queue's virtual time: the highest `usedMs` that a member had when it started a call. */
   private servedMs = 0
-  /** The only member that may be out of order. It is re-sorted lazily, rather than after each call. */
+  /**
+   * The member whose usage changed last, which is the only one that may be misplaced in `order`. It is re-sorted
+   * lazily, rather than after each call.
+   */
   private changed: Member<T> | null = null
 
   get size(): number {
@@ -63,8 +73,8 @@ export class FairQueue<T> {
   }
 
   /**
-   * Charges a finished call's duration to its member. A one-off slow call is charged only in part, so that it does not
-   * cost the member an equally long wait for its next turn.
+   * Adds the duration of a finished handler call to the time that its member has used. An unusually slow call counts
+   * only in part, because the member would otherwise have to wait just as long for its next turn.
    */
   end(member: Member<T>, durationMs: number): void {
     this.reorderExcept(member)
@@ -77,8 +87,8 @@ export class FairQueue<T> {
   }
 
   /**
-   * Counts a batch that took all buffered records of its partition. After `perTurn` such batches, the member loses its
-   * remaining time credit.
+   * Records that a batch took all buffered records of its partition. After `perTurn` such batches, the member's turn
+   * ends: its used time is raised to the highest of any member, so that the others go first.
    */
   countCompleteBatch(member: Member<T>, perTurn: number): void {
     if (++member.completeBatches < perTurn) return

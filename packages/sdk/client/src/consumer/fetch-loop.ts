@@ -23,7 +23,10 @@ interface FetchLoopDeps {
   readonly fail: (error: unknown) => void
   /** The hooks of the consumer group, or null for a consumer without a group. */
   readonly group: {
-    /** Null while the session is known to be valid, otherwise a promise that resolves when it is confirmed. */
+    /**
+     * Returns null if the group session is known to be valid. Otherwise returns a promise that resolves once the
+     * coordinator has confirmed the session.
+     */
     awaitConfirmation(wallMs: number): Promise<void> | null
     /** Called when a topic was recreated, once `owner` has a cursor for the new topic. */
     recreated(owner: OwnedPartition): void
@@ -33,8 +36,8 @@ interface FetchLoopDeps {
 /** Records are dispatched for this long before yielding to the event loop, for heartbeats, commits and fetches. */
 const SLICE_MS = 20
 /**
- * Fetch planning visits every partition, so it is throttled. After records are handled, planning is delayed by 1 ms for
- * every `PLANNED_PER_MS` partitions.
+ * Throttles fetch planning, which is expensive because it visits every partition. After records are handled, the next
+ * planning pass is delayed by `partitions / PLANNED_PER_MS` milliseconds.
  */
 const PLANNED_PER_MS = 100
 
@@ -90,8 +93,8 @@ export class FetchLoop {
   }
 
   /**
-   * Returns an owned partition, or throws `KafkaError`. A partition that is being revoked still counts as owned,
-   * because a handler cannot know about the revocation.
+   * Returns the state of an assigned partition, or throws `KafkaError`. A partition that is being revoked still counts
+   * as assigned, because a handler that is still running cannot know about the revocation.
    */
   assigned(topicPartition: TopicPartition): OwnedPartition {
     const owner = this.find(topicPartition)
@@ -132,8 +135,8 @@ export class FetchLoop {
       const offset = await seeking
       const { topicId, range } = owner.cursor
       if (owner.seeking !== seeking || !owner.isHeld) return offset
-      // A forward seek keeps the start of the open transaction, so that an abort still redelivers its records,
-      // including the current ones.
+      // `firstUncommitted` is where the consumer rewinds to if the open transaction aborts. Keep it after a forward
+      // seek, so that an abort still redelivers all records of the transaction, including those being handled now.
       if (owner.firstUncommitted !== null && offset <= owner.firstUncommitted.offset) owner.firstUncommitted = null
       owner.replaceCursor({
         topicId:
@@ -177,10 +180,14 @@ export class FetchLoop {
     }
   }
 
-  /** False when the session may have expired, or it is time to yield to the event loop. */
+  /**
+   * Whether more records may be dispatched now. False if the group session may have expired, or if it is time to yield
+   * to the event loop.
+   */
   mayContinue(): boolean {
     const { cluster, group } = this.deps
-    // A consumer without a group sends no heartbeats, so it only needs to read the clock once per batch.
+    // Without a group, there are no heartbeats to yield for. So check the clock only between batches, not for every
+    // record.
     if (group === null && this.scheduler.isInBatch) return true
     const wallMs = cluster.world.wallMs()
     const confirmation = group === null ? null : group.awaitConfirmation(wallMs)

@@ -39,8 +39,9 @@ export interface FetchSettings {
 }
 
 /**
- * Fetch by topic name, for upgraded clusters whose topics lack IDs. Later versions use topic IDs, which prevents
- * fetching a deleted topic's offset from a recreated topic.
+ * Fetch limited to version 12, the last version that identifies topics by name. It is needed for upgraded clusters
+ * whose topics have no IDs. Otherwise the later versions are preferred, because topic IDs keep a consumer from reading
+ * a recreated topic at its old position.
  */
 const FetchByNameApi = withMaxVersion(12, FetchApi)
 /** The first Fetch version in which the broker uses the last fetched epoch to detect log divergence. */
@@ -50,8 +51,8 @@ const DETECTS_DIVERGENCE = 12
 export interface FetchPosition extends IdentifiedPartition {
   readonly next: number
   /**
-   * The leader epoch of the preceding batch. The broker returns `divergingEpoch` if that batch was truncated from its
-   * log.
+   * The leader epoch of the last batch that was fetched. The broker responds with `divergingEpoch` if that batch has
+   * been truncated from its log.
    */
   readonly epoch?: number
   /** Whether the request goes to a follower of the partition. */
@@ -123,7 +124,8 @@ function fetchRequest(
       topicId: run[0].topicId,
       partitions: run.map(({ topic, partition, next, epoch = -1 }) => ({
         partition,
-        // Fences a stale leader that does not know of its successor yet: its log may end before this position.
+        // Send the leader epoch, so that a deposed leader that does not yet know about its successor rejects the fetch.
+        // That broker's log may end before the fetch offset.
         currentLeaderEpoch: cluster.cachedTopic(topic)?.partitions[partition]?.leaderEpoch ?? -1,
         fetchOffset: next,
         lastFetchedEpoch: version >= DETECTS_DIVERGENCE ? epoch : -1,

@@ -25,8 +25,8 @@ const PARTIAL_WAIT_MS = 50
 /** The maximum wait of a fetch while a partition may still be rewound, resumed or retried. */
 const REFETCH_WAIT_MS = 200
 /**
- * Buffered data smaller than this fraction of its response is copied, because a view would keep the whole response in
- * memory.
+ * If a partition's data is smaller than this fraction of the fetch response, the data is copied for buffering. A view
+ * would keep the whole response in memory.
  */
 const COPY_BELOW_FRACTION = 1 / 16
 
@@ -96,8 +96,8 @@ export class Fetcher {
       if (this.brokersInFlight.has(broker)) continue
       const omits = (others: readonly Cursor[]): boolean =>
         others.filter((cursor) => readReplica(cursor) === broker).length > planned.length
-      // The next fetch from this broker must wait for this one, so shorten the long poll if a partition may need
-      // another fetch soon.
+      // Only one fetch per broker is in flight, so a long poll delays the next fetch. Shorten the wait if some
+      // partition may need to be fetched again soon.
       const mayBeAwaited = this.settings.minBytes <= 1 && (scheduler.mayRefetch || omits(cursors))
       const waitMs = mayBeAwaited ? REFETCH_WAIT_MS : this.settings.maxWaitMs
       void this.sendFetch(broker, { ...plan, cursors: planned, bytes }, omits(fetchable) ? PARTIAL_WAIT_MS : waitMs)
@@ -115,7 +115,8 @@ export class Fetcher {
     if (metadata !== null && cursor.topicId === ZERO_UUID) cursor.topicId = metadata.topicId
     cursor.lastLeader = cluster.leader(topic, partition)
     if (cluster.isRecreated(cursor) && partition < (metadata?.partitions.length ?? 0)) {
-      // A group consumer discards the records of a deleted topic, because their offsets cannot be committed.
+      // The topic was recreated. A consumer without a group first finishes the buffered records of the old topic. A
+      // group consumer discards them, because their offsets can no longer be committed.
       if (group === null) this.resetWhenDrained(cursor, null)
       else this.resetPosition(cursor, null)
       return false
@@ -230,22 +231,23 @@ export class Fetcher {
   }
 
   /**
-   * The leader's log was truncated below the position (KIP-320). Its `endOffset` alone can be too high:
+   * Handles a response that says that the leader's log was truncated below the fetch position (KIP-320). Resuming at
+   * the leader's `endOffset` is not always safe:
    *
    * 1. The consumer reads offsets 0 to 79 of epoch 4, then 80 to 99 of epoch 5.
-   * 2. An unclean election picks the leader of epoch 4 again. It has offsets 80 to 89 of epoch 4, which it never
-   *    replicated.
-   * 3. It responds that epoch 4 ends at offset 90. Continuing there would skip ten records that the consumer has not
-   *    seen.
+   * 2. An unclean election picks the leader of epoch 4 again. That broker has offsets 80 to 89 of epoch 4, which it
+   *    never replicated.
+   * 3. The broker responds that epoch 4 ends at offset 90. Resuming there would skip ten records that the consumer has
+   *    not seen.
    *
-   * So if the leader does not have the consumer's last epoch, the logs agree at most up to the start of that epoch,
-   * here 80.
+   * So if the leader lacks the last epoch that the consumer has read, resume no later than the start of that epoch (80
+   * in the example).
    */
   private handleDivergence(cursor: Cursor, { epoch, endOffset }: PartitionData['divergingEpoch']): void {
     const { fetched, epochStart } = cursor.queue
     const ownEndOffset = epoch < fetched.epoch ? epochStart : fetched.offset
-    // Other clients may commit the epoch of a leader that wrote no records. The next leader does not know that epoch,
-    // although nothing was truncated.
+    // Detect a false alarm. Other clients may commit an offset with the epoch of a leader that wrote no records. The
+    // next leader does not know that epoch and reports a divergence, although nothing was truncated.
     const isEmptyEpoch = endOffset === ownEndOffset && endOffset === fetched.offset
     if (isEmptyEpoch) cursor.queue.fetched = { offset: endOffset, epoch: -1 }
     else this.resetWhenDrained(cursor, Math.min(endOffset, ownEndOffset))
@@ -293,8 +295,8 @@ export class Fetcher {
   }
 
   /**
-   * Resets the position only if all buffered records are handled, because a reset discards them. Otherwise the next
-   * fetch attempt detects the problem again.
+   * Resets the position, but only if all buffered records have been handled, because a reset would discard them. If
+   * records remain, the cursor backs off, and a later fetch runs into the same problem and calls this again.
    */
   private resetWhenDrained(cursor: Cursor, truncatedTo: number | null): void {
     if (cursor.queue.isEmpty && cursor.owner.running === 0) this.resetPosition(cursor, truncatedTo)
@@ -312,8 +314,8 @@ export class Fetcher {
   }
 
   /**
-   * Looks up offsets for a cursor, which is not fetched meanwhile. Never rejects: after an error the cursor is retried
-   * later.
+   * Runs an offset lookup for a cursor, and suspends the cursor's fetches in the meantime. Never rejects: errors are
+   * passed to `retryOrFail`.
    */
   private async lookUp(cursor: Cursor, find: () => Promise<void>): Promise<void> {
     const { signal, fetchLoop } = this.deps
@@ -376,7 +378,10 @@ export class Fetcher {
     if (this.settings.wholeTopics.has(owner.topic)) this.addPartitions(owner.topic)
   }
 
-  /** Adds new partitions of a fully assigned topic. They are read from the first offset. */
+  /**
+   * Starts reading the partitions that were added to a topic, if the consumer was assigned the whole topic. The new
+   * partitions are read from their first offset.
+   */
   private addPartitions(topic: string): void {
     const { cluster, fetchLoop } = this.deps
     const metadata = cluster.cachedTopic(topic)

@@ -1,9 +1,9 @@
 import type { Entry, EntryList } from './entries.ts'
 
 /**
- * Distinguishes two uses of `seek` while several keys are handled concurrently. A handler that seeks to its own record
- * wants a redelivery, so earlier records must be kept. Any other seek is meant to skip the stuck records before the
- * target offset.
+ * Works out what a `seek` is meant to do while records with different keys are handled concurrently. If a handler seeks
+ * to its own record, it wants that record redelivered, so earlier unfinished records must be kept. Any other seek is
+ * taken as a request to skip the stuck records before the target offset.
  */
 export class KeySeeks {
   /** The entries whose handlers were running at the last seek, including entries that a seek has discarded. */
@@ -11,8 +11,8 @@ export class KeySeeks {
   private readonly sought = new WeakSet<Entry>()
 
   /**
-   * Returns the entries that a seek to `offset` skips. Returns null if the seek must be ignored, because moving forward
-   * would undo another handler's rewind to `position`.
+   * Returns the entries that a seek to `offset` skips. Returns null if the seek must be ignored: another handler has
+   * already rewound the partition to `position`, and seeking forward would undo that.
    */
   interpret(list: EntryList, offset: number, position: number): readonly Entry[] | null {
     const entries: Entry[] = []
@@ -23,8 +23,9 @@ export class KeySeeks {
     const own = this.calls.filter((call) => offsetOf(call) === offset)
     const first = own.find((call) => !this.sought.has(call))
     if (first !== undefined) this.sought.add(first)
-    // Assume that a handler call seeks to its own record only once. If the preceding record is failing, treat further
-    // seeks to this offset as attempts to skip the failing record.
+    // Decide whether the seek comes from the handler of the record at `offset`. The first seek to that offset during a
+    // handler call is assumed to. So are further seeks, unless the preceding record is failing, in which case they are
+    // taken as attempts to skip the failing record.
     const isOwn = first !== undefined || (own.length > 0 && (previous?.failures ?? 0) === 0)
     if (isOwn) return offset >= position ? null : []
     if (offset > position + 1 && this.calls.some((call) => offsetOf(call) === offset - 1)) return null

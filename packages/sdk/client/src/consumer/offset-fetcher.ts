@@ -31,7 +31,10 @@ export class OffsetFetcher {
       owner.replaceCursor({ start: { offset, epoch: -1 }, unresolvedStart: null, end: Math.min(range.end, end) })
   }
 
-  /** Continues where the log was truncated, or else applies `onOutOfRange`, which is Kafka's `auto.offset.reset`. */
+  /**
+   * Moves a cursor whose position is not in the log. After a log truncation, the cursor continues at the truncation
+   * point. In all other cases, `onOutOfRange` decides (Kafka's `auto.offset.reset`).
+   */
   async resetPosition(cursor: Cursor, truncatedTo: number | null): Promise<void> {
     const { cluster, options } = this
     const { topic, partition, owner, range } = cursor
@@ -45,8 +48,8 @@ export class OffsetFetcher {
     // ListOffsets requests carry only names: the response may already be for a recreated topic.
     if (cluster.isRecreated({ topic, topicId })) throw new KafkaError(ErrorCode.UNKNOWN_TOPIC_ID, `topic ${topic}`)
     if (!cursor.isLive || owner.state !== 'reading') return
-    // In Apache Kafka, a deposed leader rejects offsets that only its successor has. If the leader has changed, try the
-    // new one before resetting.
+    // If the leader has changed, try the new leader before resetting. In Apache Kafka, a deposed leader reports a valid
+    // offset as out of range if only its successor has that offset.
     if (!isRecreated && truncatedTo === null && cluster.leader(topic, partition) !== lastLeader) return
     // Without a topic ID, there is no way to tell whether the topic was recreated.
     const isSameLog = !isRecreated && topicId !== ZERO_UUID && cursor.wasInLog

@@ -9,11 +9,14 @@ const { flag, listOf, numberAtLeast, objectOf, oneOf, optional, text, integerAtL
 /** A topic or partition to read. */
 export interface Assignment {
   readonly topic: string
-  /** The partition to read. Default: all partitions, including those that are added later, unless `until` is set. */
+  /**
+   * The partition to read. Default: all partitions of the topic. Partitions that are added later are read too, unless
+   * `until` is set.
+   */
   readonly partition?: number
   /** Where reading starts: at either end, at an offset, or at a timestamp. Default `earliest`. */
   readonly from?: StartPosition
-  /** Reading stops before this offset. The iteration completes when it has stopped in all partitions. */
+  /** The offset at which to stop reading (exclusive). The iteration completes when all partitions have stopped. */
   readonly to?: number
 }
 
@@ -41,14 +44,14 @@ export interface ConsumerOptions<K = Uint8Array, V = Uint8Array> extends Decodin
    */
   readonly maxPartitionBytes?: number
   /**
-   * The maximum number of records in a batch, like Kafka's `max.poll.records`. Default 10,000, or unlimited for
-   * `runBatches`, whose handler can stop early. By default, a group consumer's `batches()` also limits each batch to
-   * what the loop can handle in about 5 s.
+   * The maximum number of records in a batch, like Kafka's `max.poll.records`. Default 10,000. For `runBatches` the
+   * default is unlimited, because its handler can stop partway through a batch. If this option is not set, a group
+   * consumer's `batches()` also limits each batch to what the loop can handle in about 5 s.
    */
   readonly maxBatchRecords?: number | undefined
   /**
-   * The memory for records that are being fetched, buffered or handled. A single larger batch is still read. Default 32
-   * MiB.
+   * The memory limit for records that are being fetched, buffered or handled. A single batch that exceeds the limit is
+   * still read. Default 32 MiB.
    */
   readonly prefetchBytes?: number
   /** Skip records of aborted transactions, and wait for open ones to complete (`read_committed`). Default true. */

@@ -16,7 +16,10 @@ export interface MemoryBudget {
   bytes: number
   /** The part of `bytes` that decompressed records use. */
   openBytes: number
-  /** The memory held by entries, which cannot be evicted: their records, plus the overhead of waiting entries. */
+  /**
+   * The memory held by entries (records that were taken for dispatch), including the overhead of entries that have to
+   * wait. Unlike other buffered records, entries cannot be dropped to free memory.
+   */
   entryBytes: number
 }
 
@@ -28,8 +31,8 @@ const NONE: ConsumedRecord[] = []
 
 /**
  * Buffers a cursor's records from their fetch until they are handled. Records pass through three stages: fetched bytes,
- * the open (decoded) batch, and entries. Entries are created in offset order but may finish in any order. `handled`
- * never moves past an unfinished entry.
+ * the open (decoded) batch, and entries. An entry holds the records for one handler call. Entries are created in offset
+ * order but may finish in any order. The offset `handled` never moves past an unfinished entry.
  */
 export class RecordQueue {
   /** The next fetch position. */
@@ -50,7 +53,7 @@ export class RecordQueue {
   readonly entries = new EntryList()
   /** Failed entries, by retry time. */
   retries: Entry[] = []
-  /** Entries that were blocked by another one with their key, and can now start. */
+  /** Entries that were waiting for an earlier entry with the same key, and can now start. */
   ready: Entry[] = []
   private readonly keyQueues = new KeyQueues()
   private budget: MemoryBudget
@@ -111,7 +114,7 @@ export class RecordQueue {
     return this.batch.logBytes
   }
 
-  /** The size in the log of the next batch to open, or null if none is buffered. */
+  /** The encoded size of the next batch to decode, or null if no batch is buffered. */
   get nextLogBytes(): number | null {
     return this.chunks[0]?.nextBytes ?? null
   }
@@ -203,7 +206,8 @@ export class RecordQueue {
     const count = entry.records.findLastIndex(({ offset }) => offset < handled) + 1
     if (count === 0) return 0
     this.shorten(entry, count)
-    // The handler may have marked an offset in a gap after its last record.
+    // The handler may have marked an offset beyond its last handled record, in a range without records. Advance `taken`
+    // past that range too.
     if (this.taken < handled) [this.taken, this.takenEpoch] = [handled, handledEpoch]
     this.done(entry)
     return count
@@ -265,9 +269,11 @@ export class RecordQueue {
   }
 
   /**
-   * Seeks within the records already dispatched in key order. Records from `offset` on are fetched again. Earlier
-   * unfinished records are kept, unless the seek is meant to skip them. Returns false if `offset` is outside the
-   * dispatched range or only skips the last record.
+   * Handles a seek to an already dispatched offset, with `orderBy: 'key'`. Records from `offset` on are fetched again.
+   * Earlier unfinished records are kept, unless the seek is meant to skip them (see `KeySeeks`).
+   *
+   * Returns false if the caller must do an ordinary seek instead: when `offset` is outside the dispatched range, or
+   * when the seek only skips the last dispatched record.
    */
   rewind(offset: number): boolean {
     const { handled, reached, entries } = this

@@ -1,16 +1,19 @@
-// Fetching from followers (KIP-392). The consumer sends its rack, and the leader redirects it to a follower in that
-// rack. A follower's log may lag or diverge, so it must never cause an offset reset. The consumer therefore accepts
-// only records from a follower, and goes back to the leader after any other outcome.
+// Fetching from followers (KIP-392). The consumer sends its rack, and the leader redirects the consumer to a follower
+// in that rack. A follower's log may lag or diverge, so a follower's response must never cause an offset reset. If a
+// follower returns anything other than records, the consumer goes back to the leader.
 import type { Cluster } from '../cluster/cluster.ts'
 import type { PartitionMetadata } from '../cluster/metadata-cache.ts'
 import type { TopicPartition } from '../records/topic-partition.ts'
 
 /**
- * How often the metadata is checked to see that a follower is still in the ISR. A follower that is cut off from its
- * leader reports no error and just returns empty responses.
+ * How often the consumer checks in the metadata that the follower it reads from is still in the ISR. Fetches would not
+ * reveal this: a follower that is cut off from its leader returns empty responses without an error.
  */
 export const IN_SYNC_CHECK_MS = 10_000
-/** How long a follower's errors are tolerated. It may need time to learn a new leader epoch or high watermark. */
+/**
+ * How long a follower's errors are tolerated before the consumer gives up on it. The follower may just need time to
+ * learn a new leader epoch or high watermark.
+ */
 const TOLERANCE_MS = 2_000
 /**
  * How long the consumer reads from the leader after giving up on a follower. The leader may not know of the problem,
@@ -57,7 +60,10 @@ export class ReadReplicas {
     return nowMs < (this.selections.get(partition)?.suspendedUntil ?? nowMs)
   }
 
-  /** Switches to the preferred read replica. Returns false if the cached metadata contradicts it. */
+  /**
+   * Switches to the read replica that the leader has recommended. Returns false if the cached metadata does not list
+   * that replica as an in-sync follower.
+   */
   setPreferred(partition: TopicPartition, id: number): boolean {
     const earlier = this.selections.get(partition) ?? { failingSince: null, suspendedUntil: Number.NEGATIVE_INFINITY }
     this.selections.set(partition, { ...earlier, follower: { id, leaderEpoch: this.metadata(partition)?.leaderEpoch } })

@@ -12,7 +12,7 @@ export interface RecordLoopDeps<K, V> {
   readonly counts: Pick<ClientCounts, 'recordsHandled'>
   /** Returns whether the iteration is complete. Called when no record is available. */
   readonly isAtEnd: () => boolean
-  /** Closes the consumer. Rejects with the error that stopped it. */
+  /** Closes the consumer. If an error has stopped the consumer, rejects with that error. */
   readonly close: () => Promise<void>
 }
 
@@ -53,8 +53,9 @@ export class RecordLoop<K, V> {
    * Iterates over batches. A batch ends before an undecodable record, so the earlier records are handled before the
    * failure is reported.
    *
-   * With `yieldsSkipped`, a record that `onUndecodable` has handled yields an empty batch, so that a transaction can
-   * commit its offset. With `includeEmpty`, trailing offsets without records also yield an empty batch.
+   * With `yieldsSkipped`, an empty batch is yielded for each record that `onUndecodable` has handled, so that a
+   * transaction can commit that record's offset. With `includeEmpty`, an empty batch is also yielded when the position
+   * advances without any records, for example past transaction markers.
    */
   batches({ yieldsSkipped = false, includeEmpty = false, targetRecords, onHandled }: BatchOptions = {}): AsyncIterator<
     Batch<K, V>,
@@ -76,8 +77,9 @@ export class RecordLoop<K, V> {
   }
 
   /**
-   * Returns a further batch if one is buffered, or an empty batch for a skipped record. Earlier batches count as
-   * handled, but their partitions are not released until the loop's next iteration.
+   * Takes another batch within the current iteration of the loop, or returns null if none is buffered. An undecodable
+   * record that was skipped gives an empty batch. The earlier batches of this iteration are marked as handled, but
+   * their partitions are not released until the next iteration.
    */
   async joinBatch(): Promise<Batch<K, V> | null> {
     const { fetchLoop, decoder } = this.deps

@@ -6,7 +6,10 @@ import { backoff } from '../retry.ts'
 import { isAccessError } from '../security/authorization-error.ts'
 import type { Cursor, OwnedPartition } from './cursor.ts'
 
-/** How long to keep records in memory while loading their schemas, or other data needed for decoding, keeps failing. */
+/**
+ * How long records stay in memory while the schemas (or other data) needed to decode them cannot be loaded. After that,
+ * the records are dropped and later fetched again.
+ */
 const KEEP_MS = 1_000
 const READ_AGAIN = { backoffMs: 100, backoffMaxMs: 5_000 }
 
@@ -67,8 +70,9 @@ export class RecordPreparation {
   }
 
   /**
-   * Schedules another attempt to load. Returns false instead if access was denied, if no format has ever loaded
-   * anything, or if loading has failed for `giveUpAfterMs`.
+   * Schedules another attempt to load what a format needs, such as a schema. Returns false, without scheduling one, if
+   * the error is not retriable, access was denied, no load has ever succeeded, or loading has been failing for
+   * `giveUpAfterMs`.
    */
   private retryLater(cursor: Cursor, offset: number, error: Error): boolean {
     const { cluster, decoder } = this.deps

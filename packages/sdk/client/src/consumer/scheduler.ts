@@ -23,13 +23,19 @@ export interface DispatchMode {
   readonly records: number
   /** The ordering guarantee. `loop` is for applications that handle tasks sequentially in their own loop. */
   readonly order: 'loop' | 'partition' | 'key'
-  /** A tighter cap on the size of a cursor's next task. Unlike `records`, it never splits a log batch. */
+  /**
+   * Returns the desired number of records in a cursor's next task. Unlike `records`, this is a soft limit: a record
+   * batch from the log is never split to meet it.
+   */
   readonly targetRecords?: ((cursor: Cursor, firstOffset: number) => number) | undefined
   /** Whether handlers are expected to return early when their partition is revoked or lost. */
   readonly isInterruptible?: boolean
   /** Whether keys and values must be instances of `Buffer`. */
   readonly asBuffers?: boolean
-  /** Called when a cursor has skipped offsets without records and no records follow. It must not call the scheduler. */
+  /**
+   * Called when a cursor has advanced past offsets that have no records (such as transaction markers), and no records
+   * follow them. The callback must not call the scheduler.
+   */
   readonly skipped?: (cursor: Cursor, from: number) => void
 }
 
@@ -42,18 +48,27 @@ export interface FetchPlan {
   readonly partitionBytes: number
 }
 
-/** How long the buffer must stay full before the memory reserve is used. A fast application frees space sooner. */
+/**
+ * How long the buffer must stay full before the memory reserve is used. A fast application frees space within this
+ * time, and so never needs the reserve.
+ */
 const RESERVE_AFTER_MS = 50
-/** A partition releases its memory when others have been starved for this long. */
+/**
+ * When some partitions have been short of memory for this long, the partitions that make no progress drop their
+ * buffered records.
+ */
 const STALL_MS = 2_000
 
 /**
  * Decides which records to dispatch and which partitions to fetch. It has no timers and does no I/O.
  *
- * While less than half of `prefetchBytes` is in use, all partitions are fetched. Above half, only partitions with few
- * buffered records are fetched. The last eighth is reserved for caught-up partitions and other topics, so a backlog
- * cannot take it. If over three quarters is in use and the application is idle, slow or stalled partitions drop their
- * buffered records.
+ * Fetching depends on how much of `prefetchBytes` is in use:
+ *
+ * - Below half, all partitions are fetched.
+ * - Above half, only partitions with few buffered records are fetched.
+ * - Above three quarters, slow or stalled partitions drop their buffered records if the application is idle.
+ * - The last eighth is a reserve that a backlog cannot take. It is kept for caught-up partitions and for topics other
+ *   than the one with the backlog.
  */
 export class Scheduler {
   readonly budget: MemoryBudget = { bytes: 0, openBytes: 0, entryBytes: 0 }
@@ -66,12 +81,15 @@ export class Scheduler {
   /** The batches that were cut short for lack of memory. */
   private readonly cutShort = new WeakSet<Entry>()
   /**
-   * Caches whether each topic is within its memory share, because every waiting partition checks this. The cache is
-   * valid for one value of `openBytes`.
+   * Caches whether each topic is within its share of the memory, because this is checked for every waiting partition.
+   * The cache becomes invalid when `openBytes` changes.
    */
   private shares: { readonly openBytes: number; readonly isWithin: Map<string, boolean> } | null = null
   private readonly half: number
-  /** The maximum size of a task's records, as they are in the log. A single larger batch is not split. */
+  /**
+   * The maximum size of a task's records, measured as stored in the log. A single batch that exceeds this size is not
+   * split.
+   */
   private readonly maxTaskBytes: number
   /** Called for each decoded batch. The callback can hold back the records by setting `cursor.isLoading`. */
   private readonly opened: (cursor: Cursor, records: readonly ConsumedRecord[]) => void
@@ -89,7 +107,7 @@ export class Scheduler {
 
   constructor(prefetchBytes: number, opened: Scheduler['opened'], maxTaskBytes = Number.POSITIVE_INFINITY) {
     this.maxTaskBytes = maxTaskBytes
-    // Keep the limit finite, so that the reserve can be subtracted from it.
+    // `prefetchBytes` may be Infinity. Cap it, so that the memory reserve can be subtracted from the limit.
     this.half = Math.min(prefetchBytes, Number.MAX_SAFE_INTEGER) / 2
     this.opened = opened
   }
@@ -200,7 +218,8 @@ export class Scheduler {
     const bytes = hasCapacity
       ? Math.min(this.half / 2, Math.max(this.reserve, backlogRoom))
       : Math.min(this.reserve / 2, backlogRoom + this.reserve)
-    // With many partitions, most are idle, so an even split would make the per-partition limit needlessly small.
+    // Give each partition at least a sixteenth of the bytes. When there are many partitions, most are idle, so an even
+    // split would make the limit needlessly small.
     return { cursors, bytes, partitionBytes: bytes / Math.min(cursors.length, 16) }
   }
 
@@ -285,7 +304,8 @@ export class Scheduler {
         const records = queue.openOne()
         if (records.length > 0) this.opened(cursor, records)
       } catch {
-        // Ignore the corrupt batch for now. It fails again once the records before it are handled.
+        // Ignore the corrupt batch for now, so that the records before it are handled first. The next attempt to decode
+        // it throws the error again.
         return
       }
       if (cursor.isLoading) return
@@ -294,8 +314,8 @@ export class Scheduler {
   }
 
   /**
-   * Whether there is memory to grow a batch. A batch can always use its share of the reserve, however much memory slow
-   * handlers hold.
+   * Whether there is enough memory to add more records to a batch. Even if slow handlers hold most of the memory, the
+   * batch may grow up to its partition's share of the memory reserve.
    */
   private mayGrow(cursor: Cursor, { bytes }: Entry): boolean {
     if (bytes < this.half / 128 || (this.budget.entryBytes < this.half && this.budget.openBytes < this.limit))
@@ -346,8 +366,9 @@ export class Scheduler {
   }
 
   /**
-   * Whether a partition may use more memory for entries. Entries cannot be evicted, so a partition with slow or failing
-   * keys must leave memory for other partitions.
+   * Whether a partition may create more entries (records taken for dispatch). The memory of an entry cannot be
+   * reclaimed until it is handled, so without this limit a partition with slow or failing keys could starve the other
+   * partitions.
    */
   private hasEntryMemory({ queue }: Cursor): boolean {
     const { entryBytes } = this.budget
@@ -399,9 +420,9 @@ function mayDispatch({ state, isPaused, seeking, mustCommitStart, awaitsAbortedC
 }
 
 /**
- * Returns the index of a ready entry that precedes an already dispatched entry, or -1. Unless it runs, the later
- * entries cannot be committed and are redelivered. Also returns -1 while a retry is pending, because the retry blocks
- * the commit anyway.
+ * Finds a ready entry that has been overtaken, meaning that a later entry was already dispatched. The overtaken entry
+ * must still run, or the later entries cannot be committed and will be redelivered. Returns its index in `ready`, or -1
+ * if there is none. Also returns -1 while a retry is pending, because the retry blocks the commit anyway.
  */
 function findOvertaken({ queue: { ready, retries, begun } }: Cursor): number {
   return retries.length > 0 ? -1 : ready.findIndex(({ next }) => next < begun)

@@ -27,7 +27,10 @@ type StartOptions = OffsetOptions & Pick<FetchSettings, 'onOutOfRange'> & { read
 /** How long the initial offset lookup waits for unresponsive leaders before the other partitions start. */
 const OTHERS_WAIT_MS = 3_000
 
-/** Finds the start position of each assigned partition. The fetcher later resolves those that are not known yet. */
+/**
+ * Finds the start position of each assigned partition. Positions that cannot be looked up now are resolved later by the
+ * fetcher.
+ */
 export async function startPositions(
   cluster: Cluster,
   assign: readonly Assignment[],
@@ -67,7 +70,7 @@ async function expandAssignment(
 
 /**
  * Looks up start offsets, and returns the partitions that were resolved. Partitions without a responsive leader are
- * left to the fetcher, unless that applies to all of them.
+ * skipped, and the fetcher resolves them later. If no leader responds at all, the lookup keeps retrying instead.
  */
 async function locate(cluster: Cluster, starts: readonly Start[], options: StartOptions): Promise<readonly Start[]> {
   const byLeader = Map.groupBy(starts, ({ topicPartition }) =>
@@ -100,8 +103,9 @@ async function find(cluster: Cluster, starts: readonly Start[], options: StartOp
 }
 
 /**
- * Like `readingRanges`, but applies `onOutOfRange: 'earliest'` to a start offset beyond the end. Such an offset is
- * never fetched, so no broker would report it as out of range.
+ * Like `readingRanges`, but applies `onOutOfRange: 'earliest'` to a start offset that lies beyond the end of the
+ * partition. This has to be done here: the range would be empty, so no fetch would be sent, and no broker would report
+ * the offset as out of range.
  */
 export async function findRanges(
   cluster: Cluster,

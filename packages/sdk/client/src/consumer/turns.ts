@@ -2,8 +2,9 @@ import { getOrInsert } from '@millrace/base'
 import { FairQueue, Member } from './fair-queue.ts'
 
 /**
- * When to give a partition several handler calls per turn, all of which are charged to it. With many partitions and a
- * very fast handler, switching after every call costs more in CPU cache misses than the handler itself.
+ * If a topic has at least `minPartitions` partitions with records, and handler calls take less than `maxCallMs`, a
+ * partition gets up to `calls` calls in a row. Switching partitions after every call would cost more in CPU cache
+ * misses than the handler itself. All of the calls count toward the partition's share.
  */
 const LONG_TURN = { minPartitions: 16, maxCallMs: 0.05, calls: 32 }
 
@@ -36,7 +37,7 @@ export class Turns<Cursor extends Source> {
     return this.topics.members.flatMap((topic) => topic.value.members.map(({ value }) => value))
   }
 
-  /** Whether several cursors have records, in which case their handler time has to be measured. */
+  /** Whether several cursors have records. Only then must handler time be measured, in order to divide it fairly. */
   get isContended(): boolean {
     return this.topics.size > 1 || (this.topics.members[0]?.value.size ?? 0) > 1
   }
@@ -59,7 +60,7 @@ export class Turns<Cursor extends Source> {
     this.topics.add(topic)
   }
 
-  /** Offers the cursors to `begin` in turn, and returns its first result that is not null. */
+  /** Calls `begin` for each cursor in turn, and returns the first result that is not null. */
   next<T>(begin: (cursor: Cursor) => T | null): T | null {
     const continued = this.continuing?.isQueued === true ? begin(this.continuing.value) : null
     this.continuing = null
@@ -91,8 +92,9 @@ export class Turns<Cursor extends Source> {
   }
 
   /**
-   * Ends a call. A batch that empties its partition's buffer also ends the partition's turn. Otherwise a quiet
-   * partition would spend its whole share on the overhead of tiny batches while a busy one fell behind.
+   * Records the end of a handler call. If the batch emptied its partition's buffer, the partition's turn ends too.
+   * Otherwise a low-traffic partition would use its full share of handler time for many tiny batches, while a busy
+   * partition fell behind.
    */
   end({ topic, partition }: Account<Cursor>, durationMs: number, isCompleteBatch = false): void {
     this.topics.end(topic, durationMs)

@@ -2,8 +2,8 @@ import type { DeadLetter, DeadLetterCause, DeadLetterCounts, DeadLetterList } fr
 
 const MAX_CAUSES = 1_000
 /**
- * The length at which texts are truncated. A header can be as large as a record, and an error message can quote a whole
- * record.
+ * The length at which texts from headers are truncated. The limit is needed because an error message in a header can
+ * quote a whole record.
  */
 const MAX_TEXT = 500
 const NONE: DeadLetterCounts = { total: 0, waiting: 0, sent: 0, noOrigin: 0, noPayload: 0 }

@@ -54,8 +54,8 @@ const SEND_BACK = objectOf<{ topic: string; options: unknown }>('arguments', {
 
 /**
  * Reads dead letter topics and sends their records back. It understands the dead letters of group consumers,
- * connectors, streams, Kafka Connect, Spring for Apache Kafka and share groups. Every call reads committed records, up
- * to the end offsets at its start.
+ * connectors, streams, Kafka Connect, Spring for Apache Kafka and share groups. Each call reads only the records that
+ * were committed when the call began.
  */
 export class DeadLetters {
   private readonly client: ClientDeps
@@ -82,10 +82,13 @@ export class DeadLetters {
   }
 
   /**
-   * Sends dead letters back to their origin, each exactly once for `read_committed` consumers, with their key, value
-   * and headers. It can be repeated after any error and with any filter: the topic `TOPIC.sent-back` records what was
-   * sent. If the origin rejects a record, the call stops and resolves with `rejected`. Rejects with `MillraceError` if
-   * the origin is internal or does not exist, if the progress was lost, or if another run takes over.
+   * Sends dead letters back to their origin topic, with their key, value and headers. `read_committed` consumers
+   * receive each record exactly once. The topic `TOPIC.sent-back` records which dead letters were sent, so the call can
+   * be repeated after any error and with any filter.
+   *
+   * If the origin topic rejects a record, the call stops and resolves with `rejected`. The call rejects with
+   * `MillraceError` if the origin is internal or does not exist, if the progress in `TOPIC.sent-back` was lost, or if a
+   * concurrent `sendBack` call takes over.
    */
   async sendBack(topic: string, options: SendBackOptions): Promise<SendBackResult> {
     check('deadLetters.sendBack', SEND_BACK, { topic, options })
@@ -121,7 +124,10 @@ const UNREADABLE: ReadonlySet<unknown> = new Set([
   'STORE_DAMAGED',
 ])
 
-/** Explains why the send-back progress cannot be read. Dead letters can still be inspected without it. */
+/**
+ * Returns a message that explains why the topic `TOPIC.sent-back` cannot be read, or rethrows an unexpected error. Dead
+ * letters can still be inspected without that topic.
+ */
 function whyUnreadable(error: unknown): string {
   if ((error instanceof KafkaError || error instanceof MillraceError) && UNREADABLE.has(error.code))
     return error.message

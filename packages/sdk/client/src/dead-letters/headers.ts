@@ -16,8 +16,9 @@ interface Writer {
   /** Like `keys`, for headers that other writers also add, which therefore do not identify this writer. */
   readonly sharedKeys?: RegExp
   /**
-   * Matches the first header that the writer adds for a failure. Preceding headers belong to an earlier failure. Null
-   * if all of the writer's headers describe attempts of the same failure.
+   * Matches the first of the headers that this writer adds for one failure. A record can fail repeatedly, and the
+   * headers before the last match belong to earlier failures. Null if all of the writer's headers describe attempts of
+   * a single failure.
    */
   readonly first: RegExp | null
   /** Headers that apply even if they precede `first`. */
@@ -69,7 +70,8 @@ const WRITERS: readonly Writer[] = [
     failure: springFailure,
   },
   {
-    // Spring's @RetryableTopic. Its attempt count is stripped too, or a record that is sent back would get no retries.
+    // The headers of Spring's @RetryableTopic. The attempt count must be stripped along with the error headers.
+    // Otherwise Spring would not retry a record that was sent back.
     keys: /^kafka_((?:original|exception|key-exception)-.*)/,
     sharedKeys: /^(?:kafka_dlt-(?=original-consumer-group$)|retry_topic-)(.*)/,
     first: null,
@@ -154,8 +156,8 @@ function split(all: readonly RecordHeader[], writer: Writer | undefined): { fiel
 }
 
 /**
- * Whether the key is a substitute. A stream that writes a keyless record to a compacted dead letter topic uses the
- * record's position as the key.
+ * Whether the dead letter's key was generated rather than copied from the original record. A compacted dead letter
+ * topic requires a key, so for a keyless record, a stream application uses `TOPIC-PARTITION-OFFSET` as the key.
  */
 function hasSubstituteKey({ key }: ConsumedRecord, failure: DeadLetterFailure): boolean {
   const { writer, origin, originPartition, originOffset } = failure

@@ -72,9 +72,10 @@ export function expectedRejection({ name, compacted, maxBytes }: Origin, payload
 const MAX_BATCH_BYTES = 256 << 10
 
 /**
- * Splits records into transactions so that a rejected record does not abort others. Queues and other `read_uncommitted`
- * readers would receive the aborted records, and then the resent ones as well. Batches therefore stay well below the
- * topic's size limit, and a record that might be rejected gets its own transaction.
+ * Splits the records to send back into transactions, so that one rejected record does not cause other records to be
+ * aborted. Aborted records have to be sent again, so queues and other `read_uncommitted` readers would receive them
+ * twice. Batches therefore stay well below the topic's size limit, and a record that might be rejected gets its own
+ * transaction.
  */
 export class TransactionPlanner {
   /** The producer's batch size. If the topic's limit is unknown, each record is sent in its own batch. */
@@ -88,14 +89,14 @@ export class TransactionPlanner {
     this.isLimitKnown = Number.isFinite(maxBytes)
     const capacity = this.isLimitKnown ? Math.min(maxBytes, maxRequestBytes) - 2 * OVERHEAD_BYTES : 0
     this.maxBatchBytes = Math.max(1, Math.min(MAX_BATCH_BYTES, Math.floor(capacity / 2)))
-    // A batch can exceed `maxBatchBytes` by the headers of its last record.
+    // Leave a safety margin, because a batch can exceed `maxBatchBytes` by the size of its last record's headers.
     this.safeBytes = capacity / 4
     this.acceptsNullKey = compacted === false
   }
 
   /**
-   * Splits records into transactions, in order. A run stops at the first rejection, so each transaction can assume that
-   * the topic accepted all earlier records.
+   * Splits records into transactions, in order. Sending stops at the first rejection, so the plan can assume that all
+   * earlier records were accepted. For example, only the first keyless record needs a transaction of its own.
    */
   split<T extends { readonly record: Payload }>(records: readonly T[]): (readonly T[])[] {
     const parts: T[][] = [[]]
@@ -122,7 +123,10 @@ function payloadBuffers({ key, value, headers }: Payload): Uint8Array[] {
 const MAX_GROUPS = 2_000
 const GROUPS_PER_REQUEST = 100
 
-/** The groups that have committed offsets for the topic, or a member that is assigned to it. */
+/**
+ * Returns the groups that read the topic: those that have committed offsets for it, or a member that is assigned one of
+ * its partitions.
+ */
 export async function findConsumerGroups(
   call: Call,
   topic: string,

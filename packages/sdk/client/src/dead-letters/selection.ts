@@ -6,7 +6,10 @@ import type { SentOffsets } from './sent-offsets.ts'
 import { type Call, type Range, committedRanges, scan, countOffsets } from './topic-scan.ts'
 import type { DeadLetter, DeadLetterFilter, DeadLetterOptions, DeadLetterPosition, SendBackOptions } from './types.ts'
 
-/** How many dead letters per partition are remembered to detect duplicates, which are written close together. */
+/**
+ * How many recent dead letters per partition are remembered in order to detect duplicates. A limited window is enough,
+ * because the duplicates of a record are written close together.
+ */
 const REPEAT_WINDOW = 1_000
 
 type SelectionOptions = DeadLetterOptions & Pick<SendBackOptions, 'endOffsets'>
@@ -14,8 +17,8 @@ type SelectionOptions = DeadLetterOptions & Pick<SendBackOptions, 'endOffsets'>
 export interface Selected {
   readonly letter: DeadLetter
   /**
-   * The position at which the record is marked as sent back. For a duplicate, this is the position of the record's
-   * first dead letter.
+   * The position under which the record is marked as sent back. Usually this is the dead letter's own position. If the
+   * record has several dead letters, it is the position of the first.
    */
   readonly first: DeadLetterPosition
 }
@@ -82,7 +85,10 @@ function before({ partition, start, end }: Range, offset: number): Range {
   return { partition, start: Math.min(start, offset), end: Math.min(end, offset) }
 }
 
-/** Returns the range to read for one dead letter. It starts before `offset`, so that duplicates are detected. */
+/**
+ * Returns the offset range to read in order to get a single dead letter. The range starts before `offset`, to find out
+ * whether the dead letter duplicates an earlier one.
+ */
 function upTo(range: Range, partition: number, offset: number): Range[] {
   const isInside = range.partition === partition && offset >= range.start && offset < range.end
   return isInside ? [{ partition, start: Math.max(range.start, offset - REPEAT_WINDOW), end: offset + 1 }] : []
@@ -116,9 +122,9 @@ function asListed(text: string): string {
 }
 
 /**
- * Detects several dead letters for the same record, so that it is sent back only once. Streams of earlier releases
- * write a dead letter per error, so a record that fails after `flatMap` or in two branches has several. They all share
- * the first one's "sent" mark.
+ * Detects multiple dead letters for the same record, so that the record is sent back only once. Earlier releases of the
+ * streams library write one dead letter per error, so a record that fails after `flatMap` or in two branches has
+ * several. All of them count as sent once the first is marked as sent.
  */
 class Duplicates {
   /**
@@ -126,7 +132,10 @@ class Duplicates {
    */
   private readonly windows = new Map<number, Map<string, DeadLetterPosition>>()
 
-  /** Returns the position of the record's first dead letter, always as the same object. Call it in offset order. */
+  /**
+   * Returns the position of the first dead letter of the same record. All duplicates get the identical position object.
+   * Dead letters must be passed in offset order.
+   */
   firstOccurrence(letter: DeadLetter): DeadLetterPosition {
     const { partition, offset, writer, originOffset } = letter
     if (writer !== 'stream' || originOffset === null) return { partition, offset }

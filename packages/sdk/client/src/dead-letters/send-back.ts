@@ -1,6 +1,6 @@
-// Sends dead letters back exactly once. Each transaction writes records together with their "sent" marks. All runs on a
-// topic share a transactional ID. A run rereads the marks after fencing the other runs, so it cannot miss a committed
-// mark.
+// Sends dead letters back exactly once. Each transaction writes records together with the marks that say that they were
+// sent. All runs (calls of `sendBack`) for a topic share one transactional ID, so a new run fences the others. It then
+// rereads the marks, and so cannot miss a mark that another run has committed.
 import { ErrorCode, MillraceError, timerMs } from '@millrace/base'
 import { closeOnAbort, CloseDeadline } from '../closing.ts'
 import { AbortError, KafkaError, TransactionTimeoutError } from '../errors.ts'
@@ -25,8 +25,8 @@ import type { DeadLetterPosition, SendBackOptions, SendBackResult } from './type
 const TRANSACTION_RECORDS = 1_000
 const TRANSACTION_BYTES = 4 << 20
 /**
- * When a run is stopped, its open transaction has this long to commit. After an abort, queues would receive its records
- * twice.
+ * When a send-back is cancelled, its open transaction still has this long to commit. A commit is preferable to an
+ * abort, because queues also read aborted records and would get them a second time from the next run.
  */
 const STOP_GRACE_MS = 5_000
 /** With a rate limit, each second's records are spread over this many transactions. */
@@ -142,7 +142,7 @@ class SendBackRun {
     if (batch.length > 0) yield batch
   }
 
-  /** Returns whether a dead letter must be skipped, and if so, counts it under the reason. */
+  /** Returns whether a dead letter must be skipped. If so, increments the counter in `skipped` for that reason. */
   private skip({ letter: { state, origin }, first }: Selected): boolean {
     if (state === 'no-origin') this.skipped.noOrigin++
     else if (origin !== this.deps.origin.name) this.skipped.otherOrigin++
@@ -169,7 +169,10 @@ class SendBackRun {
     for (const part of this.planner.split(unsent)) if (this.rejected === null) await this.commit(producer, part)
   }
 
-  /** Fences other runs. This is deferred until there is a record to send, so that an empty run changes nothing. */
+  /**
+   * Creates the transactional producer, which fences any other send-back for this topic. This is deferred until there
+   * is a record to send, so that a call with nothing to send changes nothing.
+   */
   private async takeOver(): Promise<Producer> {
     const { marks } = this.deps
     await marks.create()
@@ -182,7 +185,7 @@ class SendBackRun {
       maxBatchBytes: this.planner.maxBatchBytes,
       bufferBytes: MAX_RECORD_BYTES,
     })
-    // An empty transaction waits until the previous producer is fenced and its transaction has ended.
+    // Run an empty transaction, in order to wait until the previous producer is fenced and its transaction has ended.
     await this.producer.transaction(() => undefined, this.call.options)
     await marks.loadFinal()
     return this.producer
@@ -245,7 +248,10 @@ class SendBackRun {
   }
 }
 
-/** Builds the record to send. Its bytes are copied, so that they do not keep filtered-out records in memory. */
+/**
+ * Builds the record to send. Its bytes are copied, because a view would keep the whole fetch response in memory,
+ * including the records that were filtered out.
+ */
 function outgoing({ letter, first }: Selected, origin: Origin): Outgoing {
   const copy = (bytes: Uint8Array | null): Uint8Array | null => (bytes === null ? null : new Uint8Array(bytes))
   const { partition, offset, key, value, originPartition } = letter
@@ -263,7 +269,8 @@ function explainError(error: unknown): unknown {
       fix: 'Synchronize the clock of this machine with those of the brokers. Then run again.',
     })
   const isFenced = error instanceof KafkaError && error.code === ErrorCode.PRODUCER_FENCED
-  // Until the new producer has its epoch, fencing looks like a transaction timeout to the old producer.
+  // A transaction timeout may also mean that another run is taking over. Until that run's producer has received its
+  // epoch, this producer sees the fencing as a timeout.
   const isAborted = error instanceof TransactionTimeoutError
   if (!isFenced && !isAborted) return error
   const message = `Another run has started to send back dead letters of this topic${isAborted ? ', or a transaction timed out' : ''}.`

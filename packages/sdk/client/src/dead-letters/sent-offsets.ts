@@ -1,8 +1,9 @@
 // Tracks which dead letters were sent back, with one bit per offset in the compacted topic TOPIC.sent-back. Committed
 // group offsets would not work: they expire, and they cannot express the gaps that a filter leaves.
 //
-// Each record holds one page of bits under the key TOPIC_ID/PARTITION/PAGE. The value is the current page count for the
-// topic ID (4 bytes), followed by the bits. The count is used to detect deleted pages.
+// Each record holds one page of bits under the key TOPIC_ID/PARTITION/PAGE. The value starts with the total number of
+// pages written so far for this topic ID (4 bytes), followed by the bits. A reader that finds fewer pages knows that
+// some were deleted.
 import { ErrorCode, getOrInsert, MillraceError, progressTopic, ZERO_UUID } from '@millrace/base'
 import { inheritedReplicationFactor } from '../admin/original-replicas.ts'
 import { type TopicOrigin, topicOrigin } from '../admin/topic-origin.ts'
@@ -26,8 +27,8 @@ export class SentOffsets {
   private readonly source: TopicMetadata
   private pages = new Map<string, Buffer>()
   /**
-   * Whether the pages are stored under the ID of the topic that this one was mirrored from. If so, the next commit
-   * rewrites them all under this topic's ID.
+   * Whether the dead letter topic was mirrored from another cluster, and the pages are still keyed by its topic ID in
+   * that cluster. If so, the next commit rewrites all pages under the current topic ID.
    */
   private areInherited = false
   private exists = false
@@ -63,7 +64,10 @@ export class SentOffsets {
     }
   }
 
-  /** Reads the committed progress, if there is any. It can lag behind a concurrent run. */
+  /**
+   * Reads which dead letters have been sent back, if the progress topic exists. The result may lack the latest commits
+   * of a concurrent run.
+   */
   async load(): Promise<void> {
     const { client, options } = this.call
     const topic = await ignoreErrors(
@@ -90,12 +94,15 @@ export class SentOffsets {
     if (topic !== null) await committedRanges(this.call, topic, offset + 1).catch(() => undefined)
   }
 
-  /** Like `load`, but rejects if there is a sign that the progress is incomplete, or that it cannot be stored. */
+  /**
+   * Like `load`, but rejects if some of the stored progress appears to be lost, or if new progress could not be stored.
+   */
   async loadVerified(): Promise<void> {
     if (this.source.topicId === ZERO_UUID)
       throw refusal(`Topic ${this.source.name} has no topic id.`, 'Use brokers of Apache Kafka 2.8 or later.')
-    // Check the transactional ID before the progress topic. A concurrent run creates them in the opposite order, so a
-    // used ID without a topic proves that the topic was deleted.
+    // A run creates the progress topic before it uses the transactional ID. So if the ID has been used and the topic is
+    // missing, the topic was deleted. Check the ID first, because a concurrent run could otherwise create both between
+    // the two checks.
     const { client, options } = this.call
     const absent = [ErrorCode.TRANSACTIONAL_ID_NOT_FOUND, ErrorCode.UNSUPPORTED_VERSION]
     const used = await ignoreErrors(absent, client.admin.transactions.describe([this.transactionalId], options)).catch(
@@ -108,12 +115,12 @@ export class SentOffsets {
       throw this.lost('was deleted', `On Millrace, run "millrace topic undelete ${this.name}". `)
   }
 
-  /** Creates the progress topic if necessary. Resolves with whether it was missing. */
+  /** Creates the progress topic if necessary. Resolves with true if the topic did not exist yet. */
   async create({ validateOnly = false } = {}): Promise<boolean> {
     if (this.exists) return false
     const { client, options } = this.call
-    // Inherit the replication factor. With the common default of 1, a lost disk would erase the record of what was
-    // sent.
+    // Use the dead letter topic's replication factor. With the common broker default of 1, losing one disk would lose
+    // track of which dead letters were sent.
     const replicationFactor = await inheritedReplicationFactor(client.admin, this.source)
     const copies = replicationFactor > 1 ? { replicationFactor } : {}
     const topic = { name: this.name, partitions: 1, ...copies, configs: { 'cleanup.policy': 'compact' } }
@@ -150,8 +157,8 @@ export class SentOffsets {
   }
 
   /**
-   * Returns the topic from which `millrace migrate` mirrored the dead letters at the same offsets. Returns null unless
-   * both the dead letter topic and its progress topic were mirrored. Rejects until both are promoted.
+   * Returns the source of the dead letter topic, if `millrace migrate` has mirrored both this topic and its progress
+   * topic from another cluster. Otherwise returns null. Rejects if either mirror topic has not been promoted yet.
    */
   private async origin(): Promise<TopicOrigin | null> {
     const { client, options } = this.call
@@ -192,9 +199,9 @@ export class SentOffsets {
   }
 
   /**
-   * Builds the error for progress stored under another topic ID. The topic may be a mirrored or restored copy with the
-   * same dead letters, or a recreated topic with new ones. Timestamps cannot decide this, because copying may change
-   * them.
+   * Builds the error for progress that was stored for a different topic ID. If the dead letter topic is a mirrored or
+   * restored copy, that progress still applies. If the topic was recreated, it does not. The user has to decide,
+   * because even record timestamps cannot tell the two cases apart: copying may change them.
    */
   private ofOtherTopic(): MillraceError {
     return new MillraceError(
@@ -215,7 +222,10 @@ export class SentOffsets {
   }
 }
 
-/** Clears the marks of dead letters that were lost in a failover, because new dead letters reuse their offsets. */
+/**
+ * Clears the "sent" marks of dead letters that had not been mirrored yet when the mirror topic was promoted. New dead
+ * letters reuse those offsets, and would wrongly count as sent.
+ */
 function unmarkLost(key: string, page: Buffer, { endOffsets }: TopicOrigin): void {
   const [partition = 0, number = 0] = key.split('/').slice(-2).map(Number)
   const kept = Math.max(0, (endOffsets[partition] ?? Number.POSITIVE_INFINITY) - number * PAGE_OFFSETS)

@@ -105,26 +105,34 @@ export interface DeadLetterList extends DeadLetterCounts {
   readonly topic: string
   /** The first 1,000 causes that were found, the most frequent first. */
   readonly causes: readonly DeadLetterCause[]
-  /** The number of dead letters whose cause did not fit into `causes`. The totals include them. */
+  /**
+   * The number of dead letters whose cause is not listed because `causes` has reached its size limit. The totals
+   * include these dead letters.
+   */
   readonly ungrouped: number
   /** The number of offsets that were not read because of the `last` option. */
   readonly unread: number
-  /** The reason why the send-back progress could not be read, or null. If set, sent dead letters count as waiting. */
+  /**
+   * The reason why the send-back progress could not be read, or null. If it is set, dead letters that were already sent
+   * back are counted as waiting.
+   */
   readonly sentUnknown: string | null
 }
 
 /** Options of `deadLetters.sendBack`. */
 export interface SendBackOptions extends Omit<DeadLetterOptions, 'last'> {
   /**
-   * The topic to send records back to. It must be given explicitly, because anyone who can write a dead letter can name
-   * any topic in its headers.
+   * The topic to send records back to. It is not taken from the dead letters' headers, because anyone who can write a
+   * dead letter could then have records sent to any topic.
    */
   readonly origin: string
   /** Changes nothing, and returns what a real run would do. */
   readonly dryRun?: boolean | undefined
   /** The maximum number of records per second. Default: no limit. */
   readonly rate?: number | undefined
-  /** The `endOffsets` of a dry run, to leave out the dead letters that were written after it. */
+  /**
+   * Pass the `endOffsets` from the result of a dry run to skip the dead letters that were written after that dry run.
+   */
   readonly endOffsets?: readonly number[] | undefined
 }
 
@@ -153,7 +161,10 @@ export interface SendBackResult {
    * caller may not describe the topic's configuration.
    */
   readonly compacted: boolean | null
-  /** The groups that read the origin, among those that the caller may describe. Each of them receives the records. */
+  /**
+   * The groups that read the origin topic, all of which receive the records that are sent back. Groups that the caller
+   * may not describe are omitted.
+   */
   readonly groups: readonly string[]
   /** The number of groups that could not be checked. */
   readonly uncheckedGroups: number

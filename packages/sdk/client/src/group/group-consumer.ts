@@ -45,10 +45,12 @@ import { type GroupConsumerOptions, type GroupSettings, groupSettings } from './
 type Mode = 'loop' | 'run' | 'transactions'
 
 /**
- * Reads topics as a member of a group, which shares the partitions among its members. Either iterate it (`for await`)
- * or call `run`, only once. A record is considered handled when the loop requests the next one, or when the handler's
- * promise resolves. Only handled records are committed, so a record may be redelivered after a crash, and none is lost.
- * Membership does not depend on how long a record takes.
+ * Reads topics as a member of a group, which shares the partitions among its members. Either iterate the consumer
+ * (`for await`) or call `run`, and do so only once.
+ *
+ * A record counts as handled when the loop requests the next one, or when the handler's promise resolves. Only handled
+ * records are committed, so a crash may cause redeliveries, but loses no records. The consumer stays in its group
+ * however long a record takes to handle.
  */
 export class GroupConsumer<K = Uint8Array, V = Uint8Array>
   implements AsyncIterable<ConsumedRecord<K, V>>, AsyncDisposable
@@ -159,12 +161,14 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
   }
 
   /**
-   * Returns null while this member is certain to own its partitions. If its session may have expired, after a process
-   * pause or while the coordinator is unreachable, returns a promise that resolves when the coordinator responds or the
-   * consumer is closed. Partitions that may be lost are reported to `onRebalance` first.
+   * Checks whether this member still owns its partitions, and returns null if that is certain.
    *
-   * No records are delivered while the promise is pending. An application that buffers records should also await it
-   * before writing them.
+   * After a process pause, or while the coordinator is unreachable, the member's session may have expired. The method
+   * then returns a promise that resolves when the coordinator responds or the consumer is closed. Before the promise
+   * resolves, any partitions that may be lost are reported to `onRebalance`.
+   *
+   * No records are delivered while the promise is pending. An application that buffers records should await the promise
+   * before it writes them out.
    */
   membershipConfirmed(): Promise<void> | null {
     return this.member.awaitConfirmation(this.cluster.world.wallMs())
@@ -181,8 +185,8 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
   }
 
   /**
-   * Returns the same records in batches, each of one partition, which is faster at high volume. A batch is handled when
-   * the loop requests the next one.
+   * Iterates over batches of records, each from one partition. At high volume, this is faster than iterating record by
+   * record. A batch counts as handled when the loop requests the next one.
    */
   batches(): AsyncIterable<readonly ConsumedRecord<K, V>[]> {
     return {
@@ -196,9 +200,11 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
   }
 
   /**
-   * Calls the handler for each record, concurrently if configured, until the consumer is closed. A record whose handler
-   * fails is retried according to `retry`, then written to the `deadLetter` topic. Without these options, the other
-   * in-progress records are finished and committed, the consumer closes, and `run` rejects with the error.
+   * Calls the handler for each record, concurrently if configured, until the consumer is closed.
+   *
+   * If the handler fails, the record is retried according to `retry`, and then written to the `deadLetter` topic.
+   * Without these options, a failure stops the consumer: the other records in progress are finished and committed, and
+   * `run` rejects with the error.
    */
   async run(options: RunOptions, handler: RecordHandler<K, V>): Promise<void>
   async run(handler: RecordHandler<K, V>): Promise<void>
@@ -216,9 +222,10 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
 
   /**
    * Calls the handler with the buffered records of a partition, for several partitions concurrently if configured,
-   * until the consumer is closed. The handler can mark a part of its batch as handled. If it fails, the rest is retried
-   * according to `retry`; otherwise the consumer commits what is handled and closes, and the call rejects with the
-   * error.
+   * until the consumer is closed. The handler can mark part of its batch as handled.
+   *
+   * If the handler fails, the unmarked records are retried according to `retry`. When no retry is left, the consumer
+   * commits the handled records and closes, and `runBatches` rejects with the error.
    */
   async runBatches(options: RunBatchesOptions, handler: BatchHandler<K, V>): Promise<void>
   async runBatches(handler: BatchHandler<K, V>): Promise<void>
@@ -234,9 +241,9 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
   }
 
   /**
-   * This member's lag in each assigned partition, taken from its fetch responses. A broker is queried only for
-   * partitions that are not currently being fetched. Rejects with `KafkaError` or `TimeoutError` if it does not
-   * respond.
+   * Returns this member's lag in each assigned partition. The end offsets come from fetch responses, so a broker is
+   * queried only for partitions that are not being fetched. Rejects with `KafkaError` or `TimeoutError` if that query
+   * fails.
    */
   async lag(): Promise<readonly ConsumerLag[]> {
     const { committedOnly, maxWaitMs } = this.settings
@@ -245,10 +252,11 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
   }
 
   /**
-   * Reads, processes and writes exactly once: calls the handler for each batch in a transaction of the producer, which
-   * also commits the batch's offsets. Buffered batches share a transaction. When a transaction is aborted because of a
-   * retriable error or a rebalance, its records are redelivered. When the handler fails, the transaction is aborted,
-   * the consumer closes, and the error is thrown.
+   * Reads, processes and writes exactly once. The handler is called for each batch inside a transaction of `producer`,
+   * and that transaction also commits the batch's offsets. If several batches are buffered, they share one transaction.
+   *
+   * If a transaction is aborted because of a retriable error or a rebalance, its records are redelivered. If the
+   * handler fails, the transaction is aborted, the consumer closes, and the call rejects with the error.
    */
   async runInTransactions<OutK, OutV>(
     producer: Producer<OutK, OutV>,
@@ -281,19 +289,20 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
    * Commits all handled records. The loop's current record is included, unless a callback such as `onRevoke` is
    * running. With `runInTransactions`, a call without offsets does nothing.
    *
-   * With `offsets`, commits those instead, for applications that use `commit: 'manual'` and store records later. The
-   * following offsets are skipped:
+   * If `offsets` is given, commits those offsets instead. This is for applications that use `commit: 'manual'` and
+   * store records later. An offset is skipped in these cases:
    *
-   * - Offsets of lost partitions.
-   * - In a regained partition, offsets below the resume position, because other members have consumed past them. A
-   *   `seek` allows them again.
-   * - Offsets from before a partition was lost that this member has not reached again.
+   * - The partition has been lost.
+   * - The partition was lost and reassigned to this member, and the offset is below the position at which this member
+   *   resumed. Other members have consumed past it. To commit such an offset, `seek` back first.
+   * - The offset was read before the partition was lost, and this member has not read that far again.
    *
-   * `force` commits them anyway, at the risk of undoing another member's commits.
+   * `force` commits these offsets anyway, at the risk of undoing another member's commits.
    */
   commit(offsets?: readonly NewOffset[], options?: { readonly force?: boolean }): Promise<void> {
     if (offsets !== undefined) return this.commits.commitOffsets(offsets, options)
-    // Each transaction commits its own offsets, and the open one may still be aborted.
+    // There is nothing to commit here: each transaction commits its own offsets, and the open transaction may still be
+    // aborted.
     if (this.mode === 'transactions') return Promise.resolve()
     return this.commits.commitHandled(this.callbacks.isRunning ? [] : this.markCurrentHandled())
   }
@@ -322,8 +331,8 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
 
   /**
    * Stops delivering records, waits for those in progress, commits them and leaves the group. Never rejects, and
-   * resolves after `timeoutMs` (30 s) at the latest. Inside a `for await` loop, use `break` instead, because `close`
-   * would wait for the loop that is awaiting it.
+   * resolves after `timeoutMs` (30 s) at the latest. Inside a `for await` loop, use `break` instead of awaiting
+   * `close`, because `close` and the loop would wait for each other.
    */
   close(options: CloseOptions = {}): Promise<void> {
     return this.shutdown.close(validOrDefaults('consumer.close', CLOSE_OPTIONS, options).timeoutMs)
@@ -378,8 +387,8 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
   }
 
   /**
-   * Marks the loop's current record as handled, for a commit from inside the loop. Returns its partition, if there is
-   * one.
+   * Marks the loop's current record as handled, for a commit from inside the loop. Returns a list with the record's
+   * partition, or an empty list if there is no current record.
    */
   private readonly markCurrentHandled = (): readonly OwnedPartition[] => {
     const { current } = this.loop

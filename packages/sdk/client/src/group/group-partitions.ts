@@ -17,8 +17,8 @@ import type { GroupSettings } from './options.ts'
 
 const RETRY_MS = 500
 /**
- * The maximum age of the metadata used to validate a committed offset. Older metadata may lack a topic ID or leader
- * epoch that another member has seen.
+ * The maximum age of the metadata used to validate a committed offset. Another member may have committed the offset for
+ * a topic ID or leader epoch that older metadata does not show yet.
  */
 const FRESH_MS = 1_000
 /** How long a revocation keeps dispatching the waiting records that block the commit of later records. */
@@ -46,7 +46,10 @@ export class GroupPartitions implements RebalanceListener {
   readonly lost: LostPartitions
   private readonly deps: GroupPartitionsDeps
   private readonly settings: GroupSettings
-  /** Maps the name of each previously owned partition to the `lostAt` offset to use if it is assigned again. */
+  /**
+   * The partitions that this member has owned before. Each value becomes `OwnedPartition.lostAt` if the partition is
+   * assigned to this member again.
+   */
   private readonly previouslyOwned = new Map<string, number>()
   /**
    * Ensures that `onRevoke` is called once per partition, even if the consumer closes meanwhile. A second call would
@@ -80,8 +83,9 @@ export class GroupPartitions implements RebalanceListener {
   }
 
   /**
-   * Starts the partitions, but waits only for the first committed offset response, so that one unresolved partition
-   * cannot keep the others from being read or revoked.
+   * Starts reading newly assigned partitions at their committed offsets. Resolves after the first attempt to fetch
+   * those offsets, even if some are still unavailable. Waiting for all of them would let one partition keep the others
+   * from being read or revoked.
    */
   async onPartitionsAssigned(partitions: readonly TopicPartition[]): Promise<void> {
     const { cluster, fetchLoop, signal } = this.deps
@@ -160,8 +164,9 @@ export class GroupPartitions implements RebalanceListener {
   }
 
   /**
-   * Commits the start offsets of new partitions until the consumer closes. Without this, a restart would begin at a
-   * later log end offset and skip records.
+   * Commits the start offset of each partition that has no committed offset yet. Runs until the consumer closes.
+   * Without this commit, a consumer with `from: 'latest'` would look up the log end again after a restart, and skip the
+   * records written in between.
    */
   async commitStartOffsets(): Promise<void> {
     const { cluster, fetchLoop, committer, signal } = this.deps
@@ -187,7 +192,8 @@ export class GroupPartitions implements RebalanceListener {
     )
     if (pending.length === 0) return
     const partitions = pending.map(({ topic, partition }) => ({ topic, partition }))
-    // Record the call before running it, because the callback may throw or close the consumer, which revokes again.
+    // Defer the callback until its call has been recorded. If the callback throws or closes the consumer, the
+    // partitions are revoked again, and that must not call it a second time.
     const call = Promise.resolve(partitions).then(this.deps.onRevoke)
     for (const owned of pending) this.onRevokeCalls.set(owned, call)
   }
@@ -214,7 +220,8 @@ export class GroupPartitions implements RebalanceListener {
     const { cluster, offsets, groupStart, fetchLoop } = this.deps
     try {
       if (refreshed.length > 0) await cluster.refresh(refreshed)
-      // The topic ID must be known first, because an offset is not valid for a recreated topic with the same name.
+      // Fetch offsets only for topics whose ID is known, so that a deleted topic's offset is not applied to a new topic
+      // of the same name.
       const known = ownedPartitions.filter(isInitializing).flatMap((owned) => {
         const { topic, partition } = owned
         const topicId = cluster.cachedTopic(topic)?.topicId

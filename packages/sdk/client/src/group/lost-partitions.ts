@@ -5,7 +5,10 @@ import type { TopicPartition } from '../records/topic-partition.ts'
 import type { ClientWorld } from '../world.ts'
 import type { Callbacks } from './callbacks.ts'
 
-/** How long a regained partition waits for the handler calls that were aborted when it was lost. */
+/**
+ * If a lost partition is assigned to this member again, the handler calls from before the loss may still be running.
+ * New records wait at most this long for those calls to end.
+ */
 const ABORTED_CALLS_MS = 30_000
 
 /**
@@ -35,8 +38,8 @@ export class LostPartitions {
   }
 
   /**
-   * Holds back a regained partition until its aborted handler calls have ended. A `for await` loop is sequential, so it
-   * needs no such wait.
+   * Delays the records of a partition that was lost and reassigned to this member, until the handler calls from before
+   * the loss have ended. A `for await` loop needs no such wait, because it is sequential.
    */
   async awaitCalls(owner: OwnedPartition): Promise<void> {
     const { fetchLoop } = this
@@ -57,8 +60,9 @@ export class LostPartitions {
    * Detects a seek by a handler whose partition was lost. Such a seek must be ignored, because it would undo other
    * members' commits. Returns the offset to report to the handler, or null if the seek is valid.
    *
-   * If the partition was regained, a stale seek is recognized by its offset until the first new record is dispatched. A
-   * seek from `onRebalance` is always valid.
+   * The partition may already be assigned to this member again. Until its first new record is dispatched, a seek then
+   * counts as stale if it targets the records that were in progress at the time of the loss. A seek from `onRebalance`
+   * is always valid.
    */
   staleSeek(topicPartition: TopicPartition, to: StartPosition, callbacks: Pick<Callbacks, 'isRunning'>): number | null {
     const lost = this.find(topicPartition)

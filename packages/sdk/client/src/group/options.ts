@@ -34,13 +34,15 @@ export interface GroupConsumerOptions<K = Uint8Array, V = Uint8Array>
   /** What to do if the position is out of range, or the topic was deleted and recreated. Default `earliest`. */
   readonly onOutOfRange?: PerTopic<'earliest' | 'latest' | 'fail'>
   /**
-   * Whether to commit a partition's start offset before its position has moved. If false, with `from: 'latest'`, a
-   * restart or rebalance before the first commit skips to the new end. Default true.
+   * Whether to commit a partition's start offset before any record has been handled. If this is false and `from` is
+   * `latest`, a restart or rebalance before the first commit starts at the log end again, and skips the records written
+   * in between. Default true.
    */
   readonly commitStart?: boolean
   /**
-   * `handled`, the default, commits the offsets of records that were handled: every `commitIntervalMs`, before a
-   * partition is revoked, and at close. `manual` leaves it to `commit()`.
+   * When offsets are committed. With `handled` (the default), the offsets of handled records are committed every
+   * `commitIntervalMs`, before a partition is revoked, and at close. With `manual`, the application must call
+   * `commit()`.
    */
   readonly commit?: 'handled' | 'manual'
   /**
@@ -62,8 +64,8 @@ export interface GroupConsumerOptions<K = Uint8Array, V = Uint8Array>
    */
   readonly assignor?: 'cooperative-sticky' | 'range' | 'round-robin' | readonly Assignor[]
   /**
-   * The interval of a classic member's heartbeats, at most a third of its session. (With KIP-848 the broker decides.)
-   * Default 3 s.
+   * The heartbeat interval in a classic group, which is at most a third of the session timeout. (With KIP-848, the
+   * broker sets the interval.) Default 3 s.
    */
   readonly heartbeatIntervalMs?: number
   /**
@@ -76,8 +78,8 @@ export interface GroupConsumerOptions<K = Uint8Array, V = Uint8Array>
    */
   readonly rebalanceTimeoutMs?: number
   /**
-   * Called for each join, start of a rebalance and successful heartbeat. It selects the classic protocol. It is not
-   * awaited, but an error stops the consumer.
+   * Called when the member joins, when a rebalance starts, and after each successful heartbeat. Setting this option
+   * selects the classic protocol. The callback is not awaited, but if it fails, the consumer stops.
    */
   readonly onMembership?: (event: MembershipEvent) => unknown
   /** Called for each fetch request and response. It is not awaited, but an error stops the consumer. */
@@ -94,12 +96,15 @@ export interface GroupConsumerOptions<K = Uint8Array, V = Uint8Array>
    */
   readonly onRevoke?: (partitions: readonly TopicPartition[]) => unknown
   /**
-   * Called when the topic of a partition was deleted and recreated under its name, before the first record of the new
-   * topic. Offsets of the old one are invalid there, so an application with `commit: 'manual'` must not commit them any
-   * more.
+   * Called when a partition's topic has been deleted and recreated with the same name, before the first record of the
+   * new topic is delivered. Offsets from the deleted topic are invalid in the new topic, so an application with
+   * `commit: 'manual'` must not commit them any more.
    */
   readonly onRecreated?: (partition: TopicPartition) => void
-  /** Closes the consumer when it is aborted: it finishes and commits the in-progress records, and leaves the group. */
+  /**
+   * Aborting this signal closes the consumer. The consumer finishes and commits the records in progress, and leaves the
+   * group.
+   */
   readonly signal?: AbortSignal
 }
 

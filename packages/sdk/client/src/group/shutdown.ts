@@ -7,7 +7,10 @@ const CLOSE_MS = 30_000
 export interface ShutdownSteps {
   /** Finishes in-progress work, and leaves the group. `timedOut` is aborted when the close timeout expires. */
   readonly finish: (timedOut: AbortSignal) => Promise<void>
-  /** Stops dispatching all records, including those that a drain would still dispatch. */
+  /**
+   * Stops dispatching entirely. A graceful stop, in contrast, still dispatches the records that must finish before
+   * later ones can be committed.
+   */
   readonly stopDispatching: () => void
   /** Called when the close timeout expires. Records that are still being handled will be redelivered. */
   readonly abandon: () => void

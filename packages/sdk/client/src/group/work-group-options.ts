@@ -9,7 +9,7 @@ export interface WorkPart {
   readonly part: number
 }
 
-/** A member of a work group, as its leader saw it when it assigned the work. */
+/** A member of a work group, as the group leader saw it during the last assignment. */
 export interface WorkGroupMember {
   readonly memberId: string
   readonly isLeader: boolean
@@ -26,9 +26,10 @@ export interface WorkGroupOptions {
   /** Returns how many parts the named work has. Called on the group leader. */
   readonly countOf: (work: string) => number
   /**
-   * The cost for a member to take over a part, for example because it has no copy of the state. Called on the group
-   * leader, with the data of that member and of all members. An unowned part goes where the cost is lowest. An owned
-   * part moves to another member for balance only if the cost is less than 1. Default 0.
+   * Returns the cost of giving a part to a member. For example, the cost can be high if the member has no copy of the
+   * part's state. The function runs on the group leader, and receives the `memberData` of that member and of all
+   * members. An unowned part goes to the member with the lowest cost. An owned part is moved to even out the load only
+   * if the cost is less than 1. Default 0.
    */
   readonly costOf?: (part: WorkPart, data: string, all: readonly string[]) => number
   /** Starts these parts, which this member now owns. */

@@ -23,9 +23,9 @@ import {
 } from './work-group-options.ts'
 
 /**
- * Distributes work among processes, as a consumer group distributes partitions: each part has one owner, and moves only
- * when it must. A member that has had no response from the coordinator for most of the session timeout drops its parts,
- * because they will soon be reassigned.
+ * Distributes work among processes, as a consumer group distributes partitions. Each part of the work has one owner,
+ * and parts are moved as little as possible. If the coordinator does not respond for most of the session timeout, the
+ * member drops its parts, because they will soon be reassigned.
  */
 export class WorkGroup implements AsyncDisposable {
   private readonly options: Required<WorkGroupOptions>
@@ -122,11 +122,11 @@ export class WorkGroup implements AsyncDisposable {
   }
 
   /**
-   * Returns a predicate that stays true until this member drops its parts or is closed. The predicate is accurate even
-   * right after a process pause.
+   * Returns a lease: a function that returns true until this member drops its parts or is closed. The result is
+   * accurate even right after a process pause.
    *
-   * Take a lease when a part starts, and check it before each write or pass it to a producer as `mayWrite`. A graceful
-   * `stop` does not end the lease, so `stop` has to close that producer.
+   * Take a lease when a part starts. Check the lease before each write, or pass it to a producer as `mayWrite`. The
+   * lease stays valid when a part is stopped gracefully, so the `stop` callback must close that producer itself.
    */
   lease(): () => boolean {
     const isSame = this.reconciler.lease()
@@ -138,8 +138,8 @@ export class WorkGroup implements AsyncDisposable {
   }
 
   /**
-   * Commits offsets as this member. Rejects with `KafkaError` when the group no longer knows it, or it drops its parts
-   * meanwhile.
+   * Commits offsets as this member. Rejects with `KafkaError` if the member has been removed from the group, or drops
+   * its parts during the call.
    */
   async commitOffsets(offsets: readonly NewOffset[]): Promise<void> {
     const { group } = this.options
@@ -238,7 +238,8 @@ export class WorkGroup implements AsyncDisposable {
     const { errorCode } = await this.coordinators.send(groupId, HeartbeatApi, request, {
       timeoutMs: sessionTimeoutMs,
     })
-    // Errors need no handling here, because the member's own heartbeats detect them and trigger a rejoin.
+    // Ignore error codes in this extra heartbeat. The member's regular heartbeats get the same errors, and trigger a
+    // rejoin.
     if (errorCode === ErrorCode.NONE || errorCode === ErrorCode.REBALANCE_IN_PROGRESS) this.watch.confirmed(sentMs)
   }
 

@@ -22,7 +22,10 @@ export interface PendingRecord {
   readonly deadline: number
   /** The flush epoch in which the record was sent. See `Flushes`. */
   readonly epoch: number
-  /** The record's location if an `AbortSignal` can withdraw it, otherwise null. */
+  /**
+   * Tracks which batch holds the record, so that an `AbortSignal` can withdraw it. Null if the record was sent without
+   * a signal.
+   */
   readonly track: RecordHandle | null
   /** The settings of this `send` call, if it overrides those of the producer. */
   readonly delivery?: Delivery | undefined
@@ -34,7 +37,7 @@ export interface RecordHandle {
   batch: ProducerBatch | null
   /** The topic of `batch`, stored here because the application may mutate its record object. */
   topic: string
-  /** Whether the record's result was reported before it was added to a batch. */
+  /** Whether the record has already failed, before it could be added to a batch. */
   ended: boolean
 }
 
@@ -84,7 +87,10 @@ export class ProducerBatch {
   private indexes: number[] = []
   private timestamps: number[] = []
   private encoded: Uint8Array | null = null
-  /** Records to withdraw as soon as it is certain that they were not written. */
+  /**
+   * Records whose `send` was aborted. They are removed from the batch as soon as it is certain that the batch was not
+   * written.
+   */
   readonly withdrawals: Withdrawal[] = []
   private withdrawn = 0
   /** The index that `indexOf` found last. */
@@ -230,7 +236,8 @@ export class ProducerBatch {
     }
     this.withdrawn = 0
     this.encoded = null
-    // Keep the original size. The producer still accounts for the removed records, and frees them with the batch.
+    // Keep the batch's original size. The removed records still count against the producer's buffer, and their bytes
+    // are released together with the batch.
     this.bufferedBytes = bufferedBytes
   }
 
@@ -265,7 +272,10 @@ export class ProducerBatch {
     return part?.findBatch(record) ?? this
   }
 
-  /** Finds a record's index. The search resumes at the last match, because a signal can withdraw thousands in order. */
+  /**
+   * Returns a record's index in the batch, or -1. One abort signal can withdraw thousands of records in order, so the
+   * search starts at the previous match to avoid quadratic time.
+   */
   private indexOf({ waiter, index }: Withdrawal): number {
     const { length } = this.waiters
     for (let step = 0; step < length; step++) {

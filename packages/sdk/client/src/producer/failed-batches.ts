@@ -92,8 +92,8 @@ export class FailedBatches {
     if (this.deps.canRenumber && batch.numbers !== null && WRONG_SEQUENCE.has(code))
       return this.resetSequences(sent, error)
     if (isTooLarge && batch.count > 1) return this.splitBatch(sent)
-    // The broker checks timestamps before duplicates, so an earlier attempt may have written the batch. Resending the
-    // valid records would then duplicate them.
+    // The broker validates timestamps before it checks for duplicates, so it can reject a retry of a batch that is
+    // already in the log. In that case, do not resend the batch's valid records, because they would be duplicated.
     const mayHavePassed = code === ErrorCode.INVALID_TIMESTAMP && batch.maybeWritten && batch.numbers !== null
     if (response.recordErrors.length > 0 && !mayHavePassed)
       return this.removeRejectedRecords(sent, response.recordErrors, error)
@@ -159,8 +159,8 @@ export class FailedBatches {
   }
 
   /**
-   * Resends an unwritten batch with new sequence numbers, because the broker has lost earlier batches or another
-   * producer uses the same ID.
+   * Resends a rejected batch with new sequence numbers. This is needed if the broker has lost earlier batches, or if
+   * another producer uses the same producer ID.
    */
   private resetSequences(sent: SentBatch, error: KafkaError): void {
     if (error.code === ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER && sent.queue.markUnresolved(sent.batch)) return
@@ -215,8 +215,9 @@ export class FailedBatches {
 const ON_MSK = 'producer id (Amazon MSK with IAM also requires kafka-cluster:WriteDataIdempotently on the cluster)'
 
 /**
- * Reports a denied producer ID as missing write permission on the topic, because write permission on any topic is
- * enough to get an ID (KIP-679).
+ * If the broker refused to assign a producer ID, rewrites the error to say that write permission on the topic is
+ * missing. Granting that permission solves the problem, because write access to any topic is enough to get a producer
+ * ID (KIP-679).
  */
 function forTopic(topic: string, error: Error, { options }: Cluster): Error {
   if (!(error instanceof AuthorizationError) || error.code !== ErrorCode.CLUSTER_AUTHORIZATION_FAILED) return error

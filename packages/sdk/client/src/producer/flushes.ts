@@ -1,6 +1,7 @@
 /**
- * Tracks the completion of a flush, which waits only for records that were sent before it. Each flush
- * begins a new epoch, and unfinished records are counted by epoch.
+ * Tracks when flushes complete. A flush waits only for the records that were sent before it. To tell these apart from
+ * later records, each flush starts a new flush epoch (unrelated to the producer epoch), and unfinished records are
+ * counted per epoch.
  */
 export class Flushes {
   private epochNow = 0
@@ -13,7 +14,10 @@ export class Flushes {
     return this.epochNow
   }
 
-  /** The last epoch for which a flush waits. Its batches are sent without waiting for `lingerMs`. */
+  /**
+   * The latest flush epoch that has been flushed. Batches of this or an earlier epoch are sent without waiting for
+   * `lingerMs`.
+   */
   get flushedEpoch(): number {
     return this.epochNow - 1
   }

@@ -12,8 +12,8 @@ import { isAccessError } from '../security/authorization-error.ts'
 const LAST_EPOCH = 0x7ffe
 const LAST_SEQUENCE = 0x7fff_ffff
 /**
- * How long a denied prefetch of the producer ID is trusted. After that the ID is requested again, because an ACL may
- * have been added.
+ * How long the result of a prefetched producer ID request is used. If the request was denied longer ago than this, it
+ * is sent again, because an ACL may have been added.
  */
 const PREFETCH_MS = 1_000
 
@@ -24,8 +24,9 @@ export interface ProducerIds {
   /** Returns the producer ID and epoch, once batches may be sent to these partitions. */
   prepare(partitions: readonly TopicPartition[]): Promise<ProducerEpoch> | ProducerEpoch
   /**
-   * Discards the producer ID, because its epochs are exhausted or another producer uses it. An open transaction can
-   * write nothing after this, because it cannot change its epoch.
+   * Discards the producer ID. This is called when the ID has run out of epochs, or when another producer uses the same
+   * ID. An open transaction cannot write any more records afterwards, because the epoch cannot change within a
+   * transaction.
    */
   renew(): void
 }
@@ -119,8 +120,9 @@ export class PartitionSequence {
   }
 
   /**
-   * Whether the log is known to contain a batch of this epoch. Until then, the broker accepts any sequence number from
-   * this producer, so a second batch could be written without the first.
+   * Whether the log is known to contain a batch of the current producer epoch. Until it does, the broker accepts any
+   * sequence number from this producer. Only one batch may then be in flight, because a second batch could be written
+   * without the first.
    */
   get isConfirmed(): boolean {
     return this.confirmed

@@ -28,7 +28,8 @@ export interface IntakeDeps {
 interface WaitingRecord {
   readonly accepted: PendingRecord
   /**
-   * Resolves with the encoded record or an error once the formats are loaded. Null if the record is already encoded.
+   * Set while the key or value format is still loading something, such as a schema. Resolves with the encoded record or
+   * an error. Null if the record is already encoded.
    */
   readonly encoding: Promise<ProducerRecord | Error> | null
   readonly bytes: number
@@ -37,9 +38,9 @@ interface WaitingRecord {
 }
 
 /**
- * Puts records into the batches of their partitions, in the order of `send`. A record waits while the metadata of its
- * topic is missing or stale, while its formats load something, and while the buffer is full. Later records of the topic
- * wait behind it.
+ * Puts records into the batches of their partitions, in the order of `send`. A record has to wait while its topic's
+ * metadata is missing or stale, while its key or value format is loading (a schema, for example), or while the buffer
+ * is full. Later records of the same topic wait behind it.
  */
 export class ProducerIntake {
   private readonly deps: IntakeDeps
@@ -95,8 +96,8 @@ export class ProducerIntake {
     while (this.waitingForMemory.length > 0 && this.hasCapacity) {
       const { accepted, topic } = this.release(this.waitingForMemory)
       if (accepted.track?.ended === true) continue
-      // Fall back to the saved metadata, because a restarted broker may briefly not know the topic. If the topic was
-      // deleted, the sender fails the batch.
+      // If the topic is no longer cached, use the metadata that was saved with the record. A restarted broker may
+      // briefly report the topic as unknown. If the topic really was deleted, the sender fails the batch.
       this.appendToBatch(
         accepted,
         this.deps.cluster.cachedTopic(accepted.record.topic) ?? (topic as TopicMetadata),
@@ -132,8 +133,9 @@ export class ProducerIntake {
   }
 
   /**
-   * Returns the cached metadata, or null if it must be refreshed first. A stale partition count would send a key to a
-   * different partition than other producers do.
+   * Returns the cached metadata, or null if it must be refreshed first. Stale metadata is not used to choose a
+   * partition by key, because an outdated partition count would map the key to a different partition than other
+   * producers use.
    */
   private usableMetadata({ topic, partition, key = null }: ProducerRecord, now: number): TopicMetadata | null {
     const { cluster } = this.deps
@@ -155,8 +157,8 @@ export class ProducerIntake {
   }
 
   /**
-   * Returns the time limit for a metadata lookup: until the record's deadline, but at least long enough to establish
-   * that a topic does not exist.
+   * Returns the time limit for a metadata lookup. The lookup may run until the record's deadline, but always gets
+   * enough time to find out that a topic does not exist.
    */
   private lookupLimit(deadline: number): LookupLimit {
     const { cluster, signal } = this.deps
@@ -235,7 +237,10 @@ export class ProducerIntake {
     this.watch()
   }
 
-  /** Sets a timer to expire records that wait for buffer space, which can take long if a broker does not respond. */
+  /**
+   * Sets a timer that fails records whose delivery timeout expires while they wait for buffer space. The buffer can
+   * stay full for a long time if a broker does not respond.
+   */
   private watch(): void {
     const first = this.waitingForMemory.first?.accepted
     if (first === undefined || this.watching !== null) return
@@ -267,8 +272,8 @@ export class ProducerIntake {
   }
 
   /**
-   * Resolves with the topic's metadata, or with an error for all its waiting records. Records that expire meanwhile are
-   * failed, and the result is null if none remain.
+   * Resolves with the topic's metadata, or with an error that applies to all of the topic's waiting records. Records
+   * whose delivery timeout expires during the lookup are failed. If no records are left, resolves with null.
    */
   private async lookUp(name: string, waiting: Fifo<WaitingRecord>): Promise<TopicMetadata | Error | null> {
     const { cluster, signal } = this.deps
@@ -277,8 +282,8 @@ export class ProducerIntake {
     let cause: Error | null = null
     const lookup = this.requestMetadata(name, waiting, (error) => (cause = error))
     for (let first = waiting.first; first !== undefined; first = waiting.first) {
-      // The lookup resolves with its errors, so a rejection means that the record has expired or the producer is
-      // closed.
+      // `lookup` never rejects, because it returns errors as values. A rejection here therefore means that the record's
+      // deadline has passed or the producer is closed.
       const found = await withDeadline(lookup, { world, deadline: first.accepted.deadline, signal, problem }).catch(
         (error: Error) => (signal.aborted ? error : null),
       )
@@ -300,7 +305,8 @@ export class ProducerIntake {
   ): Promise<TopicMetadata | Error | null> {
     const { cluster, signal } = this.deps
     for (let first = waiting.first; first !== undefined; first = waiting.first) {
-      // Cap each round at the retry timeout, so that its error is available as the cause when records expire.
+      // Limit each lookup to the client's retry timeout. A failing lookup then returns its error early enough to be
+      // reported as the cause when records time out.
       const limit = this.lookupLimit(
         Math.min(first.accepted.deadline, cluster.world.now() + cluster.options.retryTimeoutMs),
       )
@@ -345,7 +351,10 @@ export class ProducerIntake {
   }
 }
 
-/** Resolves with an error if the record is not encoded within its delivery timeout, or when the producer is closed. */
+/**
+ * Waits for a record to be encoded. Resolves with an error instead if the delivery timeout expires or the producer is
+ * closed first.
+ */
 function inTime(
   { record, deadline }: PendingRecord,
   encoding: Promise<ProducerRecord | Error>,

@@ -32,13 +32,13 @@ interface SendingOptions {
   /** Whether the broker deduplicates retries. Requires acks `all`, and is enabled by default in that case. */
   readonly idempotent?: boolean
   /**
-   * The codec that compresses each batch. It saves network traffic and disk space, and costs CPU time. Consumers detect
-   * it themselves. Default `none`.
+   * The codec that compresses each batch. Compression saves network traffic and disk space, but costs CPU time.
+   * Consumers detect the codec automatically. Default `none`.
    */
   readonly compression?: Codec
   /**
-   * A higher level makes smaller batches with more CPU time: 0 to 9 for gzip, 1 to 22 for zstd. Default: that of the
-   * codec.
+   * The compression level: 0 to 9 for gzip, 1 to 22 for zstd. A higher level gives smaller batches, but takes more CPU
+   * time. Default: the codec's default level.
    */
   readonly compressionLevel?: number
   /**
@@ -82,8 +82,9 @@ interface SendingOptions {
    */
   readonly retryDelay?: (attempt: FailedAttempt) => number | null
   /**
-   * Enables transactions; the producer can then write only in transactions. The id must be stable across restarts, and
-   * each running instance needs its own: a new producer aborts the open transaction of the previous one, and fences it.
+   * Enables transactions. The producer can then write only in transactions. The ID must be stable across restarts, and
+   * unique to each running instance. A new producer with the same ID fences the previous producer and aborts its open
+   * transaction.
    */
   readonly transactionalId?: string
   /** How long a transaction may stay open before the cluster aborts it. Default 60 s. */
@@ -102,8 +103,8 @@ export interface ProducerOptions<K = Data, V = Data> extends SendingOptions, Rec
    */
   readonly mayWrite?: () => boolean
   /**
-   * With `false`, `openTelemetry` adds no headers, and only records that already have a trace context get a span.
-   * Default true.
+   * Whether trace context is added to the records' headers when `openTelemetry` is enabled. If false, a span is created
+   * only for records that already have a trace context. Default true.
    */
   readonly injectTraceContext?: boolean
 }
@@ -162,8 +163,8 @@ const PRODUCER_OPTIONS = objectOf<ProducerOptions>(
 )
 
 /**
- * Options of `send` and `sendAll`. `acks`, `compression` and `requestTimeoutMs` override those of the producer, and the
- * order of records is kept.
+ * Options of `send` and `sendAll`. `acks`, `compression` and `requestTimeoutMs` override the producer's settings for
+ * one call. Records stay in order even if their calls use different settings.
  */
 export interface SendOptions extends Partial<Delivery> {
   /**

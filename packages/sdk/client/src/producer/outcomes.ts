@@ -69,8 +69,8 @@ export class AllOutcomes implements Waiter {
 }
 
 /**
- * Passes the result of a `write` to the application's callback. An error that it throws is an uncaught exception, as in
- * any Node callback.
+ * Passes the result of a `write` to the application's callback. If the callback throws, the error becomes an uncaught
+ * exception, as with any Node callback.
  */
 export class ReportedOutcome<K, V> implements Waiter {
   private readonly record: ProducerRecord<K, V>

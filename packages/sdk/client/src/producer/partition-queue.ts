@@ -17,18 +17,24 @@ export interface BatchSettings {
   readonly maxBatchBytes: number
 }
 
-/** A batch stops accepting records at this age, because all its records expire together with the first one. */
+/**
+ * A batch stops accepting records at this age. All records of a batch time out together with the first, so a record
+ * that was added much later would lose part of its delivery timeout.
+ */
 const MAX_BATCH_AGE_MS = 1_000
 /**
- * With no linger, if the average time between records is at least this long, batches are sent without waiting for the
- * previous response. Waiting would hardly make them larger.
+ * If `lingerMs` is 0 and records arrive at least this far apart on average, a batch is sent without waiting for the
+ * previous batch's response. At such a low rate, waiting would hardly make the batch larger.
  */
 const SPARSE_INTERVAL_MS = 5
 const FIRST_CAPACITY_BYTES = 4_096
 
 /** A broker detects duplicates of the last five batches of an idempotent producer. */
 const MAX_IN_FLIGHT = 5
-/** How long an idle producer assumes that the broker still has its state. This is below `producer.id.expiration.ms`. */
+/**
+ * After a producer has been idle for this long, it no longer assumes that the broker remembers its sequence numbers.
+ * This is shorter than the broker's `producer.id.expiration.ms`.
+ */
 const PRODUCER_STATE_MS = 60_000
 
 /** A batch that was not written, with the response or error of its request. */
@@ -89,7 +95,8 @@ export class PartitionQueue {
     const { inFlight, sequence, head } = this
     if (inFlight.length === 0) return this.failed.size > 0
     if (sequence === null || !sequence.isConfirmed || this.failed.size > 0) return true
-    // Count from the oldest batch in flight, because the broker cannot deduplicate its retry after five newer batches.
+    // The broker detects duplicates only among a producer's last five batches. The oldest batch in flight may need a
+    // retry, so count all batches sent since then, even those that have completed.
     if (this.sentCount - (this.sentBefore.get(inFlight[0] as ProducerBatch) as number) >= MAX_IN_FLIGHT) return true
     // A retried batch is sent alone: if it fails again the broker rejects everything after it.
     return head === null || head.failures > 0 || (inFlight.at(-1) as ProducerBatch).failures > 0
@@ -102,8 +109,9 @@ export class PartitionQueue {
   }
 
   /**
-   * Called before each attempt. A new leader may not know this producer, and the same leader may have expired its state
-   * after an idle period. In both cases the next batch is sent alone, like a retry.
+   * Called before each send attempt. The leader may lack this producer's sequence state, either because it is a new
+   * leader or because the state expired while the producer was idle. The leader could then not detect a missing batch,
+   * so the next batch is sent with no other batch in flight.
    */
   switchLeader(leader: number, now: number): void {
     const mayBeUnknown = leader !== this.lastLeader || now - this.lastAttemptAt > PRODUCER_STATE_MS
@@ -154,8 +162,8 @@ export class PartitionQueue {
   }
 
   /**
-   * When the next batch can be sent, in milliseconds of the client's clock; `Infinity` if there is none or nothing may
-   * be sent.
+   * Returns the time on the client's clock at which the next batch can be sent. Returns `Infinity` if the queue is
+   * empty or must first wait for a response.
    */
   dueAt(flushedEpoch: number): number {
     const { head } = this
@@ -166,7 +174,8 @@ export class PartitionQueue {
   }
 
   /**
-   * A batch that is not full waits while others are in flight, because one large batch is cheaper than two small ones.
+   * Whether a batch that is not full should wait for the batches in flight to complete. It collects more records in the
+   * meantime, and one large batch is cheaper than two small ones.
    */
   private waitsForResponse({ openedAt }: ProducerBatch): boolean {
     const previous = this.inFlight.at(-1)
@@ -190,8 +199,8 @@ export class PartitionQueue {
   }
 
   /**
-   * Records that a batch was written. Removes and returns the earlier unresolved batches, which the broker must then
-   * have written too.
+   * Records that a batch was written. The broker writes batches in sequence, so any earlier batches with an unknown
+   * outcome must have been written too. Removes and returns those batches.
    */
   written(batch: ProducerBatch): readonly ProducerBatch[] {
     if (batch.numbers !== null) this.sequence?.confirm(batch.numbers)
@@ -201,9 +210,12 @@ export class PartitionQueue {
   }
 
   /**
-   * Marks a batch that was rejected as out of order but may have been written earlier. (After a restart, Apache Kafka
-   * deduplicates only a producer's last batch.) The batch waits until the retry of a later batch reveals its outcome.
-   * Returns false if no later batch can do that.
+   * Marks the outcome of a batch as unknown: its retry was rejected as out of order, but an earlier attempt may have
+   * been written. This happens because a restarted Apache Kafka broker recognizes only a producer's last batch as a
+   * duplicate.
+   *
+   * The batch waits while a later batch is retried. If that retry succeeds, this batch was written too. Returns false
+   * if there is no suitable later batch.
    */
   markUnresolved(batch: ProducerBatch): boolean {
     if (!batch.maybeWritten || !this.hasWitness) return false
@@ -220,8 +232,8 @@ export class PartitionQueue {
   }
 
   /**
-   * Whether retrying the next batch could reveal the outcome of the unresolved batches. That requires that the next
-   * batch may already be in the log, as the last batch of this epoch.
+   * Whether retrying the next batch could show that the unresolved batches were written (see `markUnresolved`). This
+   * works only if the next batch may itself be in the log already, as the last batch of this producer epoch.
    */
   private get hasWitness(): boolean {
     const next = this.batches[this.unresolvedCount]
@@ -296,8 +308,8 @@ export class PartitionQueue {
   }
 
   /**
-   * Like `takeExpired`, for a queue that awaits a response. Only unsent batches expire, because sent batches may have
-   * been written.
+   * Like `takeExpired`, for a queue that has batches in flight. Only batches that were never sent expire, because the
+   * others may have been written.
    */
   takeExpiredUnsent(now: number): readonly ProducerBatch[] {
     const isOver = (batch: ProducerBatch): boolean => isUnsent(batch) && batch.deadline <= now

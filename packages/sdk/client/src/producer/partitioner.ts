@@ -9,9 +9,9 @@ import { KEY_HASHES, type KeyHash } from './key-hashes.ts'
 const { oneOf } = argument
 
 /**
- * Chooses the partition of a record that does not specify one. The strings select a hash function for the key; without
- * a key, each batch goes to another partition. `round-robin` ignores the key. A function gets the record and the number
- * of partitions.
+ * Chooses the partition of a record that does not specify one. `murmur2`, `crc32` and `kafkajs-legacy` hash the key,
+ * and send keyless records to a random partition per batch. `round-robin` ignores the key. A custom function receives
+ * the record and the number of partitions.
  */
 export type Partitioner<K = Data, V = Data> =
   | 'murmur2'
@@ -76,7 +76,8 @@ export class PartitionChooser<K, V> {
   }
 
   /**
-   * Returns the same partition until its batch is full or sent, then switches to another partition that has a leader.
+   * Returns the same partition until its batch is full or sent. Then picks a partition at random, preferring those that
+   * have a leader.
    */
   private sticky({ name, partitions }: TopicMetadata): number {
     const sticky = this.last.get(name)

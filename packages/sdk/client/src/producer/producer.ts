@@ -74,8 +74,8 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
   /** A copy of `signal.aborted`, which is too slow to read for every record. */
   private ended = false
   /**
-   * The clock readings shared by all records of a running `sendAll`. Reading both clocks per record would take 10% of
-   * the call's time.
+   * The monotonic and wall clock times that all records of the current `sendAll` call share. Reading both clocks for
+   * each record would take 10% of the call's time.
    */
   private moment: { readonly now: number; readonly date: number } | null = null
 
@@ -133,27 +133,28 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
   }
 
   /**
-   * Sends a record; resolves when it is acknowledged according to `acks`. While the buffer is full the call waits.
-   * Rejects with `KafkaError` if the broker rejects the record, with `TimeoutError` after the delivery timeout, with
-   * `EncodingError`, `AbortError` and `ClosedError`, and with `TypeError` for an invalid record. The error's
-   * `maybeWritten` (see `SendError`) indicates whether the record may still be in the topic.
+   * Sends a record, and resolves when it is acknowledged according to `acks`. The call waits while the buffer is full.
+   *
+   * Rejects with `KafkaError` if the broker rejects the record, with `TimeoutError` after the delivery timeout, and
+   * with `TypeError` for an invalid record. It can also reject with `EncodingError`, `AbortError` or `ClosedError`. The
+   * error's `maybeWritten` (see `SendError`) says whether the record may have been written despite the error.
    */
   send(record: ProducerRecord<K, V>, options?: SendOptions): Promise<SentRecord> {
     return this.transactions === null ? this.sendOne(record, options) : Promise.reject(outsideOfTransaction())
   }
 
   /**
-   * Sends many records with one promise, which is faster. Resolves with their offsets, in the order of `records`, when
-   * all are acknowledged. If any record fails, the call waits for the rest and then rejects with a `SendAllError` that
-   * has each record's result.
+   * Sends many records with one promise, which is faster than calling `send` for each. Resolves with their offsets, in
+   * the order of `records`, when all are acknowledged. If any record fails, the call waits for the rest and then
+   * rejects with a `SendAllError` that has each record's result.
    */
   sendAll(records: readonly ProducerRecord<K, V>[], options?: SendOptions): Promise<readonly SentRecord[]> {
     return this.transactions === null ? this.sendMany(records, options) : Promise.reject(outsideOfTransaction())
   }
 
   /**
-   * Cancels a scheduled record. If this resolves before the due time, the record is never delivered. An ID that is not
-   * waiting is ignored.
+   * Cancels a scheduled record. If the call resolves before the record is due, the record is never delivered. It is not
+   * an error if no record with this `scheduleId` is waiting.
    */
   async cancel(cancellation: Cancellation, options?: SendOptions): Promise<void> {
     await this.send(cancellationRecord(cancellation), options)
@@ -164,9 +165,10 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
    * succeeds, the transaction commits and the call resolves with the result. If the function or a record fails, the
    * transaction is aborted and the error is thrown. Transactions run sequentially.
    *
-   * Rejects with `KafkaError` PRODUCER_FENCED if a newer producer has the `transactionalId`. The outcome is unknown
-   * only if the error has `maybeCommitted`. That happens when the coordinator stays unreachable until
-   * `transactionTimeoutMs` passes or the producer is fenced.
+   * Rejects with `KafkaError` PRODUCER_FENCED if a newer producer has the `transactionalId`.
+   *
+   * A rejection means that nothing was committed, unless the error has `maybeCommitted`. The outcome is then unknown,
+   * because the coordinator could not be reached before `transactionTimeoutMs` passed or the producer was fenced.
    */
   async transaction<T>(
     work: (transaction: Transaction<K, V>) => T | Promise<T>,
@@ -216,7 +218,10 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
     }
   }
 
-  /** Returns what the last acknowledgement reported about a partition's log, or null if there was none. */
+  /**
+   * Returns the information about a partition's log from the broker's last acknowledgement, or null if no record has
+   * been acknowledged for that partition.
+   */
   partitionLog(topic: string, partition: number): PartitionLog | null {
     return this.sender.partitionLog(topic, partition)
   }
@@ -341,7 +346,10 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
     this.sender.abandon(error)
   }
 
-  /** Runs a `send` with options. Until its promise settles, the signal can withdraw its records. */
+  /**
+   * Runs a `send` or `sendAll` call that has options. Until the call settles, aborting `options.signal` withdraws its
+   * records.
+   */
   private async sendWith<T>(
     { call, options }: { readonly call: string; readonly options: SendOptions },
     start: (accept: Accept<K, V>) => Promise<T>,

@@ -3,8 +3,9 @@ const CAUTIOUS_REQUEST_BYTES = 1_000_000
 /** The preferred request size, because large requests save CPU time. Kafka and Millrace accept 100 MiB by default. */
 const LARGE_REQUEST_BYTES = 8 * 1024 * 1024
 /**
- * Brokers with at least this Produce version (Apache Kafka 2.8) are assumed to accept large requests. No API reports
- * the limit, but Event Hubs can be recognized by its older version.
+ * Brokers that support this Produce version (Apache Kafka 2.8) are assumed to accept large requests. No API reports a
+ * broker's request size limit. The version serves to recognize Event Hubs, which has a low limit and supports only
+ * older versions.
  */
 const ACCEPTS_LARGE_REQUESTS = 9
 /**

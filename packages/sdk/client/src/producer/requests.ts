@@ -28,8 +28,8 @@ export type PartitionResponse = ProduceResponse['responses'][number]['partitionR
 export const WRITTEN: ReadonlySet<ErrorCode> = new Set([ErrorCode.NONE, ErrorCode.DUPLICATE_SEQUENCE_NUMBER])
 
 /**
- * The errors that a leader may return after it has appended the batch: replication did not complete, or it is no longer
- * the leader.
+ * The errors after which a batch may be in the log anyway. A leader can return them after appending the batch, because
+ * replication did not complete or the broker lost its leadership.
  */
 export const MAYBE_WRITTEN: ReadonlySet<ErrorCode> = new Set([
   ErrorCode.UNKNOWN_SERVER_ERROR,
@@ -41,7 +41,9 @@ export const MAYBE_WRITTEN: ReadonlySet<ErrorCode> = new Set([
   ErrorCode.UNKNOWN_TOPIC_ID,
 ])
 
-/** The errors for sequence numbers that do not continue those of the last batch. */
+/**
+ * The errors that a broker returns if a batch's sequence numbers do not follow on from the producer's previous batch.
+ */
 export const WRONG_SEQUENCE: ReadonlySet<ErrorCode> = new Set([
   ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER,
   ErrorCode.INVALID_PRODUCER_EPOCH,
@@ -77,18 +79,18 @@ export class ProduceRequests {
   private readonly signal: AbortSignal
   private readonly beforeRequest: RequestDeps['beforeRequest']
   /**
-   * The last connection to each broker that was used with acks 0, where a closed connection is the only sign of an
-   * error.
+   * For each broker, the connection that last carried a request with acks=0. Such requests get no response, so the only
+   * sign of an error is that the broker has closed this connection.
    */
   private readonly unanswered = new Map<number, Connection>()
   /**
-   * The brokers that closed a connection after a request with acks 0. Requests to these brokers ask for a response
-   * until one succeeds, so that the producer learns the reason, such as an authorization error.
+   * The brokers that closed a connection after a request with acks=0. To learn the reason, such as an authorization
+   * error, the producer asks these brokers for acknowledgements until a request succeeds.
    */
   private readonly suspected = new Set<number>()
   /**
-   * Resolves when the last request to a broker was passed to its connection, so that requests are sent in the order of
-   * their batches.
+   * For each broker, a promise that resolves once the latest request has been handed to the connection. The next
+   * request waits for this promise, so that batches are sent in order.
    */
   private readonly lastSent = new Map<number, Promise<void>>()
 
@@ -147,7 +149,10 @@ export class ProduceRequests {
     }
   }
 
-  /** Rejects a batch above `maxRequestBytes` as a broker would. Such a batch is always alone in its request. */
+  /**
+   * If a batch exceeds `maxRequestBytes`, returns the error response that a broker would send, and otherwise null. Only
+   * the first batch is checked, because an oversized batch is always alone in its request.
+   */
   private refuseOversized({ topicData: [topic] }: ProduceRequest): ReadonlyMap<string, PartitionResponse> | null {
     const { name, partitionData } = topic as ProduceRequest['topicData'][number]
     const { index, records } = partitionData[0] as PartitionRecords
@@ -163,13 +168,13 @@ export class ProduceRequests {
   }
 
   /**
-   * Chooses the Produce API, preferring topic IDs if all topics have one. With names, a batch for a deleted topic could
-   * be written to the recreated topic out of order.
+   * Chooses the Produce API versions, preferring those with topic IDs if every topic has an ID. With topic names, a
+   * late batch for a deleted topic could be written, out of order, to a new topic of the same name.
    */
   private apiFor({ topicData }: ProduceRequest): typeof ProduceApi {
     const api = this.ids?.produceApi ?? ProduceApi
     const hasIds = topicData.every(({ topicId }) => topicId !== ZERO_UUID)
-    // The old transaction protocol uses names in all its versions.
+    // The transaction protocol before KIP-890 needs no fallback, because all its Produce versions use topic names.
     return hasIds || api !== ProduceApi ? api : ProduceByNameApi
   }
 
@@ -243,8 +248,8 @@ export class ProduceRequests {
   ): Promise<ReadonlyMap<string, PartitionResponse>> {
     const last = this.unanswered.get(leader)
     this.unanswered.set(leader, connection)
-    // With acks 0, a former leader can only signal the error by closing the connection. Refresh the metadata before
-    // sending it anything else.
+    // The broker has closed the previous connection. With acks=0, that is its only way to report an error, such as no
+    // longer being the leader. Fail this attempt, so that the metadata is refreshed before anything else is sent.
     if (last !== undefined && last !== connection) {
       this.suspected.add(leader)
       throw new ConnectionError(`broker ${leader} closed the connection after requests with acks 0`)

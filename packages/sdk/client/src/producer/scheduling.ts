@@ -14,7 +14,8 @@ type Encoded = ProducerRecord | Promise<ProducerRecord | Error>
 type AnyRecord = ProducerRecord<unknown, unknown>
 
 /**
- * Marks a record as a cancellation. A symbol key survives the copy that tracing makes, and applications cannot set it.
+ * Marks a record as a cancellation. The key is a symbol so that applications cannot set it. The mark is preserved when
+ * tracing copies the record.
  */
 const CANCELS = Symbol('cancels')
 const EMPTY = new Uint8Array()
@@ -66,14 +67,17 @@ export class Scheduling {
     this.deps = deps
   }
 
-  /** Returns a placeholder that holds a record's position in the schedule topic's send order until `wrap` completes. */
+  /**
+   * Returns a stand-in for a scheduled record that `wrap` is still building. The stand-in is queued for the schedule
+   * topic, so that later records cannot overtake the real record.
+   */
   static placeholder({ topic, value }: AnyRecord): ProducerRecord {
     return { topic: scheduleTopic(topic), partition: 0, value: value as Data | null }
   }
 
   /**
-   * Builds the record for the schedule topic. Throws `TypeError` or `KafkaError`. If the result is a promise, it
-   * resolves with the error instead of rejecting.
+   * Builds the record for the schedule topic. A synchronous failure throws `TypeError` or `KafkaError`. If the method
+   * returns a promise, that promise never rejects, but resolves with any error.
    */
   wrap(record: AnyRecord, encoded: Encoded): Encoded {
     const { cluster, chooser, signal, deliveryTimeoutMs: timeoutMs } = this.deps
@@ -118,8 +122,9 @@ export class Scheduling {
   }
 
   /**
-   * Returns the headers that route a record to its target. Keys are hashed at delivery, because the topic may have more
-   * partitions by then. A custom partitioner runs now, because the scheduler cannot call it.
+   * Returns the headers that tell the scheduler which partition to deliver a record to. With a built-in hash function,
+   * the key is not hashed until delivery, because the topic may have more partitions by then. A custom partitioner runs
+   * now, because the scheduler cannot call it.
    */
   private routingHeaders(record: ProducerRecord, target: TopicMetadata): (readonly [string, Data | number])[] {
     const { chooser } = this.deps
@@ -136,8 +141,8 @@ export class Scheduling {
 }
 
 /**
- * Builds the due time header. A delay is kept relative to the record's timestamp, so that it follows a test cluster's
- * clock.
+ * Builds the header that says when a record is due. `deliverAfter` is stored as a delay from the record's timestamp,
+ * not as an absolute time, so that it still works after a test has advanced the cluster's clock.
  */
 function dueHeader({ topic, deliverAt, deliverAfter }: AnyRecord): Schedule['due'] {
   const invalid = (problem: string): TypeError => new TypeError(`topic ${topic}: ${problem}`)

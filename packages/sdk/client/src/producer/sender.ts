@@ -55,7 +55,7 @@ export class ProducerSender {
   private readonly ids: ProducerIds | null
   private readonly failed: FailedBatches
   private buffered = 0
-  /** The error for all batches, once the producer has abandoned them. */
+  /** Set by `abandon`: a function that creates the error with which each remaining batch fails. */
   private abandoned: (() => Error) | null = null
   private immediate: ClientTimer | null = null
   private timer: ClientTimer | null = null
@@ -122,7 +122,10 @@ export class ProducerSender {
     else if (isNew) this.wakeAt(Math.min(this.dueAt(queue), batch.deadline), now)
   }
 
-  /** Requests the producer id ahead of the first batch, so that it shares a round trip with the metadata. */
+  /**
+   * Requests the producer ID before the first batch needs it, so that this request runs in parallel with the metadata
+   * request.
+   */
   prefetchId(): void {
     if (this.ids instanceof ProducerIdentity) this.ids.prefetch()
   }
@@ -133,8 +136,8 @@ export class ProducerSender {
   }
 
   /**
-   * Removes a record from its batch, unless the batch may have been written. For a batch in flight, the decision waits
-   * for the response.
+   * Removes a record from its batch, unless the batch may have been written. If the batch is in flight, the record is
+   * removed only once the response shows that the batch was not written.
    */
   withdraw(topic: string, first: ProducerBatch, withdrawal: Withdrawal): void {
     const batch = first.findBatch(withdrawal)
@@ -142,7 +145,7 @@ export class ProducerSender {
     for (const queue of this.queues.get(topic) ?? []) if (queue?.has(batch)) this.failed.withdrawRecords(queue, batch)
   }
 
-  /** The number of records in all batches, and of those in flight. */
+  /** The number of records in batches that are waiting to be sent, and in batches that are in flight. */
   get records(): { readonly waiting: number; readonly inFlight: number } {
     const total = { waiting: 0, inFlight: 0 }
     for (const queue of [...this.queues.values()].flat()) {

@@ -18,7 +18,10 @@ export interface OffsetRange {
 /** The offsets of a partition that a response has locked for this worker. */
 export interface Acquired {
   readonly jobs: readonly Job[]
-  /** The offsets of transaction markers and compacted records. They have no job, but must be acknowledged too. */
+  /**
+   * The acquired offsets that have no record to handle, because they are transaction markers or were removed by
+   * compaction. These offsets must be acknowledged too.
+   */
   readonly gaps: readonly OffsetRange[]
 }
 
@@ -47,8 +50,8 @@ export function readAcquired(
 }
 
 /**
- * Finds the acquired offsets without a job. Offsets from `end` on lie beyond the returned batches and may hold records,
- * so they are released rather than acknowledged as gaps.
+ * Finds the acquired offsets for which the response has no record. Offsets below `end`, where the returned batches end,
+ * are acknowledged as gaps. Later offsets may hold records that were not returned, so they are released.
  */
 function findGaps(ranges: PartitionData['acquiredRecords'], jobs: readonly Job[], end: number): OffsetRange[] {
   const gaps: OffsetRange[] = []

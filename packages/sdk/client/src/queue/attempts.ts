@@ -27,9 +27,10 @@ const MAX_WARNINGS = 100
 /**
  * Calls the handler, and decides what happens to the record.
  *
- * The broker silently drops a record whose last delivery ends without an accept or a reject. Near the delivery limit, a
- * worker therefore retries a failed record itself instead of releasing it. This saves the last deliveries for worker
- * crashes, and the very last for writing the record to `deadLetter`.
+ * Releasing a record uses up one of its deliveries, and the broker silently drops a record that reaches the delivery
+ * limit without being accepted or rejected. Near the limit, a worker therefore keeps a failed record and retries it
+ * locally. The remaining deliveries are reserved in case workers crash, and the final delivery is used only to write
+ * the record to `deadLetter`.
  */
 export class Attempts<K, V> {
   private readonly deps: AttemptDeps<K, V>
@@ -84,7 +85,10 @@ export class Attempts<K, V> {
       }
   }
 
-  /** Whether a job is safe to release, that is, whether it is known to have at least two more deliveries. */
+  /**
+   * Whether a job is safe to release, because it is known to have at least two deliveries left before the delivery
+   * limit.
+   */
   mayRelease(job: Job): boolean {
     const { deliveryLimit, isLimitKnown } = this.deps.config
     return isLimitKnown && job.deliveryCount + 1 < deliveryLimit
@@ -96,8 +100,9 @@ export class Attempts<K, V> {
   }
 
   /**
-   * Whether a failed job is released for its retry. It is kept if the next delivery would make it a suspect (see
-   * `Isolation`), because ordinary retries would then run one at a time.
+   * Whether a failed job is released so that any worker can retry it, rather than retried by this worker. A job with a
+   * high delivery count is suspected of crashing workers, and has to run alone (see `Isolation`). An ordinary failure
+   * should not cause that, so the job is not released if its next delivery would reach that count.
    */
   retriesElsewhere(job: Job): boolean {
     return this.mayRelease(job) && job.deliveryCount + 1 < this.firstSuspectDelivery
@@ -112,8 +117,8 @@ export class Attempts<K, V> {
   }
 
   /**
-   * The delivery count from which a record is suspected of crashing workers. This covers the last two deliveries that
-   * reach the handler, but never the first.
+   * The lowest delivery count at which a record is suspected of crashing workers. Of the deliveries that reach the
+   * handler, the last two are suspect. A record's first delivery never is.
    */
   private get firstSuspectDelivery(): number {
     const lastHandled = this.deps.config.deliveryLimit - (this.deadLetters === null ? 0 : 1)
@@ -121,9 +126,10 @@ export class Attempts<K, V> {
   }
 
   /**
-   * Waits after an authorization error, which does not count as an attempt. The job keeps its lock, because a release
-   * or restart would use up a delivery. It also keeps its slot, so that the worker does not acquire all the other jobs.
-   * Resolves with false if the job should no longer be handled.
+   * Waits before retrying a job after an authorization error, which does not count as an attempt. The job stays locked,
+   * because releasing it or restarting the worker would use up a delivery. The job also keeps its concurrency slot, so
+   * that the worker does not go on to acquire every other job. Resolves with false if the job should no longer be
+   * handled.
    */
   private async waitForAccess(job: Job, error: unknown, tries: number): Promise<boolean> {
     const { cluster, group, signal } = this.deps
@@ -166,8 +172,9 @@ export class Attempts<K, V> {
   }
 
   /**
-   * Writes a job to `deadLetter`, or rejects it if there is none. A dead-lettered job is accepted, because a reject
-   * would also write it to the group's own dead letter topic.
+   * Writes a failed job to the `deadLetter` topic, or rejects the job if that option is not set. After the write, the
+   * job is acknowledged with `accept`, because `reject` would make the broker write a second dead letter to the share
+   * group's own dead letter topic.
    */
   private async giveUp(job: Job, failure: HandlerFailure): Promise<Verdict> {
     if (this.deadLetters === null) return this.reject(job, failure)
@@ -180,8 +187,8 @@ export class Attempts<K, V> {
   }
 
   /**
-   * Keeps a job whose dead letter could not be written. Stopping the worker instead would use up a delivery at each
-   * restart, until the broker dropped the record.
+   * Keeps a job locked after its dead letter could not be written, so that the write can be retried. If the worker
+   * stopped instead, each restart would use up one of the job's deliveries, until the broker dropped the record.
    */
   private keep(job: Job, failure: HandlerFailure, error: unknown): Verdict {
     const { cluster, group, signal } = this.deps
@@ -209,8 +216,9 @@ export class Attempts<K, V> {
   }
 
   /**
-   * Waits until the formats can decode a job. Every error is retried, because stopping the worker would use up a
-   * delivery at each restart. Resolves with false if the job should no longer be handled.
+   * Waits until the key and value formats have loaded what they need to decode a job, such as a schema. Every error is
+   * retried, because if the worker stopped, each restart would use up one of the job's deliveries. Resolves with false
+   * if the job should no longer be handled.
    */
   private async awaitFormats(job: Job, first: Promise<void>): Promise<boolean> {
     const { cluster, decoder, signal } = this.deps

@@ -1,5 +1,6 @@
 // Decides how many jobs a worker fetches, and from which brokers. With too few, the worker idles during each round
-// trip. With too many, it withholds jobs from other workers, and releasing a job uses up one of its deliveries.
+// trip. With too many, it holds jobs that other workers could run. It cannot simply release the excess, because each
+// release counts toward a job's delivery limit.
 
 /** How much a fetch may acquire. */
 export interface Demand {
@@ -19,7 +20,7 @@ export interface TopicDemand {
 /** What a worker wants from all brokers together. */
 export interface WorkerDemand extends Demand {
   readonly freeSlots: number
-  /** Returns the demand for a topic, or null if the worker has enough of its jobs. */
+  /** Returns the demand for a topic, or null if the worker already has enough jobs of that topic. */
   readonly ofTopic: (topic: string) => TopicDemand | null
 }
 
@@ -29,11 +30,14 @@ export interface BrokerDemand extends Demand {
 }
 
 /**
- * How much work, in handler time, a fetch may acquire for one topic. A fetch has a single record limit, so one topic
- * can use up the demand that was meant for the others.
+ * The most work, measured in handler time, that one fetch should acquire from a single topic. A fetch has one record
+ * limit for all its topics, so a topic with slow jobs could otherwise fill a limit that was sized for fast jobs.
  */
 const TOLERATED_MS = 1_000
-/** The prefetch horizon in round trips: one for the request in flight, one for the next fetch, and one for jitter. */
+/**
+ * A worker prefetches enough jobs to stay busy for this many round trips (the prefetch horizon): one for the request in
+ * flight, one for the next fetch, and one for jitter.
+ */
 const HORIZON_ROUND_TRIPS = 3
 /** The minimum prefetch horizon, so that short jobs are fetched in batches even when latency is low. */
 const MIN_HORIZON_MS = 100
@@ -43,10 +47,14 @@ const MIN_HORIZON_MS = 100
  */
 const LONG_JOB_ROUND_TRIPS = 15
 /**
- * A job that takes this multiple of the long-job threshold counts as stalled, and is left out of the average duration.
+ * A job that takes more than this many times `longJobMs` counts as stalled, and is left out of the average job
+ * duration.
  */
 const STALL_LONG_JOBS = 4
-/** The prefetch limit grows by this many jobs per completed short job, because a small sample is unreliable. */
+/**
+ * At most this many jobs are prefetched for each recently completed job. This keeps the prefetch small while the
+ * estimate of the job duration rests on only a few jobs.
+ */
 const GROWTH = 4
 const MAX_JOBS_PER_MS = 10
 /** The cap on a round-trip sample, so that one stalled response does not make the worker hoard jobs afterwards. */
@@ -55,17 +63,17 @@ const MAX_ROUND_TRIP_MS = 500
 const SAMPLE_WEIGHT = 1 / 4
 
 /**
- * Decides how many jobs a worker fetches beyond its free slots: as many as its handlers could finish within the
- * prefetch horizon. The estimate uses job durations rather than throughput, because idle slots lower the throughput,
- * which would keep the prefetch too low.
+ * Decides how many jobs a worker fetches beyond its free slots: as many as its handlers could finish within the next
+ * few round trips. The estimate is based on job durations, not on measured throughput. Too small a prefetch lowers the
+ * throughput, so an estimate based on throughput would stay too low.
  */
 export class Prefetch {
   private readonly concurrency: number
   private horizonMs = MIN_HORIZON_MS
   private longJobMs = MIN_HORIZON_MS
   /**
-   * Statistics of recent jobs: their count, how many stalled, and the total duration of the rest. All three decay over
-   * the prefetch horizon.
+   * Statistics of recent jobs: their count, how many of them stalled, and the total duration of those that did not. All
+   * three decay exponentially, with `horizonMs` as the time constant.
    */
   private jobs = 0
   private stalls = 0
@@ -115,7 +123,7 @@ export class Prefetch {
 /** How much of its demand a fetch has acquired. */
 const FILL = { empty: 0, partial: 1, full: 2 } as const
 
-/** Estimates from past fetches whether a broker has jobs waiting, and its round-trip time. */
+/** Uses past fetches to estimate a broker's round-trip time, and whether the broker has jobs waiting. */
 export class Supply {
   /** The topics of the assigned partitions that this broker leads. */
   topics: ReadonlySet<string> = new Set()
@@ -125,7 +133,10 @@ export class Supply {
   private fill: number = FILL.empty
   private averageMs = 0
 
-  /** The time of a fetch that does not wait for jobs, including the write of its acknowledgements. */
+  /**
+   * The average duration of a fetch that does not have to wait for jobs. It includes the time that the broker takes to
+   * store the acknowledgements sent with the fetch.
+   */
   get roundTripMs(): number {
     return this.averageMs
   }
@@ -150,9 +161,11 @@ export class Supply {
   }
 
   /**
-   * Returns this broker's share of the worker's demand. The demand is split only with brokers whose last fetch was at
-   * least as full, so idle brokers do not reduce a busy broker's share. A full fetch is followed by a brief one, which
-   * measures the round trip.
+   * Returns the part of the worker's demand to fetch from this broker. Each broker's last fetch was empty, partial or
+   * full. The demand is divided only among the brokers that delivered at least as well as this one, so idle brokers do
+   * not reduce a busy broker's share.
+   *
+   * After a full fetch, the next fetch uses a short wait, so that its duration measures the round-trip time.
    */
   share(demand: WorkerDemand, all: readonly Supply[]): BrokerDemand | null {
     const peers = all.filter((other) => other === this || other.fill >= this.fill)
@@ -166,8 +179,8 @@ export class Supply {
       const records = topics.reduce((sum, { extra }) => sum + extra, demand.freeSlots / peers.length)
       return Math.max(1, Math.ceil(Math.min(records, demand.maxRecords / peers.length)))
     }
-    // Fetch topics with long and short jobs alternately, or a backlog of long jobs would use up the demand for short
-    // ones.
+    // Alternate between fetching the topics with long jobs and the topics with short jobs. In a combined fetch, a
+    // backlog of long jobs could fill the high record limit that was meant for short jobs.
     const total = recordsFor(wanted)
     const { long = [], short = [] } = Object.groupBy(wanted, (entry) =>
       this.backlogs.has(entry.topic) && Math.max(entry.tolerated, recordsFor([entry])) < total ? 'long' : 'short',
@@ -178,7 +191,7 @@ export class Supply {
       topics: new Set(chosen.map(({ topic }) => topic)),
       maxRecords: recordsFor(chosen),
       maxBytes: Math.ceil(demand.maxBytes / peers.length),
-      // Keep the fetch brief if it omits a topic, because that topic may need a fetch soon.
+      // Use a short wait if this fetch omits a topic, because that topic may need a fetch soon.
       isBrief: demand.isBrief === true || this.fill === FILL.full || chosen.length < this.topics.size,
     }
   }

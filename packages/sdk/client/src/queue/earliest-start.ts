@@ -9,9 +9,10 @@ import { type ConfigDeps, isRefusal, type ShareGroupConfig } from './group-confi
 import { sharePartitionKey, type SharePartition } from './job.ts'
 
 /**
- * Enforces `from: 'earliest'`. The first fetch from a partition permanently sets the group's start offset, using the
- * leader's copy of `share.auto.offset.reset`. A worker therefore fetches only if the leader is known to have that
- * config, or the group has already started in the partition.
+ * Enforces `from: 'earliest'`. A group's first fetch from a partition sets its start offset for good, according to
+ * `share.auto.offset.reset` as the leader sees it. A leader that has not yet received that config would skip the
+ * existing records. A worker therefore fetches only if the leader has the config, or if the group already has a start
+ * offset in the partition.
  */
 export class EarliestStart {
   private readonly deps: ConfigDeps
@@ -64,13 +65,17 @@ export class EarliestStart {
 
   private async confirm(leader: number, connection: Connection): Promise<void> {
     if (await this.config.hasOffsetReset(connection)) return void this.confirmed.add(leader)
-    // Set the config again. Usually the leader's metadata is just lagging, but the config may have been removed.
+    // The leader does not have the config. Usually its metadata is just lagging, but someone may have removed the
+    // config, so set it again.
     await this.config.setEarliest()
     const problem = `broker ${leader} does not know share.auto.offset.reset of the group yet`
     throw new KafkaError(ErrorCode.LEADER_NOT_AVAILABLE, `group ${this.deps.group}`, problem)
   }
 
-  /** Returns the keys of all partitions of these topics, or null if there are none or any lacks a start offset. */
+  /**
+   * Returns the `sharePartitionKey` of every partition of these topics, provided that the group has a start offset in
+   * all of them. Returns null if a start offset is missing, or if there are no partitions.
+   */
   private async startedPartitions(topics: readonly string[]): Promise<ReadonlySet<string> | null> {
     const { cluster, pool, group, signal } = this.deps
     const offsets = await new ShareGroupAdmin(new AdminCalls(cluster, pool)).offsets(group, { signal })

@@ -16,7 +16,9 @@ const DELIVERY_LIMIT = 'share.delivery.count.limit'
 const BROKER_LIMIT = `group.${DELIVERY_LIMIT}`
 const RENEW = 'share.renew.acknowledge.enable'
 const DEAD_LETTER_TOPIC = 'errors.deadletterqueue.topic.name'
-/** The protocol's codes for the resource types "broker" and "group", and for a value that is set on a group. */
+/**
+ * DescribeConfigs codes: the resource types for a broker and a group, and the config source for a value set on a group.
+ */
 const BROKER_RESOURCE = 4
 const GROUP_RESOURCE = 32
 const GROUP_SOURCE = 8
@@ -35,7 +37,7 @@ export interface ConfigDeps {
 /** The share group configs that a worker needs. They are read separately, because the share group APIs omit them. */
 export class ShareGroupConfig {
   mayRenew = true
-  /** Where the broker writes rejected records; null if it drops them. */
+  /** The topic to which the broker writes rejected records, or null if the broker discards them. */
   deadLetterTopic: string | null = null
   private readonly deps: ConfigDeps
   private readonly call: AdminCall
@@ -77,7 +79,7 @@ export class ShareGroupConfig {
     unwrapOne(await alterConfigs(this.call, [{ type: 'group', name: group, changes: { [OFFSET_RESET]: 'earliest' } }]))
   }
 
-  /** Whether the broker of this connection knows that the group has its own `share.auto.offset.reset`. */
+  /** Whether the broker on this connection reports `share.auto.offset.reset` as explicitly set on the group. */
   async hasOffsetReset(connection: Connection): Promise<boolean> {
     const { group } = this.deps
     const { results } = await connection.send(DescribeConfigsApi, requestFor(GROUP_RESOURCE, group, [OFFSET_RESET]))
@@ -105,9 +107,7 @@ export class ShareGroupConfig {
     return this.lastRefresh.done
   }
 
-  /**
-   * Reads the group and broker configs. A refusal causes one warning, which is not repeated until a read has succeeded.
-   */
+  /** Reads the group and broker configs. Warns if the brokers refuse, but only once for consecutive refusals. */
   private async readAll(): Promise<void> {
     const { cluster, group } = this.deps
     try {
@@ -125,7 +125,7 @@ export class ShareGroupConfig {
     }
   }
 
-  /** Reads the group's configs, and resolves with whether it has its own `share.auto.offset.reset`. */
+  /** Reads the group's configs. Resolves with true if `share.auto.offset.reset` is explicitly set on the group. */
   private async read(): Promise<boolean> {
     const { group } = this.deps
     const request = requestFor(GROUP_RESOURCE, group, [OFFSET_RESET, DELIVERY_LIMIT, RENEW, DEAD_LETTER_TOPIC])
@@ -139,8 +139,8 @@ export class ShareGroupConfig {
   }
 
   /**
-   * Reads the lowest delivery limit of all brokers, which can differ during a rolling restart. Rejects if a broker
-   * refuses.
+   * Reads every broker's delivery limit and keeps the lowest, because the limits can differ during a rolling restart.
+   * Rejects if a broker refuses the request.
    */
   private async readBrokerLimit(): Promise<void> {
     const { cluster } = this.deps

@@ -17,7 +17,10 @@ export interface IsolationDeps {
   readonly isSuspect: (job: Job) => boolean
   /** Whether no request is in flight and no acknowledgement is waiting to be sent. */
   readonly isSettled: () => boolean
-  /** Whether locks can be renewed. If not, a suspect's lock would expire while it waits to run alone. */
+  /**
+   * Whether locks can be renewed. Without renewals, a suspect does not wait for other handlers to finish, because its
+   * lock could expire meanwhile.
+   */
   readonly mayRenew: () => boolean
 }
 
@@ -25,7 +28,10 @@ export interface IsolationDeps {
 const SETTLE_MS = 2_000
 /** How long a suspect waits for running handlers, which may never return. */
 const HANDLERS_MS = 600_000
-/** Fetches use a short wait for this long after a suspect, because a long poll would delay the next suspect. */
+/**
+ * How long the worker avoids long-polling fetches after a suspect has ended. A suspect cannot start while a fetch is in
+ * flight, so a long poll would delay the next suspect.
+ */
 const BRIEF_MS = 1_000
 
 /** Keeps a job that crashes its worker from using up the deliveries of other jobs. */

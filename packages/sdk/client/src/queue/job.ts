@@ -52,7 +52,10 @@ export class Job {
     this.attempt = deliveryCount
   }
 
-  /** Aborted when the lock is lost. Created on demand, because it costs more than the rest of a short job. */
+  /**
+   * A signal that is aborted when the job's lock is lost. It is created lazily, because creating an `AbortController`
+   * takes longer than handling a short job.
+   */
   get signal(): AbortSignal {
     this.losing ??= new AbortController()
     if (this.loss !== null) this.losing.abort(this.loss)

@@ -3,7 +3,7 @@ import { KafkaError } from '../errors.ts'
 import { type Acquired, type OffsetRange, TYPES } from './acquired.ts'
 import { type Job, sharePartitionKey, type SharePartition } from './job.ts'
 
-/** What a request acknowledges in one partition. The broker applies all of it or nothing. */
+/** The acknowledgements that one request carries for one partition. The broker applies them atomically. */
 export interface PartitionAcknowledgements {
   readonly sharePartition: SharePartition
   readonly ranges: readonly OffsetRange[]

@@ -117,8 +117,10 @@ export class ShareMember {
   }
 
   /**
-   * Handles a refused heartbeat. A worker that has joined before keeps retrying, because its group may have been
-   * replaced in its absence, or its coordinator may have moved to an older broker.
+   * Handles a refused heartbeat, and returns the delay before the next attempt. The error is fatal if the worker has
+   * never joined. A worker that has joined before warns and keeps retrying, because the cause may be temporary: a group
+   * of another type may have taken over the group ID, or the coordinator may have moved to a broker without share
+   * groups.
    */
   private refused(error: KafkaError, until: string): number {
     const { cluster, assign } = this.deps
@@ -134,8 +136,8 @@ export class ShareMember {
   }
 
   /**
-   * Sends a heartbeat. After a lost response it repeats the subscription, because only that makes the coordinator
-   * resend the assignment.
+   * Sends a heartbeat. If the previous response was lost, it may have carried a new assignment. The heartbeat then
+   * includes the subscription again, which is the only way to make the coordinator resend the assignment.
    */
   private sendHeartbeat(memberEpoch: number, signal: AbortSignal): Promise<ShareGroupHeartbeatResponse> {
     const { cluster, coordinators, identity } = this.deps

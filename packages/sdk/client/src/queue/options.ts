@@ -18,8 +18,8 @@ export interface Acknowledgement extends TopicPartition {
    */
   readonly type: 'accept' | 'release' | 'reject'
   /**
-   * Null if the broker has stored the acknowledgement. Otherwise it was refused or its outcome is unknown, and the
-   * record may be delivered again.
+   * The error if the broker refused the acknowledgement or did not confirm it, in which case the record may be
+   * delivered again. Null if the broker stored the acknowledgement.
    */
   readonly error: Error | null
 }
@@ -42,8 +42,8 @@ export interface QueueOptions<K = Uint8Array, V = Uint8Array> extends DecodingOp
   /** The worker stops fetching while it holds this many bytes of records. Default 32 MiB. */
   readonly prefetchBytes?: number
   /**
-   * Called once for each acknowledgement, when its outcome is known. A returned promise is not awaited, but an error
-   * stops the worker.
+   * Called once for each acknowledgement, when its outcome is known. The worker does not wait for the callback, but
+   * stops if the callback throws or rejects.
    */
   readonly onAcknowledged?: (acknowledgement: Acknowledgement) => unknown
   /** Closes the queue when it is aborted. */
@@ -55,17 +55,18 @@ export interface QueueRunOptions {
   /** The number of records that are handled concurrently. Default 1. */
   readonly concurrency?: number
   /**
-   * How often a failing record is attempted, and the delays. Other records continue meanwhile. Default: five attempts.
+   * The number of attempts for a failing record, and the delays between them. Other records are handled during a delay.
+   * Default: five attempts.
    */
   readonly retry?: RetryOptions
   /**
-   * The dead letter topic for records that failed at the last attempt, cannot be decoded, or have used up their
-   * deliveries. They are accepted once they are written there. Without it a record that has failed permanently is
-   * rejected, with a warning.
+   * The dead letter topic for records that failed their last attempt, cannot be decoded, or have reached the delivery
+   * limit. The worker writes such a record to this topic and then acknowledges it with `accept`. Without this option,
+   * the worker rejects the record and emits a warning.
    */
   readonly deadLetter?: string
   /**
-   * Closes the queue when it is aborted, so that `run` resolves once the in-progress records are handled and
+   * Aborting this signal closes the queue. `run` then resolves once the records in progress are handled and
    * acknowledged.
    */
   readonly signal?: AbortSignal

@@ -20,7 +20,8 @@ import { ShareSessions } from './sessions.ts'
 import { Worker } from './worker.ts'
 
 /**
- * How long a closing worker keeps starting the jobs that it has acquired, because releasing a job uses up a delivery.
+ * How long a closing worker continues to start jobs that it has already acquired. Running them is better than releasing
+ * them, because a release uses up one of a job's deliveries.
  */
 const DRAIN_MS = 1_000
 
@@ -121,9 +122,9 @@ export class Queue<K = Uint8Array, V = Uint8Array> implements AsyncDisposable {
   }
 
   /**
-   * Takes no more records, leaves the group, waits for the handlers and acknowledges their records. Never rejects, and
-   * resolves after `timeoutMs` (30 s) at the latest: the signals of the remaining handlers are then aborted, and their
-   * records are delivered again.
+   * Stops fetching, leaves the group, waits for the running handlers and acknowledges their records. Never rejects. If
+   * handlers are still running after `timeoutMs` (default 30 s), their signals are aborted, the call resolves, and
+   * their records are redelivered.
    */
   close(options: CloseOptions = {}): Promise<void> {
     return this.ending.close(validOrDefaults('queue.close', CLOSE_OPTIONS, options).timeoutMs)
@@ -168,7 +169,8 @@ export class Queue<K = Uint8Array, V = Uint8Array> implements AsyncDisposable {
     // Run this before `config.start`, so that an authorization error names the one ACL that covers both calls.
     await this.earliest?.prepare(subscribed)
     await config.start()
-    // Resolve the patterns only now, because they must exclude the group's dead letter topic, which the config names.
+    // Resolve the topic patterns after reading the group's config. The config names the group's dead letter topic,
+    // which the patterns must exclude.
     const topics = await subscribed.names()
     await checkReadAccess(
       { cluster: this.cluster, pool: this.pool, group: this.options.group, signal: stopped },

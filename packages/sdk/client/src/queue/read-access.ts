@@ -9,8 +9,9 @@ import { principal } from '../security/principal.ts'
 import type { ConfigDeps } from './group-config.ts'
 
 /**
- * Rejects if any leader of these topics would deny a fetch. Without this check, the worker would acquire jobs from the
- * other leaders before it failed, and use up a delivery of those jobs at each restart.
+ * Checks before the first fetch that the worker may read these topics, and rejects if any leader would deny access.
+ * Without this check, the worker would acquire jobs from the leaders that allow access, and then fail. Each restart
+ * would use up one delivery of those jobs.
  *
  * Each leader is queried, because a broker with stale metadata can have different ACLs. Slow leaders are skipped.
  */
@@ -53,7 +54,8 @@ async function findUnreadable(call: AdminCall, broker: number, names: ReadonlySe
     includeTopicAuthorizedOperations: true,
   })
   return topics.flatMap(({ name, errorCode, topicAuthorizedOperations }) => {
-    // This request itself needs `describe`. If the list lacks it, the broker does not report authorized operations.
+    // A successful request proves that the client has the `describe` permission. So if `describe` is missing from the
+    // list, the broker does not report authorized operations, and a missing `read` is not a denial.
     const operations = decodeOperations(topicAuthorizedOperations) ?? []
     const isDenied =
       errorCode === DENIAL_CODES.topic || (operations.includes('describe') && !operations.includes('read'))

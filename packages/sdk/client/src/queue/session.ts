@@ -73,8 +73,8 @@ export class ShareSession {
   private connection: Connection | null = null
   private epoch = OPEN
   /**
-   * The assigned partitions that this broker leads, by `sharePartitionKey`. A partition moves to the end when it
-   * delivers jobs.
+   * The assigned partitions that this broker leads, keyed by `sharePartitionKey`. For fairness, a partition moves to
+   * the end of the map whenever a fetch returns jobs from it.
    */
   private wanted = new Map<string, SharePartition>()
   /** The partitions that the broker has in the session. */
@@ -121,8 +121,9 @@ export class ShareSession {
     const renewMs = Math.min(Math.max(dueMs, this.renewNotBeforeMs), expiresMs)
     const keepAliveMs = hasLocks ? this.lastSentMs + SILENCE_MS : Number.POSITIVE_INFINITY
     const isWanted = demand !== null
-    // A long poll delays acknowledgements, so the wait grows with the age of the newest job. A job that has already run
-    // for long is unlikely to finish in the next few milliseconds.
+    // Choose the fetch's maximum wait. No acknowledgement can be sent while the fetch is in flight, so keep the wait
+    // short if a job has just arrived. Wait longer as the newest job ages, because a long-running job is unlikely to
+    // finish in the next few milliseconds.
     const waitMs = Math.ceil(Math.min(Math.max(MIN_WAIT_MS, (nowMs - takenMs) / 2), MAX_WAIT_MS, this.lockMs / 6))
     if (renewMs <= nowMs) void this.acknowledge(this.locks.take({ renews: true }))
     else if (isWanted && this.notBeforeMs <= nowMs)
@@ -132,7 +133,10 @@ export class ShareSession {
     return expiresMs
   }
 
-  /** Ends an idle session at the broker. Never rejects: the broker also ends it when the connection closes. */
+  /**
+   * Asks the broker to close this idle session. Errors are ignored, because closing the connection ends the session
+   * anyway.
+   */
   async end(): Promise<void> {
     if (this.epoch === OPEN) return
     const request = { ...this.deps.identity, shareSessionEpoch: CLOSE, isRenewAck: false, topics: [] }
@@ -145,7 +149,10 @@ export class ShareSession {
     this.pool.close()
   }
 
-  /** Piggybacks acknowledgements on a fetch, unless their partition is no longer assigned to this session. */
+  /**
+   * Sends a fetch that carries the pending acknowledgements. If any of them is for a partition that is no longer
+   * assigned to this session, sends only the acknowledgements.
+   */
   private fetchOrAcknowledge(demand: BrokerDemand, waitMs: number): void {
     const sent = this.locks.take({ renews: false })
     const fits = sent.every(({ sharePartition }) =>
@@ -161,7 +168,8 @@ export class ShareSession {
       send: async (connection) => {
         const confirming = earliest?.beforeFetch(this.leader, connection, wanted.values())
         if (confirming) await confirming
-        // Acknowledging a partition adds it to the session, unless the same request lists it as forgotten.
+        // The broker adds every partition in the request to the session, even one that only has acknowledgements. So
+        // list those partitions as forgotten too, unless they are to be fetched.
         const named = byKey([...this.joined.values(), ...sent.map(({ sharePartition }) => sharePartition)])
         const forgotten = [...named].flatMap(([key, sharePartition]) => (wanted.has(key) ? [] : [sharePartition]))
         const request = {
@@ -191,8 +199,8 @@ export class ShareSession {
     return this.exchange(sent, 0, {
       send: async (connection) => {
         const response = await connection.send(ACKNOWLEDGE, request)
-        // The broker returns the same error for a lost lock and for disabled renewals, so reread the config to tell
-        // which.
+        // INVALID_RECORD_STATE can mean that a lock was lost or that renewals are disabled. Reread the config to tell
+        // the two apart.
         const isRefused = response.responses.some(({ partitions }) =>
           partitions.some(({ errorCode }) => errorCode === ErrorCode.INVALID_RECORD_STATE),
         )
@@ -283,8 +291,8 @@ export class ShareSession {
   }
 
   /**
-   * Whether the broker refused the acknowledgements because renewals were disabled. The locks are unaffected, and the
-   * other acknowledgements can be resent.
+   * Whether the broker refused a partition's acknowledgements because they included a renewal while renewals are
+   * disabled. The locks are then still valid, and the acknowledgements can be resent without the renewals.
    */
   private isForbidden({ renewed }: PartitionAcknowledgements, { code }: KafkaError): boolean {
     return code === ErrorCode.INVALID_RECORD_STATE && renewed.length > 0 && !this.deps.config.mayRenew && !this.isClosed
@@ -328,8 +336,8 @@ export class ShareSession {
     options.tracing?.received({ ...sharePartition, group: this.deps.identity.groupId }, acquired.jobs.length)
     this.locks.add(sharePartition, acquired)
     this.supply.delivered(sharePartition.topic)
-    // Move the partition to the back for fairness. The broker's own rotation restarts whenever a topic rejoins the
-    // session.
+    // Move the partition to the end of the fetch order, so that the other partitions get their turn. The broker rotates
+    // partitions too, but that is not enough, because it starts over whenever a topic rejoins the session.
     const key = sharePartitionKey(sharePartition.topicId, sharePartition.partition)
     if (this.wanted.delete(key)) this.wanted.set(key, sharePartition)
     return acquired.jobs
@@ -383,8 +391,9 @@ export class ShareSession {
 }
 
 /**
- * Whether an error means that this broker has lost the partition and its locks. Coordinator errors do not, because
- * locks stay with the leader. Nor do storage errors, which may only mean that the broker ran out of file descriptors.
+ * Whether an error means that the partition has moved off this broker, so that its locks are lost. Coordinator errors
+ * are excluded, because it is the leader that holds the locks. Storage errors are excluded, because the broker may
+ * merely have run out of file descriptors.
  */
 function isMoved(code: number): boolean {
   return reactionTo(code) === 'look up' && !COORDINATOR_ERRORS.has(code) && code !== ErrorCode.KAFKA_STORAGE_ERROR

@@ -17,7 +17,10 @@ interface TopicJobs {
 
 const UNKNOWN_TOPIC: TopicDemand = { extra: 0, tolerated: 0 }
 
-/** The jobs that wait for a slot. Each topic has its own prefetch limit, and an equal share of the handlers' time. */
+/**
+ * The jobs that are waiting for a free handler slot. Each topic has its own prefetch limit, and gets an equal share of
+ * handler time.
+ */
 export class WaitingJobs {
   private readonly concurrency: number
   private readonly topics = new Map<string, TopicJobs>()
@@ -56,7 +59,10 @@ export class WaitingJobs {
     return this.turns.next(({ queue }) => queue.values().next().value ?? null)
   }
 
-  /** Charges an attempt to its topic. Call the returned function when the attempt ends. */
+  /**
+   * Starts counting an attempt against its topic's share of handler time. Call the returned function when the attempt
+   * ends.
+   */
   start(job: Job): (durationMs: number) => void {
     const account = this.turns.start(this.topicOf(job))
     return (durationMs) => this.turns.end(account, durationMs)
@@ -76,7 +82,8 @@ export class WaitingJobs {
     }
     return (topic) => {
       const demand = demands.get(topic) ?? UNKNOWN_TOPIC
-      // Prefetched jobs may keep all slots busy, so each topic needs at least one waiting job in order to get its turn.
+      // Jobs prefetched from other topics may keep all slots busy. So fetch for a topic without waiting jobs even if no
+      // slot is free, or that topic would never get its turn.
       const needsTurn = isPrefetching && (this.topics.get(topic)?.queue.isEmpty ?? true)
       return needsTurn || freeSlots + demand.extra > 0 ? demand : null
     }

@@ -12,13 +12,13 @@ interface WorkerDeps extends IsolationDeps {
   /** Makes one attempt to handle a job. Rejects if the worker cannot continue. */
   readonly attempt: (job: Job) => Promise<Verdict>
   /**
-   * Whether the job only needs its dead letter written. Such a job does not wait for a slot, because being released
-   * while it waits could drop the record.
+   * Whether all that remains for the job is to write its dead letter. Such a job starts without waiting for a handler
+   * slot. A waiting job may be released, and the broker could then discard the record.
    */
   readonly isDeadLetter: (job: Job) => boolean
   /** Whether the record has enough deliveries left to be released. */
   readonly mayRelease: (job: Job) => boolean
-  /** Whether a record that has failed is released for its next attempt. */
+  /** Whether a failed job is released so that any worker can retry it, rather than being retried by this worker. */
   readonly retriesElsewhere: (job: Job) => boolean
   /** Brings the delivery limit up to date. Never rejects. */
   readonly refresh: () => Promise<void>
@@ -34,18 +34,21 @@ interface WorkerDeps extends IsolationDeps {
 /** If handlers slow down, prefetched jobs are released to other workers after waiting this long. */
 const BACKLOG_MS = 10_000
 /**
- * How many waiting jobs are exempt from `BACKLOG_MS`. A backlog this small is normal when several brokers respond at
- * once.
+ * How many waiting jobs the worker keeps, instead of releasing them after `BACKLOG_MS`. A backlog this small is normal
+ * when several brokers respond at once.
  */
 const KEPT = 8
-/** Even the `KEPT` jobs are released after this long, because the handlers ahead of them may never return. */
+/**
+ * How long a job may wait before it is released, even if it is among the first `KEPT` jobs. This limit is needed
+ * because the running handlers may never return.
+ */
 const KEPT_MS = 300_000
 /** Jobs are started for this long before yielding to the event loop, for heartbeats and renewals. */
 const SLICE_MS = 20
 
 /**
- * Runs the jobs that were acquired, at most `concurrency` at a time, and decides how many more to take. A job that
- * waits for a retry has no slot.
+ * Runs the acquired jobs, at most `concurrency` at a time, and decides how many more to fetch. Jobs that are waiting
+ * for a retry do not count toward `concurrency`.
  */
 export class Worker {
   private readonly deps: WorkerDeps
@@ -104,7 +107,7 @@ export class Worker {
     if (this.waiting.delete(job) || this.delayed.delete(job) || this.isolation.remove(job)) this.bytes -= job.bytes
   }
 
-  /** Takes no more records, and releases those that wait for a retry. */
+  /** Stops fetching, and releases the jobs that are waiting for a retry. */
   drain(): void {
     if (this.state === 'working') this.state = 'draining'
     for (const [job, timer] of this.delayed) {
@@ -115,8 +118,9 @@ export class Worker {
   }
 
   /**
-   * Starts waiting suspects in the free slots, then halts. Releasing a suspect would use up a delivery, just as a crash
-   * does.
+   * Ends the drain and halts the worker. Waiting jobs that are suspected of crashing a worker (see `Isolation`) are
+   * started first, if slots are free. Running such a job risks nothing extra, because a release would use up a delivery
+   * just as a crash does.
    */
   endDrain(): void {
     const { world, concurrency, expire } = this.deps
@@ -193,8 +197,9 @@ export class Worker {
   }
 
   /**
-   * Delays a job's next attempt. Whether to release the job is decided only after the delay, because the delivery limit
-   * may be lowered meanwhile, and a release would then drop the record.
+   * Schedules a job's next attempt. The worker decides only after the delay whether to release the job or to retry it
+   * locally. The delivery limit may be lowered during the delay, and the broker discards a record that is released at
+   * the limit.
    */
   private delay(job: Job, { delayMs, next }: Exclude<Verdict, string>): void {
     const { world, refresh, retriesElsewhere } = this.deps
@@ -214,7 +219,8 @@ export class Worker {
   }
 
   /**
-   * Releases jobs that have waited too long. A release uses up a delivery, so this applies only to first deliveries.
+   * Releases jobs that have waited too long for a handler, so that other workers can take them. Only jobs on their
+   * first delivery are released, because each release brings a job closer to the delivery limit.
    */
   private releaseBacklog(): void {
     const { world, concurrency, mayRelease } = this.deps

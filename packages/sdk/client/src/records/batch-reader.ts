@@ -114,8 +114,8 @@ export class BatchReader {
   }
 
   /**
-   * Returns the next batch's records within the range. The result is empty if it has none or no batch is left. Throws
-   * `ProtocolError` for a corrupt batch.
+   * Reads the next batch, and returns its records that lie within the requested offset range. Returns an empty array if
+   * there are no such records or no more batches. Throws `ProtocolError` for a corrupt batch.
    */
   read(): ConsumedRecord[] {
     if (this.done) return []
@@ -123,7 +123,8 @@ export class BatchReader {
     const records: ConsumedRecord[] = []
     try {
       if (!crcMatches(batch, 0)) throw new Error('wrong checksum')
-      // Repair compacted batches here, because older brokers serve them unrepaired.
+      // Fix the invalid headers that compaction left in some batches (see `repairCompacted`). Older brokers serve such
+      // batches without fixing them.
       repairCompacted(batch, 0)
       if (isControl(batch, 0)) this.filter.marker(batch)
       else if (!this.filter.drops(batch)) this.readRecords(batch, records)
@@ -168,7 +169,10 @@ export class BatchReader {
   }
 }
 
-/** Creates each view as a `Buffer`, faster than `subarray` does. Views are the main cost of reading a small record. */
+/**
+ * A record reader that creates its `Buffer` views directly, which is faster than `subarray`. Creating views is the main
+ * cost of reading a small record.
+ */
 class BufferRecordReader extends RecordReader {
   private readonly memory: ArrayBufferLike
   private readonly start: number
@@ -201,13 +205,14 @@ class AbortedFilter {
   }
 
   /**
-   * Handles a transaction marker. If reading starts at a marker, it must still be matched to its own transaction rather
-   * than the producer's next one.
+   * Handles a transaction marker. An abort marker ends the dropping of its producer's batches. The marker may be the
+   * first batch that is read, so `reach` runs first to register the aborted transaction. If that transaction were
+   * registered after its marker, the producer's next transaction would be dropped.
    */
   marker(batch: Uint8Array): void {
     this.reach(batch)
-    // Compaction may have emptied the marker batch. The first marker after an aborted transaction's records must be its
-    // abort marker.
+    // Compaction may have removed the marker's record, which holds its type. Treating an empty marker as an abort is
+    // safe: if the producer's batches are being dropped, its next marker must be the abort marker.
     if (recordCount(batch, 0) === 0 || readControl(batch, 0).type === 'abort')
       this.dropping.delete(producerId(batch, 0))
   }
@@ -221,8 +226,8 @@ class AbortedFilter {
 }
 
 /**
- * Builds the error for an unreadable batch. A codec package missing from a bundled application is not reported as
- * corruption.
+ * Builds the error for an unreadable batch. The error reports corruption, unless the cause is a missing compression
+ * package, as can happen in a bundled application.
  */
 function unreadable(batch: string, { message, cause }: Error): ProtocolError {
   const missing = cause as NodeJS.ErrnoException | undefined

@@ -51,16 +51,16 @@ export class RecordDecoder<K, V> {
   }
 
   /**
-   * Whether a format has ever received a response. Until then, an error is probably a misconfiguration, such as a wrong
-   * URL.
+   * Whether the key or value format has ever had a response from its source, such as a schema registry. An error before
+   * the first response probably means a misconfiguration, such as a wrong URL.
    */
   get hasLoaded(): boolean {
     return this.loadingParts.some((part) => RESPONDED.has(this.options[part] as object))
   }
 
   /**
-   * Loads what the formats need for these records; undefined when nothing is missing. Failed attempts are retried for
-   * `timeoutMs`, unless access was denied.
+   * Loads the schemas or other data needed to decode these records. Returns undefined if everything is already loaded.
+   * Failures are retried for `timeoutMs`, unless access was denied.
    */
   prepare(records: readonly ConsumedRecord[], timeoutMs: number): Promise<void> | undefined {
     if (this.loadingParts.length === 0) return undefined
@@ -143,7 +143,8 @@ export class RecordDecoder<K, V> {
       } catch (error) {
         if (isAccessError(error)) return error as Error
         if (!isFinal(error)) throw retriable(error)
-        // The record itself is the cause, for example because no schema has the id that it references.
+        // Mark the record as undecodable. The error is specific to this record, which may for example reference an
+        // unknown schema ID.
         this.refused.set(record, { part, cause: error })
       }
       return null
@@ -153,7 +154,7 @@ export class RecordDecoder<K, V> {
   }
 }
 
-/** Foreign errors, such as those of `fetch`, have no `retriable` flag and are assumed to be retriable. */
+/** Marks an error as retriable if it has no `retriable` flag, as with errors from `fetch` or other libraries. */
 function retriable(error: unknown): unknown {
   if (error instanceof Error && 'retriable' in error) return error
   const message = errorMessage(error)

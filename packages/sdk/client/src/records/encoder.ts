@@ -60,8 +60,8 @@ export function originalRecord<K, V>(record: ProducerRecord): ProducerRecord<K, 
 }
 
 /**
- * Copies an encoded record that has to wait, because the application may mutate what it passed to `send`. The original
- * record is needed again only by a custom partitioner.
+ * Copies an encoded record that cannot be batched immediately, because the application may mutate it after `send`
+ * returns. The unencoded record is preserved as well, but only if a custom partitioner needs it.
  */
 export function ownRecord(
   record: ProducerRecord,
@@ -118,8 +118,10 @@ export class RecordEncoder<K, V> {
   }
 
   /**
-   * Returns the encoded record. If a format has to load something first, returns a promise of it, which never rejects
-   * but resolves with the error. Throws `EncodingError`, and `KafkaError` for a record that is too large.
+   * Encodes a record. Throws `EncodingError` if a format fails, and `KafkaError` if the record is too large.
+   *
+   * Returns a promise if a format must first load something, such as a schema. That promise never rejects: it resolves
+   * with either the encoded record or the error.
    */
   encode(record: ProducerRecord<K, V>): ProducerRecord | Promise<ProducerRecord | Error> {
     if (!this.mustPrepare) return this.encodeNow(record)

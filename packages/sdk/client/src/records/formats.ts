@@ -1,7 +1,7 @@
 import { type argument, errorMessage } from '@millrace/base'
 import type { ConsumedRecord, RecordHeader } from './record.ts'
 
-/** The context of a key or a value, from which a schema registry derives its subject. */
+/** Tells a format where a key or value belongs. Schema registry formats derive the subject name from this context. */
 export interface FormatContext {
   readonly topic: string
   readonly part: 'key' | 'value'
@@ -12,12 +12,12 @@ export interface FormatContext {
 /**
  * Serializes and deserializes a key or a value. Null (a tombstone or a missing key) is passed through unchanged.
  *
- * A format that must first load something, such as a schema, implements `prepareEncode` and `prepareDecode`. They
- * return a promise, or undefined if nothing is missing. They must cache what they load, because the record is prepared
- * again afterwards.
+ * A format that must first load something, such as a schema, implements `prepareEncode` and `prepareDecode`. These
+ * methods return a promise, or undefined if nothing is missing. They must cache what they load, because they are called
+ * again for the same record.
  *
- * If `prepareDecode` rejects, the consumer retries it while other partitions continue. If the error's `retriable` is
- * false, the record is undecodable instead.
+ * If `prepareDecode` rejects, the consumer retries the call while other partitions continue. If the error has
+ * `retriable: false`, the consumer treats the record as undecodable instead.
  */
 export interface Format<T> {
   /** Returns the bytes of a key or value. If it throws, the send fails with `EncodingError`. */
@@ -29,8 +29,9 @@ export interface Format<T> {
   /** Loads what `decode` needs for these bytes, such as a schema. Returns undefined if nothing is missing. */
   prepareDecode?(bytes: Uint8Array, context: FormatContext): Promise<void> | undefined
   /**
-   * The names of the headers in which other producers describe an encoded key or value. A producer with this format
-   * drops these headers, because they would not match the newly encoded bytes.
+   * The names of the headers in which other producers store details of a key's or value's encoding. A producer with
+   * this format removes these headers from the records that it sends, because they would not match the newly encoded
+   * bytes.
    */
   readonly describedBy?: { readonly key: string; readonly value: string }
   /** The schema to which `decode` resolves all records. Stream applications use it to upgrade stored values. */
@@ -114,7 +115,10 @@ export class DecodingError extends Error {
 
 const STRICT_UTF8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
 
-/** The longest ASCII string that is converted in a loop. For short text, such as keys, that beats a native call. */
+/**
+ * The maximum length of an ASCII string that is converted in a JavaScript loop. For short strings, such as keys, a loop
+ * is faster than a native call.
+ */
 const SHORT_TEXT = 12
 
 function decodeText(bytes: Uint8Array): string {

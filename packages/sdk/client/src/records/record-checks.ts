@@ -103,7 +103,10 @@ function recordKind(formats: { readonly key?: unknown; readonly value?: unknown 
 export class RecordValidator {
   private readonly kind: argument.Validator
   private readonly hasFormats: boolean
-  /** Property names are checked only for the first record, because an application uses the same names for all. */
+  /**
+   * Whether a record's property names have been checked. Only the first record is checked, because an application uses
+   * the same names in every record.
+   */
   private namesChecked = false
 
   constructor(formats: { readonly key?: unknown; readonly value?: unknown }) {

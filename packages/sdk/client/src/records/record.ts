@@ -35,8 +35,8 @@ export interface ProducerRecord<K = Data, V = Data> {
   /** Schedules the record: it is written to `topic` after this delay, such as `'30m'`. */
   readonly deliverAfter?: Duration | undefined
   /**
-   * Names a scheduled record within its topic, in up to 255 bytes. A later record with this ID replaces it, and
-   * `cancel` removes it.
+   * An ID for a scheduled record, of up to 255 bytes. Scheduling another record with the same topic and ID replaces
+   * this record. Pass the ID to `cancel` to remove the record.
    */
   readonly scheduleId?: string | undefined
 }

@@ -1,5 +1,5 @@
-// The format of a record in the retry topic of a group: the failed record, with headers for its origin and its
-// failures.
+// The format of the records in a group's retry topic. Each is a copy of a failed record, with extra headers that say
+// where the record came from and how it failed.
 import { DELIVERY_HEADER_PREFIX } from '@millrace/records'
 import { hash } from 'node:crypto'
 import { isRetryTopic, RETRY_PREFIX } from '@millrace/base'
@@ -76,7 +76,10 @@ export function readRetried(raw: ConsumedRecord): Retried {
   return { record: { ...raw, topic, ...position, headers }, failures }
 }
 
-/** Reads the cause from the headers of a retry. Any client can write them, so long texts are truncated again. */
+/**
+ * Reads the cause of the failure from a retry record's headers. Long texts are truncated on reading as well as on
+ * writing, because any client could have written the headers.
+ */
 export function readRetryCause(headers: readonly RecordHeader[]): RetryCause {
   return {
     group: headerText(headers, 'group') || null,

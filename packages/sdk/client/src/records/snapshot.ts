@@ -7,7 +7,10 @@ export type Snapshot<T> = () => T
 
 /** The depth limit for getters, because a getter can return a new object with the same getter endlessly. */
 const MAX_GETTER_DEPTH = 3
-/** Objects at a greater depth are not recorded, because a long chain of references would overflow the stack. */
+/**
+ * The maximum nesting depth that a snapshot captures. Without a limit, a long chain of references would overflow the
+ * stack.
+ */
 const MAX_DEPTH = 200
 
 interface Walk {
@@ -95,7 +98,7 @@ function captureProperties(value: object, walk: Walk): Snapshot<unknown> {
     if (showsSame && areIdentical(parts, readProperties(value))) return value
     const properties: PropertyDescriptorMap = Object.getOwnPropertyDescriptors(value)
     for (const name of Object.keys(value)) Reflect.deleteProperty(properties, name)
-    // The copy has no private fields, so the methods that use them run on the original.
+    // Private fields cannot be copied, so bind the methods that use them to the original object.
     for (const [name, { value: method }] of members)
       if (name !== 'constructor' && usesPrivateFields(method))
         properties[name] = { value: (Reflect.get(value, name) as () => unknown).bind(value) }

@@ -289,7 +289,10 @@ function values(application: Application, parameter: Parameter): readonly string
   return [application[parameter] ?? []].flat()
 }
 
-/** Expands a template into resource names. After a prefix value (`name*`), the rest of the template is redundant. */
+/**
+ * Expands a template into resource names. If a parameter's value is a prefix (`name*`), the rest of the template is
+ * omitted, because the prefix already covers it.
+ */
 function expand(template: string, application: Application): readonly string[] {
   const found = PLACEHOLDER.exec(template)
   if (found === null) return [template]

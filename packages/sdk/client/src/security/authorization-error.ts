@@ -72,8 +72,9 @@ export class AuthorizationError extends KafkaError {
   }
 
   /**
-   * Replaces a denied `describe` with the operation for which the caller looked up the resource. `read`, `write`,
-   * `delete` and `alter` all imply `describe`, so the suggested command grants both.
+   * If the denied operation is `describe`, returns an error that names `operation` instead. Pass the operation that the
+   * caller meant to perform after looking up the resource. `read`, `write`, `delete` and `alter` all imply `describe`,
+   * so the ACL that the error suggests then allows both the lookup and the operation.
    */
   needing(operation: MissingPermission['operation']): AuthorizationError {
     return this.#denial.operation === 'describe' ? this.with({ operation }) : this
@@ -81,8 +82,8 @@ export class AuthorizationError extends KafkaError {
 }
 
 /**
- * Adds the target topics to a denial of schedule topics. Millrace authorizes a schedule topic by its target's ACLs,
- * while Apache Kafka needs ACLs on both.
+ * For each schedule topic in a denial, also lists its target topic, to which the scheduled records are delivered.
+ * Millrace checks only the target topic's ACLs, while Apache Kafka needs ACLs on both topics.
  */
 function withTargets(denial: Denial): Denial {
   if (denial.resourceType !== 'topic') return denial

@@ -75,8 +75,8 @@ const OPTIONS = objectOf<AwsMskIamOptions>(
 )
 
 /**
- * How long connections share a token, to avoid one AWS call per connection. It is shorter than the grace period of
- * `Rejections`, so that a rejected token is replaced before the client gives up.
+ * How long a token is reused, to avoid one AWS call per connection. This is shorter than the period for which the
+ * client retries a rejected login (see `Rejections`), so that the client tries a fresh token before it gives up.
  */
 const REUSE_MS = 2_000
 const BROKER_REGION = /\.kafka(?:-serverless)?\.([a-z\d-]+)\.amazonaws\.com(?:\.cn)?$/
@@ -136,7 +136,10 @@ async function signValid(signer: Signer, options: AwsMskIamOptions): Promise<Sig
   return { ...signed, token }
 }
 
-/** Resolves the credentials that `sign` would use. The signer's main entry point does not export its providers. */
+/**
+ * Resolves the credentials that `sign` would use. The credential providers are loaded from an internal file of the
+ * signer package, because its main entry point does not export them.
+ */
 async function resolveCredentials(options: AwsMskIamOptions): Promise<AwsCredentials> {
   const { region, profile, roleArn, roleSessionName, credentials } = options
   if (credentials !== undefined) return typeof credentials === 'function' ? credentials() : credentials

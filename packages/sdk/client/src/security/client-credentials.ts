@@ -30,8 +30,8 @@ const TIMEOUT_MS = 10_000
 /** A token is renewed after this fraction of its lifetime. */
 const USED_PART = 0.8
 /**
- * A token is not used in the last tenth of its lifetime, or in this final period if that is shorter. The margin is
- * needed because authentication failures are not retried.
+ * How long before a token's expiry the client stops using it. The margin is capped at a tenth of the token's lifetime.
+ * Sending an expired token must be avoided, because authentication failures are not retried.
  */
 const MARGIN_MS = 10_000
 
@@ -130,7 +130,8 @@ function describeCause(error: Error): string {
 }
 
 /**
- * Reads a token's lifetime from the response, or else from the token. If neither has it, the token is used only once.
+ * Returns a token's lifetime, from the response's `expires_in` or else the token's `exp` claim. Returns 0 if both are
+ * missing, so that the token is used only once.
  */
 function lifetimeMs(token: string, expiresIn: unknown): number {
   const seconds = Number(expiresIn ?? Number.NaN)

@@ -25,8 +25,9 @@ export function loadCloudPackage(name: string): unknown {
 }
 
 /**
- * Calls a cloud provider's library with a deadline, which the library lacks. A slow call is repeated, and the first
- * result wins. A lost request thus delays a login only briefly, and a slow provider still succeeds.
+ * Requests a token from a cloud provider's library, and adds the timeout that the library lacks. While there is no
+ * response, further requests are started in parallel, and the first result wins. A lost request thus delays the login
+ * only briefly, and a slow request can still succeed.
  */
 export async function requestToken<T>(provider: string, request: () => Promise<T>): Promise<T> {
   const { promise, resolve, reject } = Promise.withResolvers<T>()

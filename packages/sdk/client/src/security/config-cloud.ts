@@ -23,7 +23,7 @@ const AWS_OPTIONS = [
 /** The AWS options that are safe to ignore, because they do not affect the client's identity. */
 const IGNORED_OPTIONS = new Set(['awsDebugCreds', 'awsMaxRetries', 'awsMaxBackOffTimeMs', 'awsStsRegion'])
 
-/** The mechanism of the cloud provider that the settings name; null if they name none. */
+/** Returns the SASL options for the cloud provider that the settings select, or null if they select no provider. */
 export function cloudMechanism(settings: ClientSettings, module: LoginModule | null): SaslOptions | null {
   const mechanism = settings.get('sasl.mechanism')?.toUpperCase()
   const isAws = (key: string): boolean => settings.get(key)?.startsWith(AWS_CLASSES) === true

@@ -4,8 +4,8 @@ import type { TokenOptions, SaslMechanism } from './mechanism.ts'
 import { CUSTOM_MECHANISM } from './options.ts'
 
 /**
- * A `sasl` option that authenticates with the `custom` mechanism. It is shaped like `TokenOptions`, with a `token`
- * function that throws, because applications that read the option expect a password or a token.
+ * A value for the `sasl` option that authenticates with a custom mechanism. Applications that inspect the option expect
+ * a password or a token, so this type extends `TokenOptions`. Its `token` function always throws.
  */
 export interface CustomSasl extends TokenOptions {
   readonly custom: SaslMechanism

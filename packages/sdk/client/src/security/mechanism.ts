@@ -26,9 +26,14 @@ export interface TokenOptions {
   readonly token: () => string | Promise<string>
   /** SASL extensions for the broker (KIP-342). */
   readonly extensions?: Readonly<Record<string, string>>
-  /** The SASL authorization ID. Brokers reject the token unless this is the name of its principal. */
+  /**
+   * The SASL authorization ID. If set, it must equal the name of the token's principal, or brokers reject the token.
+   */
   readonly authorizationId?: string
-  /** The claim from which the brokers take the user name, so that errors name the right principal. Default `sub`. */
+  /**
+   * The token claim that the brokers use as the user name. The client needs it to name the right principal in error
+   * messages. Default `sub`.
+   */
   readonly userClaim?: string
 }
 
@@ -49,7 +54,8 @@ export interface SaslMechanism {
 }
 
 /**
- * Builds the error for a callback that returns something other than a string. Unlike a thrown error, it is not retried.
+ * Builds the error for a password or token callback that did not return a string. This failure is not retried, whereas
+ * a callback that throws is called again.
  */
 export function notAStringError(option: 'password' | 'token'): Error {
   return Object.assign(new TypeError(`the function sasl.${option} did not return a string`), { retriable: false })

@@ -21,7 +21,8 @@ const FOREIGN =
 const MISSPELLED = /^(tsl|lts|tl|sals|sasi|sas|sassl|saasl|slas|sll)$/i
 
 /**
- * Rejects security options that use another client's names. Ignoring them would make the client connect in plaintext.
+ * Rejects the security options of other Kafka clients, such as `ssl`. Ignoring them would make this client connect in
+ * plaintext.
  */
 export function refusedSecurity(name: string, value: unknown): argument.Refusal | null {
   const isSecurity = FOREIGN.test(name) || MISSPELLED.test(name)

@@ -23,9 +23,9 @@ const RATE_LIMITED = /too many connects/i
 
 /**
  * Decides which authentication failures are final. A broker may reject a re-authentication although the credentials
- * work on a new connection, for example because a role's session name has changed. The client therefore reconnects
- * during a grace period. Only a previously accepted connection starts that period, so revoked credentials always end in
- * a final error.
+ * work on a new connection, for example because a role's session name has changed. A failed re-authentication therefore
+ * starts a grace period, during which failures are retried. Failures on new connections do not start or extend that
+ * period, so revoked credentials eventually cause a final error.
  */
 class Rejections {
   private graceUntil = Number.NEGATIVE_INFINITY

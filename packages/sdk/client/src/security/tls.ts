@@ -12,7 +12,9 @@ import {
   TLSSocket,
 } from 'node:tls'
 
-/** The client's TLS options, including the trusted CAs. They are those of `tls.connect` in Node. */
+/**
+ * The client's TLS options, including the trusted CAs. The options have the same meaning as in Node's `tls.connect`.
+ */
 export interface TlsOptions extends Pick<
   SecureContextOptions,
   | 'ca'
@@ -37,7 +39,10 @@ export interface TlsOptions extends Pick<
   readonly rejectUnauthorized?: boolean
 }
 
-/** Creates the options of TLS connections. They contain no keys, so that inspecting a socket does not reveal them. */
+/**
+ * Builds the options for each TLS connection. The options contain no private keys, so inspecting a socket cannot reveal
+ * a key.
+ */
 export interface TlsConnector {
   /** Whether a client certificate is configured. */
   readonly hasCertificate: boolean
@@ -68,7 +73,8 @@ export function tlsConnector(options: TlsOptions): TlsConnector {
 }
 
 /**
- * Reads the client certificate's subject through an unconnected socket, the only way to access a PKCS12 certificate.
+ * Returns the subject of the client's certificate. It uses an unconnected TLS socket, because Node offers no other way
+ * to read a certificate that was loaded from PKCS12.
  */
 function ownSubject(secureContext: SecureContext): string | null {
   const socket = new TLSSocket(new PassThrough(), { secureContext })
@@ -99,8 +105,8 @@ function buildSecureContext(options: SecureContextOptions): ReturnType<typeof cr
 }
 
 /**
- * Whether a PEM text starts with a readable certificate. Node silently ignores a CA entry without one, and everything
- * after a corrupt one, which would leave the client trusting no CA.
+ * Whether the first certificate in a PEM text is readable. Node silently ignores a `ca` entry without a certificate,
+ * and stops reading an entry at a corrupt certificate. Without this check, the client could end up trusting no CA.
  */
 export function hasCertificate(pem: string): boolean {
   const [first] = /-----BEGIN (TRUSTED )?CERTIFICATE-----[^-]+-----END \1?CERTIFICATE-----/.exec(pem) ?? []

@@ -45,8 +45,8 @@ function destinationAttributes({ topic, partition, group }: Destination, server:
 export interface GaugeSources {
   readonly clientId: string
   /**
-   * The first bootstrap address, which identifies the cluster. A leader's address would start a new time series after
-   * each election.
+   * The first bootstrap address, which identifies the cluster in metrics. Using the partition leader's address instead
+   * would start a new time series after each election.
    */
   readonly server?: Address | undefined
   readonly lags: () => readonly MemberLag[]

@@ -26,7 +26,10 @@ export const LOGGER: argument.Validator = {
 /** Writes an entry. Never throws. */
 export type Log = (level: keyof ClientLogger, message: string, fields: Fields) => void
 
-/** Wraps a logger so that it never throws, because entries are written in the middle of state changes. */
+/**
+ * Wraps the application's logger so that logging never throws. The client logs in the middle of state changes, which an
+ * exception would leave half done.
+ */
 export function createLog(logger: ClientLogger, world: Pick<ClientWorld, 'warn'>, clientId: string): Log {
   let hasFailed = false
   return (level, message, { error = null, ...fields }) => {

@@ -69,7 +69,10 @@ export interface ClientMetrics extends Readonly<ClientCounts> {
   readonly bufferedBytes: number
   /** The bytes of records that are fetched but not yet handled. `prefetchBytes` limits this per consumer. */
   readonly prefetchedBytes: number
-  /** The number of partitions that are blocked because unfinished records have used up their memory. */
+  /**
+   * The number of partitions that are blocked because records that are not yet handled fill the memory available to the
+   * partition.
+   */
   readonly blockedPartitions: number
   readonly requests: readonly RequestMetrics[]
   /** The lag of the partitions that group members of this client read, as of the last fetch. */

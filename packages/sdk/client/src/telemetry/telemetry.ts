@@ -59,8 +59,8 @@ export type RebalanceReason =
   /** The group rebalanced. */
   | 'rebalance'
   /**
-   * Other members may already own the partitions. Either the session expired and the coordinator removed this member,
-   * or `close` timed out after a process pause before the coordinator responded.
+   * The member has lost its partitions, and other members may already own them. This happens when its session expires.
+   * It also happens after a process pause, if `close` times out while waiting for the coordinator.
    */
   | 'fenced'
 
@@ -91,8 +91,8 @@ export interface CommitEvent {
 }
 
 /**
- * A partition is blocked, because a format cannot load what it needs for its next records, such as a schema. Other
- * partitions continue.
+ * Reports that a partition is blocked, because a schema or other data needed to decode its next records cannot be
+ * loaded. Other partitions continue.
  */
 export interface FormatEvent {
   readonly topic: string
@@ -130,10 +130,13 @@ const BATCHES = typed('millrace:client:produce')
 const REBALANCES = typed('millrace:client:rebalance')
 const COMMITS = typed('millrace:client:commit')
 const FORMATS = typed('millrace:client:format')
-/** The code that calls handlers publishes to this channel directly, so it can skip timing if there is no subscriber. */
+/**
+ * The channel for handler calls. It is exported so that callers can check for subscribers, and skip timing the handler
+ * if there are none.
+ */
 export const HANDLED = typed('millrace:client:handle')
 
-/** Counts what a client does, logs it, and publishes it to the subscribers of the channels. */
+/** Reports a client's activity through counters, log entries and diagnostics channels. */
 export class Telemetry {
   readonly counts: ClientCounts = noCounts()
   /** The lag of each member of a group. */

@@ -102,8 +102,8 @@ export class Tracing {
   }
 
   /**
-   * Runs a handler in the span `process TOPIC`, which ends when the handler returns, or when its promise settles. A
-   * batch is from one partition.
+   * Runs a handler in the span `process TOPIC`, which ends when the handler returns or its promise settles. If
+   * `handled` is a batch, all its records must be from one partition.
    */
   process<T>(group: string | undefined, handled: AnyRecord | readonly AnyRecord[], handle: () => T): T {
     const records = 'topic' in handled ? [handled] : handled
@@ -185,8 +185,8 @@ export class Tracing {
     const options = { kind: SPAN_KIND.consumer, attributes, links }
     const span = trace.getTracer(SCOPE).startSpan(`process ${first.topic}`, options, parent)
     const inner = trace.setSpan(parent, span)
-    // The headers array identifies a record, because it survives decoding. Skip records without headers, which all
-    // share one array.
+    // Remember the record's span for `isProcessing`. The key is the headers array, because decoding creates a new
+    // record object but keeps that array. Skip records without headers, which all share one empty array.
     if (records.length === 1 && first.headers.length > 0)
       this.ownSpans.set(first.headers, (trace.getSpanContext(inner) as SpanContext).spanId)
     return { span, context: inner }

@@ -139,7 +139,9 @@ describe('a call with several items', () => {
   })
 })
 
-/** An admin call, the API of its initial lookup, and the API that makes its change. */
+/**
+ * A test case: an admin call, the Kafka API that it first uses for a lookup, and the Kafka API that makes the change.
+ */
 type LimitedCall = readonly [
   what: string,
   request: Api,

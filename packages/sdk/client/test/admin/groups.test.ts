@@ -299,7 +299,8 @@ describe('the group admin', () => {
       memberMetadata: Buffer.alloc(0),
       memberAssignment,
     })
-    // A version 0 assignment of partitions 1 and 0 of topic "t". It is also used truncated.
+    // A member assignment (version 0) with partitions 1 and 0 of topic "t". The test also uses a truncated copy of
+    // these bytes.
     const bytes = Buffer.from('0000000000010001740000000200000001000000000000', 'hex')
     cluster.script(
       DescribeGroupsApi,

@@ -61,7 +61,8 @@ it('a read asks for less while other requests leave only a part of the quota', a
   await using cluster = await FakeCluster.start()
   const { topicId } = cluster.topic('t')
   cluster.write('t', 0, 'late')
-  // Kafka withholds a response if it would push the total of the last ten seconds over the quota.
+  // Imitate Kafka's fetch quota. Kafka returns no records if they would push the bytes fetched in the last ten seconds
+  // over the quota, so only a fetch of at most `freeBytes` succeeds.
   const freeBytes = 3_000_000
   const withholdLarge = ({ request }: { readonly request: FetchRequest }) => {
     cluster.time.skip(2_000)

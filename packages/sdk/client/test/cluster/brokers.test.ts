@@ -14,7 +14,10 @@ const SESSION_MS = 9_000
 const SEEDS = 40
 const ROUNDS = 4
 
-/** Returns one call for the leader and one for the coordinator. Each resolves when the correct broker has responded. */
+/**
+ * Returns two functions, which send a request to the partition leader and to the group coordinator. Each resolves when
+ * the correct broker has responded.
+ */
 function workOf(client: Cluster): { readonly atLeader: () => Promise<unknown>; atCoordinator: () => Promise<unknown> } {
   const options = { pool: new ConnectionPool(client.options), committedOnly: false, signal: client.signal }
   const coordinators = new Coordinators(client, new ConnectionPool(client.options))
@@ -42,7 +45,8 @@ function forbidOlderMetadata(model: ModelCluster, client: Cluster): void {
 }
 
 /**
- * Isolates, silences or stops one broker, and moves its roles to others. The topic may be recreated before and after.
+ * Makes one broker fail by isolating, silencing or stopping it, and moves its leader and coordinator roles to other
+ * brokers. The topic may also be recreated before or after the failure.
  */
 function failOne(model: ModelCluster, brokers: readonly number[]): void {
   const victim = model.pick([model.view.leader, model.view.coordinator, model.pick(brokers)])

@@ -17,7 +17,8 @@ afterEach(async () => {
 })
 
 /**
- * A server that answers every request with the result of `answer` for its correlation id; null closes the connection.
+ * Starts a server that responds to each request with `answer(correlationId)`, or closes the connection if that returns
+ * null.
  */
 async function broker(answer: (correlationId: number) => Buffer | null): Promise<string> {
   const sockets = new Set<Socket>()

@@ -269,7 +269,7 @@ describe('a producer', () => {
     const sent: Promise<unknown>[] = []
     cluster.script(ProduceApi, async ({ request }) => {
       sent.push(producer.send({ topic: TOPIC, partition: 0, value: 'b' }))
-      // Delay the response long enough for the producer to send the next batch, if it were going to.
+      // Delay the response, so that a producer that wrongly sends the next batch early has time to do so.
       await client.admin.listTopics()
       return refuse(request)
     })

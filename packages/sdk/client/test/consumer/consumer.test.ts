@@ -327,7 +327,8 @@ describe('a consumer without an end', () => {
     const client = cluster.client({ metadataMaxAgeMs: 50 })
     const consumer = client.consumer({ assign: [{ topic: TOPIC, from: 'latest' }], maxWaitMs: 20 })
     const reading = take(consumer, 2)
-    // Wait until the consumer has started, because a partition that exists at the start is read from its end.
+    // Add the partition only after the consumer has started. If the partition existed at startup, the consumer would
+    // begin at its end and miss the records.
     await expect.poll(() => consumer.position[0]?.offset).toBe(0)
     topic.partitions.push({ leader: 1, epoch: 0, start: 0, batches: [] })
     cluster.append(TOPIC, 1, batch(['a', 'b']))

@@ -83,7 +83,8 @@ describe('a topic', () => {
       if (topic === TOPIC) orders++
       else if (offset === 0) cluster.write('refunds', 0, KILOBYTE)
       else break
-    // Each response holds about 10 of the 300 orders, so a fair consumer reaches the refund well before half of them.
+    // Each fetch response holds about 10 of the 300 orders. A consumer that treats both topics fairly therefore reads
+    // the refund long before it has read half of the orders.
     expect(orders).toBeLessThan(150)
   })
 })

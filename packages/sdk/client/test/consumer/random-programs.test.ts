@@ -60,7 +60,10 @@ function readAll(model: SchedulerModel, owners: readonly OwnedPartition[], ends:
   }
 }
 
-/** One partition fills the memory. Then one of its records fails again and again, or its handler hangs. */
+/**
+ * Checks that one stuck partition does not starve the others. That partition first fills the prefetch memory. Then the
+ * handler for one of its records keeps failing or hangs, while the other partitions are read to the end.
+ */
 function readBesideStuckRecord(model: SchedulerModel, way: 'fails' | 'hangs'): void {
   const [sick, ...healthy] = model.owners
   for (const owner of model.owners) owner.replaceCursor({ start: { offset: 0, epoch: -1 } })
@@ -90,7 +93,8 @@ function run(mode: DispatchMode, below: Below): void {
     owner.isPaused = false
     if (owner.state === 'draining') model.replace(owner, 'lost')
   }
-  // A stuck task's memory cannot be freed, and with key order it may hold a whole batch.
+  // Test a stuck record only if enough memory remains for the other partitions. A stuck task never frees its memory,
+  // which can be a whole batch when records are ordered by key.
   const hasCapacity = prefetchBytes >= 8_000 || (mode.order === 'partition' && mode.records === 1)
   if (hasCapacity) readBesideStuckRecord(model, mode.order === 'loop' || below(2) === 0 ? 'fails' : 'hangs')
   endAll()

@@ -22,7 +22,10 @@ interface Log {
 interface Known {
   /** The offsets of the records that are not done, in order. */
   readonly open: Set<number>
-  /** When each dispatched offset may be redelivered, which is never unless it has failed. */
+  /**
+   * The earliest time at which each dispatched offset may be redelivered. The time is infinite unless the record's
+   * handler has failed.
+   */
   readonly dueMs: Map<number, number>
   handled: number
   /** The highest offset dispatched so far. A backward seek lowers it. */
@@ -114,7 +117,7 @@ export class SchedulerModel {
     return task !== null
   }
 
-  /** Simulates a loop that requests the record after its current one. */
+  /** Simulates a `for await` loop that moves on to the next record. */
   advance(task: Running): void {
     const { order, records } = this.shape.mode
     if (order !== 'loop' || records > 1 || !this.scheduler.advance(task)) return this.end(task)
@@ -140,7 +143,10 @@ export class SchedulerModel {
     })
   }
 
-  /** With key order, a handler seeks to its own record, once per call. All earlier records keep their state. */
+  /**
+   * Simulates a handler that seeks back to the record that it is handling. Records at lower offsets are unaffected.
+   * Applies only when records are ordered by key, and at most once per handler call.
+   */
   seekToOwn(call: Running): void {
     if (this.sought.has(call)) return
     this.sought.add(call)

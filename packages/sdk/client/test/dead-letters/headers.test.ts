@@ -1,10 +1,11 @@
-// golden.json was recorded on Apache Kafka 4.4.0. One record, at offset 1 of partition 1 of `orders`, failed in:
+// golden.json holds dead letters that were recorded on Apache Kafka 4.4.0. All come from the record at offset 1 of
+// partition 1 of `orders`, which was made to fail in these systems:
 //
-// - Spring for Apache Kafka 4.1.3, with `DeadLetterPublishingRecoverer` and its defaults; for `springTwice` again in
-//   the topic `orders-retry`
-// - Kafka Connect 4.4.0, in the `JsonConverter` of a sink with `errors.deadletterqueue.context.headers.enable=true`
-// - share groups that rejected it with and without `errors.deadletterqueue.copy.record.enable`, and one that released
-//   it five times
+// - Spring for Apache Kafka 4.1.3, with the default `DeadLetterPublishingRecoverer`. For `springTwice`, the record
+//   failed a second time in the topic `orders-retry`.
+// - Kafka Connect 4.4.0, in the `JsonConverter` of a sink with `errors.deadletterqueue.context.headers.enable=true`.
+// - Share groups that rejected the record, with and without `errors.deadletterqueue.copy.record.enable`, and a share
+//   group that released it five times.
 //
 // Each character is a byte (Latin-1). Stack traces are cut after two lines.
 import { readFileSync } from 'node:fs'

@@ -12,7 +12,10 @@ import { answerOffsets } from './scripted-group.ts'
 
 const MEMBER = 'only'
 
-/** Coordinates a classic group on the first broker of a fake cluster. Its only running member is the leader. */
+/**
+ * A coordinator for a classic group, on the first broker of a fake cluster. The group has one real member, which is the
+ * group leader.
+ */
 export class ClassicGroup {
   readonly committed = new Map<number, number>()
   /** Fake members that are reported to the leader, with their subscriptions. */

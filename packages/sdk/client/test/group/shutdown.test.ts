@@ -25,7 +25,10 @@ interface Overtaken {
   finish(): Promise<void>
 }
 
-/** A run in which offset 0 is being handled, 1 and 3 wait for it because of their key, and 2 is done. */
+/**
+ * Starts a consumer in which one record overtakes earlier ones. The handler for offset 0 is blocked, and offsets 1 and
+ * 3 wait because they have the same key. Offset 2 has another key, and is already handled.
+ */
 async function overtake(cluster: FakeCluster): Promise<Overtaken> {
   const records = ['hot', 'hot', 'other', 'hot'].map((key) => ({ timestamp: 7, key: Buffer.from(key), value: null }))
   cluster.append(TOPIC, 0, encodeBatch(records))

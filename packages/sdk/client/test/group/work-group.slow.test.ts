@@ -7,8 +7,8 @@ import { FakeCluster } from '../fake-cluster.ts'
 import { within } from '../promises.ts'
 
 /**
- * The session timeout. The wall clock is frozen, so the session never expires by itself, but this is also the real
- * timeout of heartbeat requests.
+ * The session timeout. The tests freeze the wall clock, so the session never expires by itself. The value must still
+ * not be too small, because heartbeat requests time out after this much real time.
  */
 const SESSION_MS = 1_000
 const ALWAYS = Number.POSITIVE_INFINITY

@@ -173,7 +173,8 @@ test('aborted dead letters, and those that arrive during a run, are not sent', a
 test('a recreated dead letter topic is treated as a possible copy, whatever its timestamps, until its old progress is deleted', async () => {
   const { origin, dead } = await failed(['old'])
   await deadLetters.sendBack(dead, { origin })
-  // Try later timestamps too. A copied topic can have them if they were reassigned or the last run's clock was behind.
+  // Try timestamps both before and after the last `sendBack`. A later timestamp does not prove that a record is new:
+  // copying a topic may assign new timestamps, or the clock may have been behind during that `sendBack`.
   for (const timestamp of [Date.now() - 600_000, Date.now() + 600_000]) {
     await admin.deleteTopic(dead)
     await admin.createTopic({ name: dead, partitions: 1 })
@@ -187,8 +188,8 @@ test('a recreated dead letter topic is treated as a possible copy, whatever its 
 })
 
 /**
- * Builds a cluster in which two dead letters were sent back, and their topic was then migrated up to offset `end`. One
- * new dead letter follows.
+ * Builds a cluster with a migrated dead letter topic. Two dead letters are sent back from the old topic, which is then
+ * mirrored up to offset `end`. Finally one new dead letter is written to the mirror.
  */
 async function migrated(end: number): Promise<TestCluster> {
   const own = await createTestCluster({ acls: [], properties: QUICK_COORDINATORS, topics: { jobs: {}, old: {} } })
@@ -417,7 +418,10 @@ test.for([1, 2, 3])(
     const producer = client.producer()
     const written: { value: string; origin: string; cause: string }[] = []
     let total = 0
-    /** The model: `due` holds the dead letters selected by a completed run, and `allowed` those selected by any run. */
+    /**
+     * The expected results. Dead letters in `due` must be sent back, because a completed run selected them. Those in
+     * `allowed` may be sent back, because some run selected them, even if it did not complete.
+     */
     const [due, allowed] = [new Set<string>(), new Set<string>()]
 
     const write = (): Promise<unknown> => {

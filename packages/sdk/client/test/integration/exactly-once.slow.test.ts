@@ -72,7 +72,10 @@ describe('a transaction', () => {
   })
 })
 
-/** Copies a topic in transactions, restarting whenever it stops. Faults are injected at the given record counts. */
+/**
+ * Copies a topic in transactions, and restarts the consumer whenever it stops. Each fault is injected after a given
+ * number of records.
+ */
 class Copy {
   readonly errors: string[] = []
   private readonly from: { readonly input: string; readonly output: string }

@@ -21,7 +21,7 @@ async function produce(topic: string, from: number, to: number): Promise<void> {
     await client.producer().sendAll(numbers.map((number) => ({ topic, key: `${number % 10}`, value: `${number}` })))
 }
 
-/** Consumes `count` records. The loop ends only when it requests the next record. */
+/** Consumes `count` records, closes the consumer, and returns the values as numbers. */
 async function take(options: GroupConsumerOptions, count: number): Promise<number[]> {
   const consumer = client.consumer(options)
   const numbers: number[] = []

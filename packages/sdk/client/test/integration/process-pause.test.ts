@@ -2,7 +2,10 @@ import { createTestCluster, type TestCluster } from '../../../../node/testing/sr
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { FEW_PARTITIONS } from '../../../../node/testing/test/quick-groups.ts'
 
-/** Returns a group member whose process was paused after it read a record, along with its rebalance reasons. */
+/**
+ * Starts a group member, lets it read a record, and then simulates a process pause. Returns the member, and a list that
+ * collects the reasons for its rebalances.
+ */
 async function afterStandstill({ client }: TestCluster) {
   const reasons: string[] = []
   const consumer = client.consumer({

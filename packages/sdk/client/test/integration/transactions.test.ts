@@ -67,7 +67,7 @@ describe('a transaction', () => {
   test('commits the offsets of a group together with its records, or neither', async () => {
     const topic = await newTopic(1)
     const group = newName()
-    // Create the offsets topic first, because kafkajs gives up while it is being created.
+    // Make the broker create `__consumer_offsets` first, because KafkaJS gives up instead of waiting for that topic.
     await client.admin.groups.alterOffsets(group, [{ topic, partition: 0, offset: 1 }])
     const committed = async (): Promise<number | undefined> => (await client.admin.groups.offsets(group))[0]?.offset
     for (const [offset, commit] of [

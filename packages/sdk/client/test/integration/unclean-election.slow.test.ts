@@ -21,7 +21,8 @@ test("a member reads all records of the new leader, although its log has grown p
   const seen: (string | null)[] = []
   const running = consumer.run(({ value }) => void seen.push(value))
   await expect.poll(() => seen).toHaveLength(3)
-  // Pause the consumer, or it may see the new leader's shorter log before that grows again.
+  // Pause the consumer until the new leader's log has grown again. The consumer must then detect the truncation without
+  // ever seeing a shorter log.
   consumer.pause(topicPartition)
   cluster.kill(4)
   await cluster.start(5)

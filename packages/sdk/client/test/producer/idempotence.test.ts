@@ -6,7 +6,7 @@ import { KafkaError } from '../../src/index.ts'
 import { refusing } from '../fake-answers.ts'
 import { FakeCluster } from '../fake-cluster.ts'
 
-/** Producer id, epoch, first sequence number and records of every batch in the log, or in the received requests. */
+/** Returns the producer ID, epoch, base sequence and record count of each batch. */
 function numbersOf(batches: readonly Uint8Array[]): number[][] {
   return batches.map((batch) => [
     producerId(batch, 0),

@@ -44,7 +44,8 @@ describe('the batches of a partition', () => {
     expect(first.map(({ numbers }) => numbers?.baseSequence)).toEqual([0, 1, 2, 3, 4])
     queue.written(first[0] as (typeof first)[0])
     expect(takeAll(queue).map(({ numbers }) => numbers?.baseSequence)).toEqual([5])
-    // The broker remembers only the last five batches, so the next batch must wait for the oldest one specifically.
+    // The broker remembers only the last five batches for deduplication. No new batch may therefore be sent until the
+    // oldest batch in flight is acknowledged, even if a later batch is acknowledged first.
     queue.written(first[2] as (typeof first)[0])
     expect(takeAll(queue)).toEqual([])
     queue.written(first[1] as (typeof first)[0])

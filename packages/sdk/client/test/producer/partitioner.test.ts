@@ -42,8 +42,8 @@ describe('the hash of a key', () => {
     expect(KEYS.map((key) => partitionOfKey(key, 7))).toEqual(await chosen(KEYS, 7))
   })
 
-  // From the delivery reports of librdkafka 2.16.0, with confluent-kafka for Python: Producer({'partitioner':
-  // …}).produce(topic, key=…).
+  // The expected partitions come from the delivery reports of librdkafka 2.16.0, using confluent-kafka for Python:
+  // `Producer({'partitioner': …}).produce(topic, key=…)`.
   const keys = ['a', 'ab', 'abc', 'abcd', 'customer-7', 'schlüssel', '€😀', 'x'.repeat(300), 'key 0', 'key 1', 'key 2']
   it.each([
     ['crc32', 'consistent_random', 7, [4, 5, 5, 4, 5, 6, 5, 3, 4, 5, 5]],

@@ -4,7 +4,10 @@ import { TOPIC } from '../cluster/model-cluster.ts'
 import { numbered } from '../numbered-records.ts'
 import { ShareModel } from './share-model.ts'
 
-/** Starts a worker 70 ms from three brokers. Its jobs take no time, except those with the value `slow`. */
+/**
+ * Starts three brokers and a worker, with a round-trip time of 70 ms. Jobs finish instantly, unless their value is
+ * `slow`.
+ */
 function start() {
   const model = new ShareModel({ brokers: 3 })
   for (const broker of [1, 2, 3]) model.delaysMs.set(broker, 35)

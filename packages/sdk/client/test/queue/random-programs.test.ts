@@ -21,8 +21,8 @@ class Program {
   readonly confirmed = new Map<Slot, Acknowledgement['type']>()
   readonly problems: string[] = []
   /**
-   * For each record, the time until which a worker may still rely on a former leader's lock. Workers learn of an
-   * election only with their next request.
+   * For each record, the time until which a worker may still believe that it holds a lock from the previous leader. A
+   * worker notices a leader change only with its next request.
    */
   private readonly staleUntil = new Map<Slot, number>()
 
@@ -114,7 +114,8 @@ test.each(SEEDS)('every job is done or reported, and none returns after its conf
   for (const [partition, { slots }] of model.logs.entries())
     for (const [offset, slot] of slots.entries()) {
       const isReported = model.warnings.some(({ message }) => message.includes(`${partition} offset ${offset} `))
-      // Every dropped record must be reported, unless the response with its last delivery never reached a worker.
+      // A worker must report every record that is dropped. The exception is a record whose last allowed delivery was in
+      // a lost fetch response.
       const isExplained =
         slot.state === 'accepted' ? handled.has(slot) : slot.value === null || isReported || model.wasCutOff(slot)
       expect(isExplained, `${partition}:${offset} is ${slot.state}`).toBe(true)

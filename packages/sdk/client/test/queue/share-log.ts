@@ -30,7 +30,8 @@ export class ShareLog {
   leaderEpoch = 0
   private readonly options: ShareSettings
   /**
-   * Whether lock renewals were initially allowed. Workers must obey this initial setting, but may miss later changes.
+   * Whether lock renewals were allowed at the start. The model holds workers only to this initial value, because they
+   * may not have noticed a later change.
    */
   private readonly mayRenewAtFirst: boolean
 
@@ -50,7 +51,10 @@ export class ShareLog {
         slot.state = slot.deliveries >= this.options.deliveryLimit ? 'exhausted' : 'available'
   }
 
-  /** Elects a new leader, which forgets the current locks and does not count their deliveries. */
+  /**
+   * Elects a new leader. Locked records become available again, and their interrupted delivery does not count toward
+   * the delivery limit.
+   */
   elect(leader: number): void {
     this.leader = leader
     this.leaderEpoch++

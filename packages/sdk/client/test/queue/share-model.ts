@@ -136,15 +136,18 @@ export class ShareModel {
   }
 
   /**
-   * Restarts a broker with a release whose share group APIs end at this version: 1 for Apache Kafka 4.1, 0 if it has
-   * none.
+   * Restarts a broker so that it supports the share group APIs up to `maxVersion`. Use 1 to imitate Apache Kafka 4.1,
+   * or 0 for a broker without share groups.
    */
   restart(broker: number, maxVersion = Number.POSITIVE_INFINITY): void {
     this.maxVersions.set(broker, maxVersion)
     for (const link of this.links) if (link.broker === broker) this.disconnect(link)
   }
 
-  /** Whether the record was dropped because the response with its last delivery never arrived. */
+  /**
+   * Whether the record was dropped because its last allowed delivery was in a fetch response that never reached the
+   * worker.
+   */
   wasCutOff({ state, owner, untilMs }: Slot): boolean {
     const { closedMs = Number.POSITIVE_INFINITY } = owner as Link
     return state === 'exhausted' && closedMs <= untilMs - this.options.lockMs + 1

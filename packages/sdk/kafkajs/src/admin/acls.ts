@@ -18,7 +18,10 @@ type Codes = Readonly<Record<string, number>>
 
 const STRING_FIELDS = ['principal', 'host', 'resourceName'] as const
 
-/** The ACL fields that KafkaJS encodes as numbers, with their names in error messages and in the native client. */
+/**
+ * The ACL fields that KafkaJS encodes as numbers. `label` is the field's name in error messages, and `nativeField` is
+ * its name in the native client.
+ */
 const CODED_FIELDS = [
   { field: 'operation', label: 'operation', nativeField: 'operation', codes: AclOperationTypes },
   { field: 'resourcePatternType', label: 'resource pattern', nativeField: 'patternType', codes: ResourcePatternTypes },

@@ -70,7 +70,10 @@ export function createAdmin(context: KafkaContext, { retry }: AdminConfig = {}):
   }
 }
 
-/** Translates broker errors and timeouts early, because the session does not wrap an already translated error. */
+/**
+ * Rethrows broker errors and timeouts as KafkaJS errors. The session passes KafkaJS errors through unchanged, so this
+ * keeps it from wrapping them in `KafkaJSNumberOfRetriesExceeded`.
+ */
 function rethrowUnwrapped(error: unknown): never {
   const translated = toKafkaJSError(error)
   throw translated instanceof KafkaJSProtocolError || translated instanceof KafkaJSRequestTimeoutError

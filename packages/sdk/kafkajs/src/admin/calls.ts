@@ -8,8 +8,8 @@ import type { Timeout } from './types.ts'
 export const SUCCESS = { errorCode: 0, errorMessage: null as unknown as string }
 
 /**
- * Extra time for connecting. KafkaJS's `timeout` covers only the controller's work, while the native timeout covers
- * both.
+ * The time added to an admin call's `timeout` to allow for connecting. In KafkaJS, `timeout` covers only the
+ * controller's work, whereas the native client's timeout includes connecting.
  */
 const CONNECTION_ALLOWANCE_MS = 5_000
 
@@ -19,8 +19,8 @@ export function callOptions({ timeout }: Timeout): CallOptions {
 }
 
 /**
- * Returns the items of a call that brokers rejected, each with its error. Other failures, such as a lost connection,
- * are rethrown.
+ * Awaits a batch call, and returns the items that the brokers rejected, each with its error. Other failures, such as a
+ * lost connection, are rethrown.
  */
 export async function rejectedItems<T>(
   items: readonly T[],

@@ -1,5 +1,6 @@
 // oxlint-disable typescript/no-unnecessary-type-conversion -- JavaScript programs omit flags, and pass numbers as strings
-// An offset reset commits real offsets. KafkaJS commits -1 or -2 instead, but consumers treat both as "no offset".
+// Admin calls for a group's offsets. A reset looks up the start or end offset of each partition and commits that.
+// KafkaJS commits the placeholder -2 or -1 instead, which consumers misread as "no committed offset".
 import { ErrorCode } from '@millrace/base'
 import type { Admin as NativeAdmin, NewOffset } from '@millrace/client'
 import { protocolError } from '../error-mapping.ts'
@@ -55,8 +56,8 @@ export async function setOffsets(
     )
     return { topic, partition: Number(partition), offset }
   })
-  // Do not resolve -1 to the log end. `fetchOffsets` reports -1 for "no offset", so a script that restores its result
-  // would skip those partitions' records.
+  // Resolve -2 to the log start, but do not resolve -1 to the log end. `fetchOffsets` returns -1 for a partition
+  // without a committed offset. A script that saves and restores offsets would otherwise skip that partition's records.
   await commit(admin, groupId, offsets, [EARLIEST])
 }
 
@@ -72,8 +73,8 @@ export async function resetOffsets(
 }
 
 /**
- * Commits offsets for an empty group, after resolving the `placeholders` values to real offsets. Returns what it
- * committed.
+ * Commits offsets for an empty group, and returns the committed offsets. Any offset listed in `placeholders` (-2 or -1)
+ * is first replaced with the partition's start or end offset.
  */
 async function commit(
   admin: NativeAdmin,

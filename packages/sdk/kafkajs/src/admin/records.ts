@@ -14,7 +14,8 @@ export const LATEST = -1
 
 export async function fetchTopicOffsets(admin: NativeAdmin, topic: string): Promise<Result<'fetchTopicOffsets'>> {
   checkName('topic', topic)
-  // Fetch the start offsets first, so that none can be higher than its end offset.
+  // Fetch the start offsets before the end offsets. Both can advance between the calls, and this order ensures that
+  // `low` never exceeds `high`.
   const starts = await admin.topicOffsets(topic, 'earliest')
   const ends = await admin.topicOffsets(topic, 'last-stable')
   return ends.map((end, partition) => ({

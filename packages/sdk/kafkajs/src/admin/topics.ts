@@ -60,8 +60,8 @@ function checkConfigEntries({ topic, configEntries }: ITopicConfig): void {
 }
 
 /**
- * Checks for gaps in the partition numbers. The broker cannot, because the native client numbers partitions by list
- * position.
+ * Whether a replica assignment numbers its partitions from 0 without gaps. The broker would never see a gap, because
+ * the native client renumbers the partitions by their position in the list.
  */
 function hasConsecutivePartitions({ replicaAssignment }: ITopicConfig): boolean {
   const partitions = (replicaAssignment ?? []).map(({ partition }) => Number(partition))

@@ -46,8 +46,8 @@ type Operations = {
   /** Returns the partitions of the given topics, or of all topics. Rejects if a topic does not exist. */
   fetchTopicMetadata(request?: { topics: string[] }): Promise<{ topics: ITopicMetadata[] }>
   /**
-   * Creates the missing topics and waits for their leaders, whatever `waitForLeaders` says. Resolves with false if any
-   * topic existed. Other failures are in a `KafkaJSAggregateError`.
+   * Creates the topics that do not exist yet, and waits for their leaders even if `waitForLeaders` is false. Resolves
+   * with false if any topic already existed. Rejects with a `KafkaJSAggregateError` for other failures.
    */
   createTopics(request: Change & { topics: ITopicConfig[]; waitForLeaders?: boolean }): Promise<boolean>
   /** Adds partitions. As in kafkajs, the result is undefined despite its type. */
@@ -115,7 +115,7 @@ export type Admin = Operations &
     disconnect(): Promise<void>
     /** The logger with the admin client's namespace. */
     logger(): Logger
-    /** The client of `@millrace/client` behind this object. `disconnect` closes it. */
+    /** Returns the underlying `@millrace/client` client, which is closed by `disconnect`. */
     native?(): Client
   }
 
@@ -188,7 +188,8 @@ export type GroupOverview = Group & { protocolType: string }
 export type ConsumerGroupState = 'Empty' | `${'Preparing' | 'Completing'}Rebalance` | 'Stable' | 'Dead' | 'Unknown'
 
 /**
- * A member of a group. `AssignerProtocol` decodes the buffers, which are empty unless the group is classic and stable.
+ * A member of a group. Use `AssignerProtocol` to decode `memberMetadata` and `memberAssignment`. Both are empty unless
+ * the group uses the classic protocol and is stable.
  */
 export type MemberDescription = Record<'memberId' | 'clientId' | 'clientHost', string> &
   Record<'memberMetadata' | 'memberAssignment', Buffer>

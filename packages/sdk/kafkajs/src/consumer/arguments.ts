@@ -13,7 +13,8 @@ import type {
 
 const MIB = 1 << 20
 /**
- * The cap on the prefetch memory for concurrent handlers, each of which needs room for its current and next batches.
+ * The upper limit when the prefetch memory is scaled up for concurrency. Each concurrent handler needs memory for its
+ * current batch and its next batch.
  */
 const MAX_CONCURRENT_BYTES = 256 * MIB
 
@@ -40,8 +41,8 @@ export function groupOptions(config: ConsumerConfig, concurrency = 1): Omit<Grou
   return {
     group: config.groupId,
     sessionTimeoutMs,
-    // Enforce a minimum interval. KafkaJS tolerates 0 because its fetches pace the heartbeats, but this client's do
-    // not.
+    // Enforce a minimum interval. An interval of 0 is harmless in KafkaJS, whose fetch loop paces the heartbeats. The
+    // native client sends heartbeats independently of fetches, and would send them nonstop.
     heartbeatIntervalMs: Math.max(50, heartbeatMs),
     rebalanceTimeoutMs: numberOption('rebalanceTimeout', config.rebalanceTimeout, 60_000),
     minBytes: numberOption('minBytes', config.minBytes, 1),

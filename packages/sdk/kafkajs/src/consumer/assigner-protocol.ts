@@ -1,5 +1,5 @@
-// Encodes version 0 of Kafka's consumer protocol. Assigners put arbitrary numbers in the version field, so it does not
-// affect the layout.
+// Encodes and decodes Kafka's consumer protocol. The layout of version 0 is used whatever the version field says,
+// because custom assigners put arbitrary numbers in that field.
 
 /** Partitions by topic. */
 export type Assignment = Record<string, number[]>
@@ -15,7 +15,7 @@ export interface ISerializer<Value> {
   decode(bytes: Buffer): Value | null
 }
 
-/** Encodes and decodes what the members of a group and their leader send each other. */
+/** Encodes and decodes the subscriptions and assignments that group members exchange with the group leader. */
 export const AssignerProtocol: {
   MemberMetadata: ISerializer<MemberMetadata>
   MemberAssignment: ISerializer<MemberAssignment>

@@ -12,7 +12,10 @@ export type Assigner = {
   version: number
   /** Returns the name and the metadata with which this member joins. It is called for each join. */
   protocol(subscription: { topics: string[] }): GroupState
-  /** Distributes the partitions among the members. It is called in the leader, with the leader's own topics. */
+  /**
+   * Distributes the partitions among the members. It is called only on the group leader, and `topics` lists the topics
+   * to which the leader subscribes.
+   */
   assign(group: { members: GroupMember[]; topics: string[] }): Promise<GroupMemberAssignment[]>
 }
 
@@ -23,7 +26,7 @@ const userData = Buffer.alloc(0)
 
 /** The built-in assigners. */
 export const PartitionAssigners: { roundRobin: PartitionAssigner } = {
-  // The assigner uses `this`, because applications spread it into an object with a different name.
+  // Read the name from `this`, because applications rename this assigner with `{ ...assigner, name }`.
   roundRobin: ({ cluster }) => ({
     name: 'RoundRobinAssigner',
     version: 0,

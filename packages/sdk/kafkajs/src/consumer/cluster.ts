@@ -51,7 +51,10 @@ export type ConsumerGroup = { groupId: string; memberId: string; generationId: n
 
 /** What an assigner can find out about the cluster. */
 export type Cluster = {
-  /** The cached partitions of a topic, or none if it is unknown. In `assign`, the topics of all members are known. */
+  /**
+   * Returns a topic's partitions from the metadata cache, or an empty array if the topic is not cached. During
+   * `assign`, the cache has the topics of all group members.
+   */
   findTopicPartitionMetadata(topic: string): PartitionMetadata[]
   /** Groups these partitions by the node IDs of their leaders, according to the cached metadata. */
   findLeaderForPartitions(topic: string, partitions: number[]): Record<string, number[]>
@@ -61,7 +64,7 @@ export type Cluster = {
   addMultipleTargetTopics(topics: string[]): Promise<void>
   /** Requests the metadata of the added topics again. */
   refreshMetadata(): Promise<void>
-  /** Requests the metadata of the added topics again where it is stale. */
+  /** Refreshes any stale metadata of the topics that were added as target topics. */
   refreshMetadataIfNecessary(): Promise<void>
   /** Requests the brokers and all topics of the cluster. */
   metadata(): Promise<BrokerMetadata>
@@ -91,7 +94,10 @@ export type Cluster = {
   ): Promise<TopicOffsets[]>
 }
 
-/** Creates the `Cluster` for assigners. With `create`, adding a target topic may auto-create it. */
+/**
+ * Creates the `Cluster` object that is passed to assigners. If `create` is true, `addTargetTopic` may auto-create a
+ * missing topic.
+ */
 export function createCluster(session: Session, { create }: { readonly create: boolean }): Cluster {
   const targets = new Set<string>()
   const load = async (topics: Iterable<string>, { refresh = false } = {}): Promise<void> => {

@@ -27,8 +27,9 @@ export class Commits {
   private readonly intervalMs: number | null
   private readonly threshold: number
   /**
-   * The partitions with resolved offsets, by topic. Other partitions have moved only by a seek or reset, for which
-   * KafkaJS reports no commit.
+   * The partitions in which an offset has been resolved (marked as handled), by topic. Only their commits are reported
+   * to the application. Any other partition was moved by a seek or an offset reset, and KafkaJS does not report such
+   * commits.
    */
   private readonly resolvedPartitions = new Map<string, Set<number>>()
   /** Each partition's latest commit in flight. */
@@ -67,8 +68,8 @@ export class Commits {
   }
 
   /**
-   * Commits after a batch. If the partition has a backlog, the next batch may start during the commit, but cannot
-   * finish until the commit has. Never rejects.
+   * Commits the offsets at the end of a batch. If the partition has a backlog, this waits only for the previous commit,
+   * so that the new commit overlaps with the handling of the next batch. Never rejects.
    */
   async commitBatch({ nextOffset, highWatermark }: PartitionBatch): Promise<void> {
     const previous = this.background
@@ -84,8 +85,9 @@ export class Commits {
   }
 
   /**
-   * Commits the resolved offsets. Offsets already in flight are awaited rather than resent, which would serialize the
-   * commits of concurrent partitions.
+   * Commits the resolved offsets. If an offset is already being committed, this waits for that request instead of
+   * sending the offset again. Resending it would make the commits of concurrently handled partitions wait for each
+   * other.
    */
   async commitResolved(): Promise<void> {
     const { inFlight } = this

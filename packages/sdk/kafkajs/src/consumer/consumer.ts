@@ -11,7 +11,8 @@ import { Lifecycle } from './lifecycle.ts'
 import type { Consumer, ConsumerConfig, TopicPartitionOffsetAndMetadata, TopicSelection } from './types.ts'
 
 /**
- * Creates a consumer. Its methods do not use `this`, because tracers replace them and applications call them unbound.
+ * Creates a consumer. Its methods do not use `this`, because tracing libraries replace the methods and applications
+ * call them unbound.
  */
 export function createConsumer(context: KafkaContext, given: ConsumerConfig): Consumer {
   const config = { ...given }

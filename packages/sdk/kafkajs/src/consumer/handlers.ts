@@ -19,7 +19,9 @@ export interface HandlerDeps {
   readonly isStopRequested: () => boolean
 }
 
-/** Passes a batch to the application's handler, and marks what it has resolved. */
+/**
+ * Passes a batch to the application's `eachMessage` or `eachBatch` handler, and marks the resolved messages as handled.
+ */
 export async function callHandler(deps: HandlerDeps, batch: PartitionBatch, config: ConsumerRunConfig): Promise<void> {
   const { eachMessage, eachBatch, eachBatchAutoResolve: autoResolve = true } = config
   if (eachMessage) await callEachMessage(deps, batch, eachMessage)
@@ -68,8 +70,9 @@ async function callEachBatch(
   let resolved: number | null = null
   let hasEnded = false
   const hasSought = controls.watchSeeks(batch)
-  // After the handler has ended, only the application's seeks make the batch stale. Any other seek at that point is
-  // this adapter's own, for messages that were left unresolved or resolved late.
+  // While the handler runs, any seek makes the batch stale. After the handler has returned, only a seek by the
+  // application does. At that point this adapter seeks too, to redeliver unresolved messages or to skip messages that
+  // are resolved late, and those seeks must not count.
   const isStale = (): boolean => hasSought() || (!hasEnded && batch.interruption === 'seek')
   const seekPast = (offset: number): void => {
     if (!isStale() && batch.interruption !== 'rebalance')
@@ -92,8 +95,8 @@ async function callEachBatch(
         else if (offsets || commits.isDue) await commits.commitResolved()
       },
       uncommittedOffsets: () => commits.uncommitted(controls.resolving),
-      // Stay "running" during a crash, so that the batch finishes. If the handler returned early,
-      // `eachBatchAutoResolve` would skip the remaining messages.
+      // Keep returning true while the consumer is crashing, so that the handler finishes its batch. A handler that saw
+      // false would return early, and `eachBatchAutoResolve` would then mark the remaining messages as handled.
       isRunning: () => batch.interruption !== 'close' || !(hasEnded || deps.isStopRequested()),
       isStale,
     })

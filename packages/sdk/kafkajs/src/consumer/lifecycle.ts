@@ -4,13 +4,14 @@ import { fields, shouldRestart } from './failures.ts'
 import { Runner, type RunnerDeps } from './runner.ts'
 import type { ConsumerRunConfig } from './types.ts'
 
-/** Starts and stops the runners of a consumer, and restarts it after a crash. */
+/** Starts and stops a consumer's `Runner`, and restarts the consumer after a crash. */
 export class Lifecycle {
   private readonly deps: RunnerDeps
   private runner: Runner | null = null
   private stopping: Promise<void> | null = null
   /**
-   * A counter that `run`, `stop` and `disconnect` increment to cancel a restart that is scheduled or being considered.
+   * A counter that `run`, `stop` and `disconnect` increment. A pending restart after a crash is cancelled if the
+   * counter changes.
    */
   private epoch = 0
   private restartTimer: NodeJS.Timeout | undefined

@@ -22,8 +22,8 @@ export function toMessage({ offset, timestamp, key, value, headers }: ConsumedRe
 }
 
 /**
- * Returns a fast replacement for `String` for nearly consecutive integers. `String` caches its results in V8, which
- * burdens the garbage collector.
+ * Returns a function that converts nearly consecutive integers to strings, faster than `String` does. V8 caches the
+ * results of `String`, which adds work for the garbage collector.
  */
 function integerFormatter(): (value: number) => string {
   let base = 1_000

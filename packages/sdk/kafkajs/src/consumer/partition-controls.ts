@@ -10,8 +10,8 @@ interface ControlsDeps {
 }
 
 /**
- * Stores pauses and seeks, and applies them to the native consumer once their partition is assigned. KafkaJS allows
- * both before the assignment.
+ * Stores the application's pauses and seeks, and applies each to the native consumer once its partition is assigned.
+ * This is needed because KafkaJS lets applications pause or seek a partition that is not assigned yet.
  */
 export class PartitionControls {
   private readonly deps: ControlsDeps
@@ -30,7 +30,10 @@ export class PartitionControls {
     return [...this.seeks.values()].flatMap(({ resolved }) => resolved ?? [])
   }
 
-  /** Called with the new partitions before their first record, and with an empty list before they are released. */
+  /**
+   * Records the assignment, and applies the stored pauses and seeks to it. Called before the first record of a new
+   * assignment is delivered, and with an empty list before partitions are revoked.
+   */
   setAssignment(partitions: readonly TopicPartition[]): void {
     this.assigned = new Map(partitions.map((partition) => [partitionKey(partition), partition]))
     for (const partition of partitions) if (this.isPaused(partition)) this.deps.consumer.pause(partition)
@@ -64,7 +67,8 @@ export class PartitionControls {
   }
 
   /**
-   * Moves to an offset that was resolved outside a batch. Unlike a seek, this is dropped when the assignment changes.
+   * Moves a partition's position when the application resolves an offset outside the current batch. Unlike a pending
+   * seek, a pending move is discarded when the assignment changes.
    */
   resolve(resolved: NewOffset): void {
     const { offset, ...partition } = resolved

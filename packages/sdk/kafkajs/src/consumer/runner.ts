@@ -57,8 +57,8 @@ export class Runner {
   private member: { readonly groupId: string; readonly memberId: string; readonly groupGenerationId: number }
   private assignment: readonly TopicPartition[] = []
   /**
-   * Batches wait for this promise, so that `GROUP_JOIN` is emitted first, and a `seek` or `pause` right after
-   * `await run()` applies to the first batch.
+   * No batch is delivered until this promise resolves. This ensures that `GROUP_JOIN` is emitted before the first
+   * batch, and that a `seek` or `pause` right after `await run()` takes effect in time.
    */
   private announced: Promise<void> = Promise.resolve()
   private joinStartMs = Date.now()
@@ -116,9 +116,10 @@ export class Runner {
   }
 
   /**
-   * Awaits a shutdown, and detects the deadlock in which a handler awaits the shutdown that is waiting for it. A
-   * handler counts as deadlocked if it neither returns nor calls `heartbeat` within the session timeout, since KafkaJS
-   * requires even slow handlers to do so.
+   * Waits for a shutdown, and detects deadlocks. A shutdown waits for all handlers, so a handler that awaits `stop()`
+   * or `disconnect()` would wait forever. The calling handler is considered deadlocked if it neither returns nor calls
+   * `heartbeat` within the session timeout. A handler that is merely slow does call `heartbeat`, because KafkaJS
+   * requires that.
    */
   async awaitShutdown(shutdown: Promise<void>): Promise<void> {
     const call = currentCall.getStore()
@@ -176,15 +177,18 @@ export class Runner {
     return this.failure
   }
 
-  /** Crashes the consumer. An error during shutdown is ignored, and its message is redelivered at the next start. */
+  /**
+   * Crashes the consumer with this error. If the consumer is already stopping, the error is ignored, and the record
+   * that failed is redelivered at the next start.
+   */
   private readonly fail = (error: unknown): void => {
     if (!this.isStopping) this.failure = this.deps.session.failure(error ?? new Error(String(error)))
     void this.close()
   }
 
   /**
-   * Implements the handler's `heartbeat`. The native client sends heartbeats itself, so it only needs an event loop
-   * turn. Applications may call this long after the batch has ended.
+   * Implements the `heartbeat()` function that handlers receive. The native client sends heartbeats in the background,
+   * so this function only has to yield to the event loop. Applications may call it long after the batch has ended.
    */
   private readonly heartbeat = async (batch: PartitionBatch): Promise<void> => {
     this.heartbeatCalls++
@@ -201,8 +205,8 @@ export class Runner {
   }
 
   /**
-   * Emits batch events for offsets without records, because applications wait for an `offsetLag` of 0 to know that they
-   * have read everything.
+   * Emits the batch start and end events for a range of offsets without messages, such as transaction markers.
+   * Applications wait for an event with an `offsetLag` of 0 to know that they have read everything.
    */
   private readonly onSkipped = async (skipped: SkippedOffsets): Promise<void> => {
     const { emitter } = this.deps.session
@@ -270,8 +274,8 @@ export class Runner {
       this.controls.setAssignment([])
       session.logger.warn('The group is rebalancing, re-joining', { groupId, memberId })
       this.announce(async () => {
-        // Wait for the handlers first. Listeners discard buffered messages, and a running handler could commit past
-        // them.
+        // Emit REBALANCING only after the running handlers have finished. Applications discard their buffered messages
+        // on this event, and a handler that was still running could then commit an offset past the discarded messages.
         await Promise.all(this.calls)
         session.emitter.emit(EVENTS.REBALANCING, { groupId, memberId })
       })
@@ -294,8 +298,9 @@ export class Runner {
       groupProtocol: assignor,
       duration: Date.now() - this.joinStartMs,
     }
-    // Wait for the start positions. Applications send a request right after `GROUP_JOIN`, and expect to consume the
-    // reply even without `fromBeginning`.
+    // Emit `GROUP_JOIN` only once the start offsets are known. Request-reply applications produce a request right after
+    // this event. Without `fromBeginning`, the consumer would miss a reply that was written before it looked up the log
+    // end.
     await waitAtMost(this.consumer.positionsKnown(), POSITIONS_WAIT_MS)
     if (this.isStopping) return
     emitter.emit(EVENTS.GROUP_JOIN, payload)

@@ -94,7 +94,9 @@ export interface EachBatchPayload extends HandlerControls {
    * reached.
    */
   commitOffsetsIfNecessary(this: void, offsets?: Offsets): Promise<void>
-  /** The offsets that are resolved but not committed yet, as `commitOffsetsIfNecessary` takes them. */
+  /**
+   * Returns the offsets that are resolved but not yet committed, in the format that `commitOffsetsIfNecessary` accepts.
+   */
   uncommittedOffsets: () => OffsetsByTopicPartition
   /** False once the consumer is stopping. */
   isRunning: () => boolean
@@ -108,7 +110,10 @@ export type EachMessageHandler = (payload: EachMessagePayload) => Promise<void>
 export type EachBatchHandler = (payload: EachBatchPayload) => Promise<void>
 
 export type ConsumerRunConfig = {
-  /** Called for each message, in the order of its partition. A message is handled when the promise resolves. */
+  /**
+   * Called for each message, in offset order within a partition. A message counts as handled when the returned promise
+   * resolves.
+   */
   eachMessage?: EachMessageHandler
   /** Called with the fetched messages of one partition. It is ignored if there is an `eachMessage`. */
   eachBatch?: EachBatchHandler
@@ -153,8 +158,8 @@ export type Consumer = {
   /** Adds topics for `run` to read. Regular expressions are evaluated once, in this call. */
   subscribe(subscription: ConsumerSubscribeTopics | ConsumerSubscribeTopic): Promise<void>
   /**
-   * Joins the group and starts to call the handler. Resolves after the first join, or after the `CRASH` event if that
-   * fails.
+   * Joins the group and starts calling the handler. Resolves once the consumer has joined. If the join fails, resolves
+   * after the `CRASH` event.
    */
   run(config?: ConsumerRunConfig): Promise<void>
   /** Stops delivering the messages of these topics or partitions until `resume`. They stay assigned. */
@@ -165,7 +170,10 @@ export type Consumer = {
   paused(): TopicPartitions[]
   /** Seeks in a partition, as soon as it is assigned. The offset `-2` means earliest, and `-1` latest. */
   seek(position: TopicPartitionOffset): void
-  /** Commits the offsets of the next messages to read. It does not move the position. */
+  /**
+   * Commits the given offsets, each of which is the offset of the next message to read. The consumer's current position
+   * does not change.
+   */
   commitOffsets(offsets: TopicPartitionOffsetAndMetadata[]): Promise<void>
   /** The state and the members of this consumer's group. */
   describeGroup(): Promise<GroupDescription>
@@ -195,8 +203,8 @@ export type Consumer = {
   on(name: Name<'REQUEST_QUEUE_SIZE'>, listener: Listener<RequestQueueSizeEvent>): () => void
   on(name: Name<keyof events.ConsumerEvents>, listener: Listener<InstrumentationEvent<Untyped>>): () => void
   /**
-   * Returns the underlying `@millrace/client` client, which a crash or `disconnect` closes. The method is declared
-   * optional, so that test doubles can omit it.
+   * Returns the underlying `@millrace/client` client. That client is closed when the consumer crashes or disconnects.
+   * The method is declared optional so that test doubles can omit it.
    */
   native?(): Client
 }

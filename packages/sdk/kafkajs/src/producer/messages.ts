@@ -8,7 +8,10 @@ import type { RecordMetadata, SendSettings, TopicMessages } from './types.ts'
 const ACKS: Readonly<Record<number, SendOptions['acks']>> = { [-1]: 'all', 0: 0, 1: 1 }
 const CODECS = ['none', 'gzip', 'snappy', 'lz4', 'zstd'] as const
 const TIMEOUT_MS = 30_000
-/** The timestamp of a message that has none. It is accepted, because applications forward consumed messages. */
+/**
+ * The value that means "no timestamp". `send` accepts it, because consumed messages can carry it and applications
+ * forward them unchanged.
+ */
 const NO_TIMESTAMP = -1
 
 export function checkMessages({ topic, messages }: TopicMessages): void {
@@ -42,8 +45,8 @@ export function toSendOptions(settings: SendSettings, isIdempotent: boolean): Se
 }
 
 /**
- * Converts a message, and throws `TypeError` if it is invalid. Validating here fails the whole call, whereas the native
- * client would still send the other messages.
+ * Converts a KafkaJS message to a native record, and throws `TypeError` if it is invalid. Validating here makes the
+ * whole `send` call fail. The native client would reject only the invalid message and send the rest.
  */
 export function toRecord(message: Message, topic: string, partition: number | string, nowMs: number): ProducerRecord {
   const given = message.timestamp ? Math.trunc(Number(message.timestamp)) : NO_TIMESTAMP

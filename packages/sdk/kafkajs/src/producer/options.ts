@@ -7,8 +7,8 @@ import type { ProducerConfig } from './types.ts'
 const MIN_DELIVERY_TIMEOUT_MS = 120_000
 const RECONNECT_MS = 250
 /**
- * A send tolerates an outage that lasts this many times its total backoff. Applications expect that, because KafkaJS
- * also retries the connection within each retry of a send.
+ * While no broker is reachable, a send keeps trying for the sum of its retry delays multiplied by this factor.
+ * Applications expect the extra time, because KafkaJS nests connection retries inside each retry of a send.
  */
 const OUTAGE_FACTOR = 3
 
@@ -36,8 +36,8 @@ export function producerOptions(
 }
 
 /**
- * Builds the native retry policy. Only attempts that reached a broker count toward `retries`. Other attempts cannot
- * cause duplicates, and are limited by time.
+ * Builds the native retry policy. Only attempts that reached a broker count toward `retries`. Attempts that reached no
+ * broker cannot cause duplicates, so they are repeated until a time limit instead.
  */
 function retryDelay(retry: Retry): (attempt: FailedAttempt) => number | null {
   const outageMs = OUTAGE_FACTOR * retryBudgetMs(retry)

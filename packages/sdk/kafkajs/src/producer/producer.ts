@@ -19,10 +19,16 @@ import type {
   Transaction,
 } from './types.ts'
 
-/** How long `disconnect` waits for pending sends before failing them. Their retries may be unlimited. */
+/**
+ * How long `disconnect` waits for pending sends before failing them. A limit is needed because sends can be configured
+ * to retry forever.
+ */
 const DISCONNECT_TIMEOUT_MS = 30_000
 
-/** Creates a producer. Its methods neither use `this` nor call each other, because tracers replace them. */
+/**
+ * Creates a producer. Its methods neither use `this` nor call each other, because tracing libraries replace the methods
+ * with their own wrappers.
+ */
 export function createProducer(context: KafkaContext, config: ProducerConfig = {}): Producer {
   const session = new Session(context, { role: 'producer', retry: config.retry, metadataMaxAge: config.metadataMaxAge })
   const adapter = new ProducerAdapter(context, session, config)
@@ -45,7 +51,8 @@ interface Connected {
   readonly options: ProducerOptions
   readonly producer: NativeProducer
   /**
-   * The transactional producer. It is created only at the first transaction, because it fences others with the same ID.
+   * The native transactional producer. It is not created until the first transaction, because it fences other producers
+   * with the same transactional ID.
    */
   transactional?: NativeProducer
   handle?: TransactionHandle
@@ -122,7 +129,8 @@ class ProducerAdapter {
       return translate(error)
     })
     if (this.disconnecting !== null) {
-      // Abort the new transaction, or the disconnect would wait for the application to end it.
+      // The producer is disconnecting, so abort the transaction that has just begun. `disconnect` would otherwise wait
+      // for the application to commit or abort it.
       await handle.abort().catch(() => undefined)
       throw disconnectingError()
     }

@@ -32,7 +32,10 @@ export class Router {
   private readonly options: RouterOptions
   private readonly partitions = new WeakMap<TopicMetadata, PartitionMetadata[]>()
   private readonly lookups = new Map<string, Promise<TopicMetadata>>()
-  /** For each topic, a promise that resolves when the last queued send has passed on its records or failed. */
+  /**
+   * For each topic, a promise that resolves when the last queued send has handed its records to the native producer, or
+   * has failed.
+   */
   private readonly waiting = new Map<string, Promise<void>>()
 
   constructor(client: Client, options: RouterOptions) {
@@ -40,7 +43,10 @@ export class Router {
     this.options = options
   }
 
-  /** Passes the records of a call to `write`: all of them, or none. */
+  /**
+   * Chooses a partition for each message, and passes the resulting records to `write`. If any message fails in this
+   * step, none is passed on.
+   */
   route<T>(batch: readonly TopicMessages[], write: Write<T>): Promise<T> {
     const topics = batch.map(({ topic }) => this.freshMetadata(topic))
     return topics.includes(null)
@@ -54,8 +60,8 @@ export class Router {
   }
 
   /**
-   * Triggers auto-creation of a topic that was deleted while records were queued for it. A failure surfaces as the
-   * records' error.
+   * Triggers auto-creation of a topic that was deleted while records were queued for it. Errors are ignored here,
+   * because the queued records will fail with their own error.
    */
   restore(topic: string): void {
     if (this.options.createsTopics && this.client.cachedMetadata(topic) === null)
@@ -83,8 +89,8 @@ export class Router {
   }
 
   /**
-   * Retries the metadata lookup for as long as a batch would be retried. A single lookup times out sooner, and may have
-   * started long before this send.
+   * Looks up a topic's metadata, and retries for as long as the send itself would be retried. One lookup is not enough:
+   * its timeout is shorter, and it may be shared with an earlier send and thus about to expire.
    */
   private async waitForMetadata(topic: string): Promise<TopicMetadata> {
     const startedAt = performance.now()
@@ -126,7 +132,9 @@ export class Router {
   }
 }
 
-/** Copies a send's argument, because the application may reuse it and its array as soon as `send` returns. */
+/**
+ * Copies a topic's entry and its `messages` array, because the application may reuse both as soon as `send` returns.
+ */
 function snapshot({ topic, messages }: TopicMessages): TopicMessages {
   return { topic, messages: [...messages] }
 }

@@ -8,7 +8,8 @@ import type { Offsets } from '../types.ts'
 const ABORTED = new KafkaJSNonRetriableError('The transaction was aborted')
 
 /**
- * Adapts the native callback-based transaction to KafkaJS: the callback waits until the application commits or aborts.
+ * Provides KafkaJS's explicit `commit` and `abort` on top of the native client, which runs a transaction as a callback.
+ * The callback stays pending until the application calls one of the two.
  */
 export class TransactionHandle {
   /** Resolves when records can be sent. */
@@ -19,7 +20,8 @@ export class TransactionHandle {
   /** The offsets to commit, by group and partition. */
   private readonly offsets = new Map<string, Map<string, NewOffset>>()
   /**
-   * `failed` means that the native client has aborted the transaction, and `undecided` that it may have been committed.
+   * The transaction's state. `failed` means that the native client has aborted it. `undecided` means that the outcome
+   * of the commit is unknown.
    */
   private state: 'open' | 'ending' | 'failed' | 'undecided' | 'ended' = 'open'
 
@@ -81,7 +83,10 @@ export class TransactionHandle {
       }
   }
 
-  /** Makes the commit wait for a send, which the native client does not see while the send is waiting for metadata. */
+  /**
+   * Registers a send that the commit must wait for. The native client cannot do this itself, because it does not know
+   * about sends that are still waiting for metadata.
+   */
   track(send: Promise<unknown>): void {
     const forget = (): void => void this.sends.delete(send)
     this.sends.add(send)
@@ -101,8 +106,9 @@ export class TransactionHandle {
   }
 
   /**
-   * Aborts the transaction. As in KafkaJS, it rejects after a failed commit or when fenced. Otherwise a handler that
-   * only aborts in its `catch` would succeed and skip its message.
+   * Aborts the transaction. As in KafkaJS, this rejects if the commit has failed or the producer is fenced. Some
+   * handlers call `abort` in a `catch` block without rethrowing. If `abort` resolved in these cases, such a handler
+   * would appear to succeed, and its message would be skipped.
    */
   async abort(): Promise<void> {
     if (this.state !== 'failed' && this.state !== 'undecided') {

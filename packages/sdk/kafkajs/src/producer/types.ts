@@ -66,8 +66,8 @@ export type RecordMetadata = { topicName: string; partition: number; errorCode: 
 /** The send methods. Messages are written to each partition in call order, and concurrent calls share requests. */
 export type Sender = {
   /**
-   * Sends messages to a topic. Resolves with a result for each partition when they are acknowledged according to
-   * `acks`. If it rejects, some of the messages may have been written.
+   * Sends messages to a topic. Resolves with one result per partition, once the messages are acknowledged according to
+   * `acks`. If the call rejects, some of the messages may still have been written.
    */
   send(record: ProducerRecord): Promise<RecordMetadata[]>
   /** Sends messages to several topics, as `send` does to one. */
@@ -100,8 +100,8 @@ export interface Producer extends Sender, CommonListeners<'producer'> {
   /** The logger with the producer's namespace. */
   logger(): Logger
   /**
-   * The client behind this object. `disconnect` closes it. Always present, but declared optional so that test doubles
-   * need not have it.
+   * Returns the underlying `@millrace/client` client, which is closed by `disconnect`. The method always exists, but is
+   * declared optional so that test doubles can omit it.
    */
   native?(): Client
 }

@@ -1,5 +1,5 @@
-// Random sequences of producer and admin calls, valid and invalid. A consumer of the same library then reads what they
-// have written.
+// Generates random sequences of producer and admin calls, both valid and invalid. After each sequence, a consumer from
+// the library under test reads back the written records.
 import type { TestCluster } from '@millrace/testing'
 import type { Admin, ICustomPartitioner, Message, Producer, ProducerRecord, RecordMetadata } from 'kafkajs'
 import type { Choices } from './choices.ts'

@@ -1,11 +1,13 @@
-// Generates programs for one consumer. They are deterministic: records are written before the consumer starts, and the
-// handler acts on offsets, never on time. They stay clear of the intended differences in docs/reference/kafkajs.md.
+// Generates test programs for a single consumer. Each program is deterministic: its records are written before the
+// consumer starts, and the handler's actions depend on offsets, never on time. The programs avoid the intentional
+// differences from KafkaJS that docs/reference/kafkajs.md lists.
 import type { Choices } from './choices.ts'
 
 export const RETRIES = 2
 /**
- * The handler may fail only on this many records before the last one. None of them follows an offset gap, where the two
- * libraries would commit different but equivalent offsets.
+ * The number of records on which the handler may fail. They come just before a partition's last record, where the log
+ * has no offset gaps. After a failure right behind a gap, KafkaJS and this package would commit different but
+ * equivalent offsets.
  */
 const FAILING_RECORDS = 3
 
@@ -87,7 +89,8 @@ function generateRound(
     handler: choices.pick(['eachMessage', 'eachBatch']),
     writeKinds: hasTransactions ? ['plain', 'committed', 'aborted'] : ['plain'],
     autoCommit,
-    // Use thresholds and interruptions only with one partition. With more, their effect depends on the handling order.
+    // Use commit thresholds and interruptions only if there is a single partition. With several partitions, their
+    // effect would depend on the order in which the partitions are handled.
     autoCommitThreshold: logs.length === 1 && autoCommit ? choices.pick([null, hasTransactions ? 1 : 3]) : null,
     interruption: logs.length === 1 && choices.oneIn(2) ? choices.pick(INTERRUPTIONS) : null,
     eachBatchAutoResolve: choices.oneIn(2),
@@ -97,8 +100,8 @@ function generateRound(
     end: choices.pick(['stop', 'disconnect']),
   }
   const partitions = logs.map((log) => generatePartition(choices, options, log))
-  // Give a round either one lasting failure or a few brief ones, because KafkaJS does not reset its retry count after a
-  // success.
+  // Give a round either one persistent failure or at most `RETRIES` one-time failures. KafkaJS does not reset its retry
+  // count after a success, so more one-time failures would exhaust its retries.
   const failures = choices.list(0, RETRIES, (): Action => ({ kind: 'throw', error: 'retriable', times: 1 }))
   const returns = choices.list(0, 2, (): Action => ({ kind: 'return' }))
   for (const action of [...returns, ...(options.interruption === null ? failures : [options.interruption])]) {
@@ -114,14 +117,15 @@ function generatePartition(choices: Choices, options: RoundOptions, log: LogOffs
     kind: choices.pick(options.writeKinds),
     count: choices.between(1, 4),
   }))
-  // Only `eachBatch` programs end with a marker. `eachMessage` needs another fetch to pass it, which would race with
-  // the stop.
+  // Let the log end with a transaction marker only for `eachBatch`. An `eachMessage` consumer needs one more fetch to
+  // move past the marker, and that fetch would race with stopping the consumer.
   const endsWithMarker = options.handler === 'eachBatch' && choices.pick(options.writeKinds) !== 'plain'
   writes.push({ kind: endsWithMarker ? 'committed' : 'plain', count: choices.between(2, 4) + FAILING_RECORDS })
   for (const { kind, count } of writes) log.end += count + (kind === 'plain' ? 0 : 1)
   const lastOffset = log.end - (endsWithMarker ? 2 : 1)
 
-  // KafkaJS commits -2 when it resets a position, so allow resets only if a later commit will overwrite that.
+  // KafkaJS commits the placeholder -2 when it resets a position, so the libraries' committed offsets would differ.
+  // Allow a reset only if a later commit will overwrite the placeholder.
   const mayReset = options.autoCommit && options.interruption === null
   const anyOffset = (): number => choices.between(log.start, lastOffset - FAILING_RECORDS - 1)
   const deleteBefore = mayReset && choices.oneIn(4) ? (log.start = anyOffset()) : null

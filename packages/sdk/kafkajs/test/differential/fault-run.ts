@@ -11,7 +11,10 @@ const PARTITIONS = 3
 const STEPS = ['join', 'kill', 'cut', 'restart', 'throw', 'leave'] as const
 
 export class FaultRun {
-  /** The failed sends and final crashes. They do occur with KafkaJS, so the run recovers as an application would. */
+  /**
+   * The sends that failed, and the consumer crashes that were not followed by a restart. Both happen with KafkaJS, so
+   * the run records them and recovers as an application would.
+   */
   readonly failures: string[] = []
   private readonly cluster: TestCluster
   private readonly topic: string
@@ -96,7 +99,8 @@ export class FaultRun {
   private async join(): Promise<void> {
     // Use short timeouts, because a member that fails to leave holds its partitions until its session expires.
     const timeouts = { sessionTimeout: 6_000, rebalanceTimeout: 6_000 }
-    // Restart only current members. KafkaJS would even restart a consumer that was disconnected during its crash.
+    // Allow a restart only if the consumer is still in `members`. KafkaJS would otherwise restart a consumer that the
+    // test disconnected while it was crashing.
     const retry = { retries: 5, restartOnFailure: async (): Promise<boolean> => this.members.has(consumer) }
     const consumer: Consumer = this.kafka.consumer({ ...GROUP_TIMES, ...timeouts, retry, groupId: this.topic })
     this.members.add(consumer)

@@ -17,8 +17,8 @@ export const GROUP_TIMES = {
 }
 
 /**
- * Suppresses the late events of closed sockets. KafkaJS reacts to them by closing the replacement socket, which makes
- * reconnects fail at random.
+ * A socket factory that suppresses `end` and `error` events once KafkaJS has closed the socket. KafkaJS reacts to such
+ * a late event by closing the socket that it opened next, which makes reconnects fail at random.
  */
 const connectWithoutLateEvents: kafkajs.ISocketFactory = ({ host, port, onConnect }) => {
   const socket = connect({ host, port }, onConnect)
@@ -37,7 +37,8 @@ export function createKafka(
   cluster: TestCluster,
   config: Partial<kafkajs.KafkaConfig> = {},
 ): kafkajs.Kafka {
-  // Do not hide events in tests with failing brokers, where KafkaJS needs all of them.
+  // Hide late socket events only with a single broker. In the multi-broker tests, brokers fail, and KafkaJS needs every
+  // socket event.
   const hidesLateEvents = Kafka === kafkajs.Kafka && config.ssl === undefined && cluster.bootstrap.length === 1
   return new Kafka({
     brokers: cluster.bootstrap,
@@ -52,8 +53,8 @@ export function createKafka(
 }
 
 /**
- * Whether all transaction markers are written. They occupy offsets, but a commit or abort returns without waiting for
- * them.
+ * Whether all transaction markers have been written. A commit or abort returns before its markers are written. Markers
+ * occupy offsets, so tests must wait for them to get predictable offsets.
  */
 export async function areMarkersWritten(cluster: TestCluster): Promise<boolean> {
   const transactions = await cluster.client.admin.transactions.list()

@@ -6,7 +6,7 @@ import { createKafka, GROUP_TIMES, type Library } from './libraries.ts'
 
 export const LIVE_MODES = ['eachMessage', 'eachBatch', 'transactions'] as const
 
-/** The requests for which a transaction waits, apart from those that open connections. */
+/** Matches the APIs of the requests that a transaction waits for. Requests for connection setup are excluded. */
 const TRANSACTION_APIS = /Txn|Produce|Coordinator/
 
 export interface LiveProgram {
@@ -34,8 +34,9 @@ export function generateLiveProgram(mode: LiveProgram['mode'], choices: Choices)
 }
 
 /**
- * Sends messages one by one while the handlers are blocked, and counts the work needed to catch up. Handlers block
- * until the round is written rather than for a fixed time, so the result does not depend on machine speed.
+ * Sends messages one by one while the consumer's handlers are blocked, and then counts the batches and commits that the
+ * consumer needs to catch up. The handlers stay blocked until all messages of the round are written, so the counts do
+ * not depend on machine speed.
  */
 export class LiveRun {
   private readonly cluster: TestCluster
@@ -65,7 +66,8 @@ export class LiveRun {
     })
     try {
       await producer.connect()
-      // Run an uncounted transaction first, because its number of retries depends on how fast the coordinator loads.
+      // Run one transaction before counting requests. The first transaction is retried until the coordinator has
+      // loaded, so its request count varies.
       await (await producer.transaction()).abort()
       producer.on(producer.events.REQUEST, ({ payload: { apiName } }) => {
         if (apiName === 'EndTxn') counts.commits++

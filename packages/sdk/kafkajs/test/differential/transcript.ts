@@ -2,7 +2,10 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { inspect } from 'node:util'
 import type { Library } from './libraries.ts'
 
-/** The limit that detects a hang. It counts polls rather than time, so a busy machine is given longer. */
+/**
+ * The number of polls after which a wait is reported as a hang. Counting polls instead of elapsed time gives a busy
+ * machine more time.
+ */
 const MAX_POLLS = 12_000
 const POLL_INTERVAL_MS = 10
 

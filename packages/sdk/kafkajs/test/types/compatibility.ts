@@ -18,8 +18,9 @@ const TYPE_ARGUMENTS: Readonly<Record<string, string>> = {
   XOR: '<{ a: 1 }, { b: 2 }>',
 }
 
-// Assignability misses absent optional properties, `readonly`, and narrower method parameters. The `Paths` type covers
-// these by listing what a program can read, omit or assign, down to a fixed depth.
+// A plain assignability check does not notice a missing optional property, an added `readonly` or a narrower method
+// parameter. To catch these, the `Paths` type lists every property path that a program can read, omit or assign, down
+// to a fixed depth.
 const PRELUDE = `
 import type * as ours from 'kafkajs'
 import type * as theirs from 'original'
@@ -48,8 +49,8 @@ function checks(): string[] {
     if (kind === 'const' || kind === 'var') return [value]
     return [
       `Assignable<ours.${type}, theirs.${type}>`,
-      // Error classes are checked in one direction only. Ours declare more fields, which is safe because applications
-      // create errors only with the constructors.
+      // KafkaJS's error classes need not be assignable to ours, which declare extra fields. The extra fields are
+      // harmless, because applications create errors only through the constructors.
       ...(kind === 'class' && name !== 'Kafka' ? [] : [`Assignable<theirs.${type}, ours.${type}>`]),
       `Assignable<Exclude<Paths<theirs.${type}>, Paths<ours.${type}>>, never>`,
       ...(kind === 'class' ? [value] : []),
@@ -58,7 +59,10 @@ function checks(): string[] {
   })
 }
 
-/** Compiles the checks and the sample programs with the file `entry` as kafkajs. Returns the compiler's errors. */
+/**
+ * Compiles the checks and the sample programs, with imports of `kafkajs` resolved to the file `entry`. Returns the
+ * compiler's errors.
+ */
 export async function typeErrors(entry: string): Promise<string> {
   const isSource = !/\.d\.c?ts$/.test(entry)
   const lines = [...PRELUDE.split('\n'), ...checks().map((check, at) => `export type Check${at} = ${check}`)]

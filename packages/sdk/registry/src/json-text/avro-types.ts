@@ -60,7 +60,9 @@ function instant(units: bigint, digits: number, shown: (text: string) => string 
   return text === null ? null : new Instant(units * 10n ** BigInt(9 - digits), shown(text))
 }
 
-/** Avro's time types, by name suffix, with their number of fractional digits. */
+/**
+ * Maps the unit suffix of Avro's time types, as in `timestamp-millis`, to the number of fractional digits of a second.
+ */
 const UNITS = { millis: 3, micros: 6, nanos: 9 } as const
 
 /**

@@ -7,8 +7,8 @@ import { hasFields, type RecordValue, valueText } from '../values/record-value.t
 import { parseBytes } from './bytes.ts'
 
 /**
- * Converts a JSON value to a value of an Avro type. A union branch may be named, as in Avro's JSON encoding, but need
- * not be if the value is unambiguous. Throws a `SchemaMismatch`.
+ * Converts a JSON value to a value of an Avro type, or throws `SchemaMismatch`. A union value may be wrapped in its
+ * branch name, as in `{"string": "a"}`. The wrapper is required only if the value fits several branches.
  */
 export function avroValue(type: Type, json: unknown): unknown {
   const { typeName } = type
@@ -66,8 +66,8 @@ function unionValue(union: Types.UnwrappedUnionType, json: unknown): unknown {
   const isText = typeof json === 'string' && branches.some(({ typeName }) => typeName === 'string')
   const possible = isText ? branches.filter(({ typeName }) => !['bytes', 'fixed'].includes(typeName)) : branches
   const named = hasFields(json) ? branches.find((branch) => isNamed(json, branch)) : undefined
-  // Try the named branch first. Wrapped unions are displayed with their branch name, and displayed values must
-  // round-trip.
+  // For a wrapped union, first try to read the JSON as `{"branch": value}`. Such unions are displayed in that form, and
+  // a displayed value must encode back to the same branch.
   const isWrapped = union.typeName === 'union:wrapped'
   const shown = isWrapped && named !== undefined ? branchValue(named, Object.values(json as object)[0]) : null
   if (shown !== null) return wrapBranch(union, shown.branch, shown.value)
@@ -104,8 +104,9 @@ function branchValue(branch: Type, json: unknown): { readonly branch: Type; read
 }
 
 /**
- * Prepares a union value for avsc. An ambiguous union needs the branch name. Otherwise avsc picks the branch by value,
- * so a time or decimal must not remain a plain number or string.
+ * Converts a union value to a form from which avsc selects `branch`. In a wrapped union, the value is wrapped in the
+ * branch name. In an unwrapped union, avsc selects the branch from the value's JavaScript type. A time or decimal is
+ * therefore converted to its logical type, because a plain number or string could select another branch.
  */
 function wrapBranch(union: Types.UnwrappedUnionType, branch: Type, value: unknown): unknown {
   if (union.typeName === 'union:wrapped') return { [branchName(branch)]: value }
@@ -116,7 +117,7 @@ function branchName(branch: Type): string {
   return branch.branchName ?? branch.typeName
 }
 
-/** Whether this is a value with the name of its branch, such as `{"string": "a"}`. */
+/** Whether `json` is a value wrapped in the name of `branch`, such as `{"string": "a"}`. */
 function isNamed(json: Readonly<Record<string, unknown>>, branch: Type): boolean {
   const keys = Object.keys(json)
   return keys.length === 1 && keys[0] === branchName(branch)

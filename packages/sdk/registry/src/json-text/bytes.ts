@@ -1,6 +1,6 @@
 /**
- * The bytes in a JSON value: `{"base64": "…"}`, or a string in the schema language's encoding for bytes. Other values
- * are unchanged.
+ * Converts a JSON value to bytes. Accepts `{"base64": "…"}`, or a string in the given `encoding`. Any other value is
+ * returned unchanged.
  */
 export function parseBytes(json: unknown, encoding: 'latin1' | 'base64'): unknown {
   const { base64 } = (json ?? {}) as { readonly base64?: unknown }

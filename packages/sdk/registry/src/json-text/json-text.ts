@@ -84,7 +84,10 @@ async function exactMessages(options: ProtobufOptions): Promise<ExactLanguage> {
   }
 }
 
-/** Loads a lossless JSON Schema language. Numbers are validated as doubles, but keep the exact digits of the text. */
+/**
+ * Loads a JSON Schema encoder and decoder that preserve the exact digits of numbers. Numbers are converted to doubles
+ * only for validation.
+ */
 async function exactJson(options: ExactOptions): Promise<ExactLanguage> {
   const language = await loadJsonSchema<unknown>(options)
   return {
@@ -109,7 +112,8 @@ async function exactJson(options: ExactOptions): Promise<ExactLanguage> {
 }
 
 /**
- * Replaces infinities, so that a number such as 1e999 is not rejected. It is written with its original digits anyway.
+ * A `JSON.parse` reviver that replaces infinities with null. A number such as 1e999 parses as `Infinity`, which the
+ * encoder would reject. The result is used only for validation, so the record keeps the original digits.
  */
 function withoutInfinity(_key: string, value: unknown): unknown {
   return isInfinite(value) ? null : value

@@ -42,8 +42,8 @@ function exactScalar(type: string): Mapping {
 }
 
 /**
- * Returns a field's accepted names. Fields with the same JSON name, such as `line_1` and `line1`, keep their declared
- * names.
+ * Returns the names that are accepted for a field, starting with the name that is displayed. If several fields have the
+ * same JSON name, as `line_1` and `line1` do, each is known only by its name in the .proto file.
  */
 function fieldNames(field: Field): readonly [string, ...string[]] {
   const { name, protoName, jsonName } = field
@@ -52,8 +52,8 @@ function fieldNames(field: Field): readonly [string, ...string[]] {
 }
 
 /**
- * Rejects a message that sets several fields of a `oneof`, because encoding would keep only one. Null counts as set
- * only for `google.protobuf.Value`.
+ * Wraps a message mapping so that it rejects a value that sets several fields of a `oneof`, since only one would
+ * survive. A null field counts as unset, unless its type is `google.protobuf.Value`.
  */
 function wholeMessage(type: Type, plain: Mapping): Mapping {
   const pairs = type.fieldsArray.map((field) => [field.protoName, fieldNames(field)[0]] as const)
@@ -124,8 +124,9 @@ function duration(plain: Mapping): Mapping {
 }
 
 /**
- * Maps an `Any` to its `@type` plus the inner message's fields. A well-known Google type goes into `value` instead. An
- * unknown or undecodable message stays as `type_url` and the raw `value`.
+ * Maps a `google.protobuf.Any` to an object with `@type` and the fields of the packed message. If the packed message is
+ * one of Google's well-known types, it goes into a `value` property instead. If it is unknown or cannot be decoded, the
+ * object has `type_url` and the raw bytes in `value`.
  */
 function any(type: Type, plain: Mapping, mappings: MessageMappings): Mapping {
   const known = new Map(listMessages(type.root).map((candidate) => [candidate.fullName.slice(1), candidate]))

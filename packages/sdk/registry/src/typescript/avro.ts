@@ -30,8 +30,8 @@ const PLAIN: Readonly<Record<string, TypeText>> = {
 }
 
 /**
- * Derives TypeScript types from the compiled avsc types, because these determine which unions wrap values in a branch
- * name.
+ * Derives TypeScript types from an Avro schema. It works from the compiled avsc types, because only they show which
+ * unions wrap their values in a branch name.
  */
 export async function describeAvro(schema: Schema): Promise<Description> {
   const { default: avsc } = await import('avsc')

@@ -1,9 +1,15 @@
-/** A TypeScript type. Other declarations appear in it as `\0KEY\0`, because their names are chosen last. */
+/**
+ * The source text of a TypeScript type. References to other declarations are `\0KEY\0` placeholders, because names are
+ * assigned only after all declarations are known.
+ */
 export type TypeText = string
 
 /** A named type in the generated TypeScript. */
 export interface Declaration {
-  /** The parts of the type's name, such as `['shop', 'Order']`. Leading parts are used only to avoid collisions. */
+  /**
+   * The parts of the type's qualified name, such as `['shop', 'Order']`. The generated name is the last part, prefixed
+   * with earlier parts only if that is needed to make it unique.
+   */
   readonly words: readonly string[]
   readonly text: TypeText
   readonly doc?: string | undefined
@@ -79,8 +85,8 @@ interface Known extends Declaration {
 }
 
 /**
- * Gives all declarations unique names. Returns their source text, and each description's type with those names filled
- * in.
+ * Assigns a unique name to every declaration. Returns the source text of the declarations, and each subject's value
+ * type with the assigned names filled in.
  */
 export function nameDeclarations(descriptions: ReadonlyMap<string, Description>): {
   readonly source: string

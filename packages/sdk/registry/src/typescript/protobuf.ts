@@ -89,8 +89,9 @@ function describer(
 }
 
 /**
- * Returns the parts of a type's name: the package as one word, then the enclosing messages, since `OrderItem` says more
- * than `Item`.
+ * Splits a type's full name into the parts from which its TypeScript name is built. Each package segment is one part. A
+ * nested type forms one part together with its enclosing messages, so that it is named `OrderItem` rather than just
+ * `Item`.
  */
 function nameWords(type: Type | Enum): readonly string[] {
   const names = [type.name]

@@ -2,8 +2,8 @@ import { rawJson } from '../exact-json.ts'
 
 const NUMBER = /^([+-]?)(\d*)(?:\.(\d*))?(?:[eE]([+-]?\d+))?$/
 /**
- * The limit on the zeros that expanding an exponent may add. It covers every schema type, and guards against
- * `1e999999999`.
+ * The maximum number of zeros to add when writing a number without its exponent. This is enough for every numeric
+ * schema type, and keeps input such as `1e999999999` from producing a huge string.
  */
 const MAX_ZEROS = 20_000
 
@@ -21,7 +21,10 @@ export class Decimal {
   /** Whether the number is displayed in quotes. Avro decimals are quoted, so that JSON parsers do not round them. */
   readonly isQuoted: boolean
 
-  /** Creates a decimal from a JSON number; use `parse` for other strings. With `isQuoted`, its JSON is a string. */
+  /**
+   * Creates a decimal from text that is a valid JSON number. Use `parse` for any other text. With `isQuoted`, the
+   * decimal is serialized as a JSON string.
+   */
   constructor(text: string, { isQuoted = false }: { readonly isQuoted?: boolean } = {}) {
     this.text = text
     this.isQuoted = isQuoted
@@ -82,8 +85,9 @@ export class Decimal {
     const [a, b] = [normalize(this), normalize(step)]
     if (a.sign === 0 || b.sign === 0) return a.sign === 0
     const zeros = a.point - a.digits.length - (b.point - b.digits.length)
-    // Limit the power of ten, to keep the bigint small. Trailing zeros contribute only the factors 2 and 5, and `step`
-    // has fewer than four of each per digit, so more zeros cannot change the result.
+    // Cap the number of trailing zeros, to keep the bigint small. Each zero only adds the prime factors 2 and 5. A
+    // divisor with n digits contains each of those factors fewer than 4n times, so zeros beyond 4n cannot affect
+    // divisibility.
     return (
       zeros >= 0 && (BigInt(a.digits) * 10n ** BigInt(Math.min(zeros, 4 * b.digits.length))) % BigInt(b.digits) === 0n
     )

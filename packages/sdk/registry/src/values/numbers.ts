@@ -32,8 +32,8 @@ export function toFloat(json: unknown, type: 'float' | 'double'): unknown {
   const shown = type === 'float' ? shortestFloat(stored) : stored
   // Accept longer forms too, because languages print the same float as 0.1, 0.100000001 or 0.10000000149011612.
   const longer = (): Decimal => new Decimal(stored.toPrecision(Math.min(given.precision, 100)))
-  // Accept a tie that was rounded down. For a value such as 2097152.25, JavaScript rounds up, while other languages
-  // round to even.
+  // Also accept a tie that was rounded down. JavaScript prints the float 2097152.25 as 2097152.3, while languages that
+  // round to even print 2097152.2.
   const lower = (): Decimal => new Decimal(stored.toExponential(100).replace(/50*e/, '0e'))
   if (given.compare(shown) === 0) return stored
   if (Number.isFinite(stored) && [longer, lower].some((form) => given.compare(form()) === 0)) return stored

@@ -2,8 +2,8 @@ import { Decimal } from './decimal.ts'
 import { Instant } from './instant.ts'
 
 /**
- * A lossless representation of a key, a value or a part of either, in any format. Integers are bigints only if a number
- * would be inexact.
+ * A lossless, format-independent representation of a record's key or value, or of a field inside it. An integer is a
+ * bigint only if it is too large for a number.
  */
 export type RecordValue =
   | null
@@ -29,8 +29,8 @@ export function hasFields(value: unknown): value is RecordFields {
 }
 
 /**
- * Detects numbers whose digits `JSON.parse` would change, with a few false positives inside strings. Text without a
- * match skips exact parsing, which is several times slower.
+ * Matches JSON numbers whose digits `JSON.parse` would change. It can also match inside a string, which is harmless.
+ * Lossless parsing is several times slower, so it is used only for text that matches.
  */
 const CHANGED_NUMBER = /(?:^|[:,[])\s*(?:-?(?:[\d.]{16,}|\d+\.\d*0|[\d.]+[eE][+-]?\d+|0\.0{6}\d*)|-0)\s*(?:[,}\]]|$)/
 
@@ -51,7 +51,8 @@ function exactNumber(_key: string, value: unknown, context?: { readonly source?:
 
 export interface ValueTextOptions {
   /**
-   * With `number`, decimals are never quoted, so that they can be compared. The default, `shown`, follows `isQuoted`.
+   * How decimals are written. `shown`, the default, quotes a decimal if its `isQuoted` is set. `number` never quotes
+   * decimals, so that they can be compared as numbers.
    */
   readonly decimals?: 'shown' | 'number'
 }

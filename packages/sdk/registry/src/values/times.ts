@@ -2,8 +2,8 @@ const DAY_SECONDS = 86_400n
 const INSTANT = /^([+-]?\d{4,6}-\d\d-\d\dT\d\d:\d\d:\d\d)(?:\.(\d+))?(Z|[+-]\d\d:\d\d)$/
 
 /**
- * Formats an epoch timestamp, given in units of 10^-`digits` seconds, as `2026-01-31T12:00:00.004Z`. Returns null for
- * implausible years.
+ * Formats a timestamp as in `2026-01-31T12:00:00.004Z`. The input counts units of 10^-`digits` seconds since the Unix
+ * epoch. Returns null if the time is outside the range of a `Date`.
  */
 export function instantText(units: bigint, digits: number): string | null {
   const { seconds, fraction } = split(units, digits)

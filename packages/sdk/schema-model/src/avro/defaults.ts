@@ -1,27 +1,28 @@
-// Decides whether an Avro default is valid. Readers and the compatibility check share this code, so they agree.
+// Decides whether an Avro default value is valid. The client's decoders and the registry's compatibility check both use
+// this code, so they accept the same defaults.
 import { unwrapNumber } from '../json-text.ts'
 import type { AvroType, Field as AvroField } from './types.ts'
 
 /**
- * Limits the work for one default. A record's default includes its fields' defaults, so a small schema can describe a
- * huge value.
+ * The maximum number of steps for encoding one default value. A record's default includes the defaults of its fields,
+ * recursively, so a small schema can describe a huge value.
  */
 const MAX_STEPS = 100_000
 const JAVA_DOUBLE = /^[+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?[fd]?$/i
 const END = Buffer.of(0)
 
 /**
- * Encodes a field's default in Avro's binary format. Returns null if it is missing or invalid, since registries do not
- * validate defaults. A union's default uses the first matching branch, as in Avro 1.12. `floatsAs` selects how floats
- * are encoded.
+ * Encodes a field's default value in Avro's binary format. Returns null if the default is missing or invalid. Invalid
+ * defaults do occur, because registries do not validate them. A union's default uses the first matching branch, as in
+ * Avro 1.12. `floatsAs` selects whether `float` values are encoded as floats or as doubles.
  */
 export function defaultBytes(field: AvroField, floatsAs: 'float' | 'double'): Buffer | null {
   return new DefaultWriter(floatsAs).encodeDefault(field)
 }
 
 /**
- * Whether a reader can fill the field when the writer lacks it. `onStep` is called for each value, and may throw to
- * limit the work.
+ * Whether the field has a valid default, which a reader needs if the writer's schema lacks the field. `onStep` is
+ * called for each value inside the default, and may throw to limit the work.
  */
 export function hasValidDefault(field: AvroField, onStep?: () => void): boolean {
   return new DefaultWriter('float', onStep).encodeDefault(field) !== null

@@ -24,8 +24,8 @@ const ORDERS = ['ascending', 'descending', 'ignore']
 const NAME = /^[\p{L}_][\p{L}\p{Nd}_]*$/u
 
 /**
- * Parses a type, and adds its named types to `known`. Defaults are not validated, because Confluent's registry accepts
- * any.
+ * Parses an Avro type, and adds the named types that it declares to `known`. Defaults are not validated, because
+ * Confluent's registry does not validate them either.
  */
 export function parseType(schema: unknown, known: KnownTypes): AvroType {
   return new Parser(known).type(schema, '', 'the schema')
@@ -166,7 +166,8 @@ class Parser {
   }
 
   /**
-   * Allows a type to be declared twice, such as in a schema and its reference, only if both declarations are identical.
+   * Throws if a type name is declared twice with different definitions. Identical declarations are allowed, for example
+   * one in a schema and one in a schema that it references.
    */
   private checkRedeclaration(type: NamedType, before: NamedType | undefined): AvroType {
     if (before === undefined) return type

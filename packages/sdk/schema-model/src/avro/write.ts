@@ -3,7 +3,7 @@ import { checkNesting } from '../limits.ts'
 import { type AvroType, type Extras, type Field, fullName, isNamed, isPrimitive, type Name } from './types.ts'
 
 interface Options {
-  /** Full names of types that are written by name only, because they have a schema of their own. */
+  /** The full names of the types that are declared in referenced schemas. For these types, only the name is written. */
   readonly elsewhere?: ReadonlySet<string>
   /** Whether extra properties (see `Extras`) are sorted by name. */
   readonly sorted?: boolean
@@ -14,8 +14,9 @@ interface Options {
 }
 
 /**
- * Returns a type's JSON as Avro for Java, and therefore Confluent's registry, writes it. Members have a fixed order, a
- * namespace appears only where it changes, and each named type is declared at its first use.
+ * Converts a type to JSON in the same form as Avro for Java, which Confluent's registry uses. Members have a fixed
+ * order, a namespace is written only if it differs from the enclosing one, and each named type is declared at its first
+ * use.
  */
 export function writeType(type: AvroType, options: Options = {}): unknown {
   return new Writer(options).type(type, '')

@@ -1,8 +1,9 @@
 import type { Option, OptionValue } from './syntax.ts'
 
 /**
- * The content of Confluent's `*_meta` options, whose tags tell clients which fields to encrypt. Most clients register
- * compiled files, so the option must be identical in the compiled and text forms.
+ * The content of Confluent's `*_meta` options. The `tags` tell clients which fields to encrypt. Most clients register
+ * their schemas as compiled descriptors, so these options must survive the conversion between a descriptor and .proto
+ * text.
  */
 interface Meta {
   readonly doc?: string

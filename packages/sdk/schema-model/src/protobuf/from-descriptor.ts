@@ -27,8 +27,8 @@ import {
 import { textValue } from './tokens.ts'
 
 /**
- * Reads a compiled file, which some clients register in Base64 instead of its text. Null if the text is not such a
- * file.
+ * Parses a Base64-encoded file descriptor (a compiled .proto file), which some clients register instead of the .proto
+ * text. Returns null if `text` is not a descriptor.
  */
 export function fromBase64(text: string, descriptor: () => Type): ProtoFile | null {
   if (!/^[A-Za-z\d+/]+={0,2}$/.test(text)) return null

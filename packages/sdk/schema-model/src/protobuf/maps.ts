@@ -2,8 +2,9 @@ import { withIndexes, withNeededIndexes } from './message-indexes.ts'
 import { camelCase, type Enum, type Field, type Message, findOption, type ProtoFile } from './syntax.ts'
 
 /**
- * Rewrites the maps of a file as `map<…>`. A compiled file represents a map as a repeated entry message, and so does
- * the text that older registries generated from it. Some parsers, such as the one in Go clients, reject that form.
+ * Rewrites a file's map fields in the `map<…>` syntax. In a compiled descriptor, a map is a repeated field of a
+ * generated entry message. Older registries kept that form when they converted descriptors to text, but some parsers
+ * reject it, such as the one in Go clients.
  */
 export function withMaps(file: ProtoFile): ProtoFile {
   return { ...file, types: file.types.map(typeWithMaps) }

@@ -1,15 +1,17 @@
-// A record identifies its message type by its index in the file, with one index per level of nesting.
+// A Protobuf record identifies its message type by the type's position in the .proto file, with one index per level of
+// nesting.
 //
-// In a compiled file, each map and group also counts as a nested message, and its position cannot be derived from the
-// text. So the text generated from a compiled file has an index note: a comment that states a message's index wherever
-// counting could get it wrong.
+// In a compiled descriptor, each map and group also counts as a nested message, and the .proto text does not show at
+// which position. Counting the messages in the text can therefore give a wrong index. So when text is generated from a
+// descriptor, each affected message gets an "index note": a comment that states its index.
 import { type Enum, allFields, mapTypes, type Message, type ProtoFile } from './syntax.ts'
 
 const NOTE = /^Message index: (\d+)$/m
 const NOTE_IN_TEXT = /^ *\/\/ Message index: \d+\n/gm
 
 /**
- * The index of a message. Producers that count maps and groups differently may use any index from `least` to `most`.
+ * The index of a message type among its siblings. Producers differ in whether they count maps and groups as messages,
+ * so a record may refer to this type by any index from `least` to `most`.
  */
 export interface MessagePosition {
   readonly name: string
@@ -24,15 +26,16 @@ export function messagePositions({ types }: ProtoFile): readonly MessagePosition
 }
 
 /**
- * Computes the indexes of nested messages. If there are no index notes, groups come first (as in the text that
- * registries return) and maps are not counted.
+ * Computes the indexes of a message's nested messages. An index that is noted in a comment is used as it is. Without
+ * such notes, maps are not counted, and groups are numbered first, as in the text that registries return.
  */
 function locateMessage(message: Message, position: Pick<MessagePosition, 'index' | 'least' | 'most'>): MessagePosition {
   const groups = groupMessages(message)
   const hidden = groups.length + allFields(message).filter(({ type }) => mapTypes(type) !== null).length
   const declared = filterMessages(message.types)
   const noted = declared.map((child, at) => notedIndex(child) ?? groups.length + at)
-  // Indexes can collide if a user has added a message to a text with index notes. The notes are then ignored.
+  // Ignore the indexes noted in comments if two messages would get the same index. That can happen when a user adds a
+  // message to generated .proto text.
   const indexes = new Set(noted).size === noted.length ? noted : declared.map((_, at) => groups.length + at)
   const taken = new Set(indexes)
   const free = Array.from({ length: groups.length + declared.length }, (_, at) => at).filter((at) => !taken.has(at))
@@ -56,8 +59,8 @@ export function withIndexes(types: readonly (Message | Enum)[]): readonly (Messa
 }
 
 /**
- * Removes the index notes that can be derived by counting. A message with a map keeps all of its notes, because
- * producers disagree on whether maps count.
+ * Removes the comment that notes a nested message's index if counting the messages gives the same index. All notes are
+ * kept if the parent message has a map field, because producers disagree on whether to count maps.
  */
 export function withNeededIndexes(message: Message): Message {
   if (allFields(message).some(({ type }) => mapTypes(type) !== null)) return message

@@ -27,7 +27,8 @@ export class ProtoSchema {
   readonly file: ProtoFile
   private readonly declared = new Map<string, Declared>()
   /**
-   * The extensions, keyed by the full name of their first field, so that a file imported under two paths counts once.
+   * The `extend` blocks. Each is keyed by the full name of its first field, so that it is recorded only once even if
+   * its file is imported under two paths.
    */
   private readonly extended = new Map<string, DeclaredExtension>()
   /** The packages and messages that contain types, directly or in a subpackage. */
@@ -36,7 +37,7 @@ export class ProtoSchema {
 
   constructor(file: ProtoFile, imported: readonly ProtoFile[]) {
     this.file = file
-    // The types of the file itself are declared last, because they take precedence over others with the same name.
+    // Add the main file last, so that its types replace imported types with the same name.
     for (const dependency of imported) this.addFile(dependency, true)
     this.addFile(file, false)
   }

@@ -1,4 +1,4 @@
-/** A .proto file as it is written: types keep the names that the author gave them. */
+/** The syntax tree of a .proto file. Type names appear as the author wrote them, and are not yet resolved. */
 export interface ProtoFile {
   /** `proto2`, `proto3`, or null without a declaration, which means `proto2`. */
   readonly syntax: string | null
@@ -98,8 +98,8 @@ export interface Option {
 export type OptionValue =
   | { readonly kind: 'word'; readonly text: string }
   /**
-   * A string literal. `bytes` holds its raw bytes, one per character. It is set only if they differ from the UTF-8
-   * encoding of `text`, or for the default of a `bytes` field.
+   * A string literal. `bytes` holds the literal's raw bytes, one per character. `bytes` is set only if the raw bytes
+   * differ from the UTF-8 encoding of `text`, or if the literal is the default value of a bytes field.
    */
   | { readonly kind: 'text'; readonly text: string; readonly bytes?: string }
   | { readonly kind: 'list'; readonly values: readonly OptionValue[] }

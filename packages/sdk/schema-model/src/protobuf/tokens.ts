@@ -25,7 +25,10 @@ export class Tokens {
     this.next = this.read(0)
   }
 
-  /** The next token, without consuming it. A string literal never equals a word or symbol. */
+  /**
+   * The text of the next token, without consuming it. A string literal is returned as `"`, so that its content cannot
+   * be mistaken for a keyword or symbol.
+   */
   get peek(): string {
     return this.next.kind === 'text' ? '"' : this.next.text
   }

@@ -5,7 +5,10 @@ import { MillraceError } from '@millrace/base'
  * the next state and must not mutate the given one.
  */
 export interface Aggregate<V, R, S = unknown> {
-  /** Identifies the kind of state, such as `sum`, so that a different aggregate does not reuse it. */
+  /**
+   * Identifies the kind of aggregate, such as `sum`. It is used to detect that a new application version would read
+   * state written by a different aggregate.
+   */
   readonly kind?: string
   /** Returns the state of a key or window that has no values yet. */
   start(): S
@@ -13,7 +16,10 @@ export interface Aggregate<V, R, S = unknown> {
   add(state: S, value: V): S
   /** Merges two states. Required by session and sliding windows. */
   merge?(a: S, b: S): S
-  /** Subtracts a value that was added. Required by tables, because their values change. */
+  /**
+   * Subtracts a value that was added earlier. This is required for aggregating a table, where an update must first
+   * remove the row's old value.
+   */
   remove?(state: S, value: V): S
   /** Computes the emitted result from the state. Default: the state itself. */
   result?(state: S): R
@@ -22,7 +28,10 @@ export interface Aggregate<V, R, S = unknown> {
 /** An aggregate that tables can use. */
 export type Reversible<V, R, S = unknown> = Aggregate<V, R, S> & Required<Pick<Aggregate<V, R, S>, 'remove'>>
 
-/** A built-in aggregate, split into the function that extracts a term from a value, and the aggregate of such terms. */
+/**
+ * The two halves of a built-in aggregate. `of` extracts a value's contribution (its "term"), such as an order's total.
+ * `terms` aggregates those contributions.
+ */
 interface Split {
   readonly of: (value: unknown) => unknown
   readonly terms: Reversible<unknown, unknown>
@@ -30,8 +39,8 @@ interface Split {
 }
 
 /**
- * The `Split` of each built-in aggregate. It is keyed by the `remove` function, so that copies of an aggregate are
- * found too.
+ * Maps each built-in aggregate to its `Split`. The key is the aggregate's `remove` function rather than the object, so
+ * that the lookup also works for a copy such as `{ ...sum(f) }`.
  */
 const SPLITS = new WeakMap<object, Split>()
 
@@ -147,7 +156,7 @@ export function aggregator<V, R, S = R>(functions: Aggregate<V, R, S>): Aggregat
   return functions
 }
 
-/** Named aggregates, and the type of their results: `{ n: count() }` makes `{ n: number }`. */
+/** A set of named aggregates whose results have the type `R`. For example, `{ n: count() }` gives `{ n: number }`. */
 export type Aggregates<V, R> = { readonly [Name in keyof R]: Aggregate<V, R[Name]> }
 export type ReversibleAggregates<V, R> = { readonly [Name in keyof R]: Reversible<V, R[Name]> }
 
@@ -158,20 +167,24 @@ export type AnyAggregates = Readonly<Record<string, Aggregate<unknown, unknown>>
 export type States = Readonly<Record<string, unknown>>
 
 /**
- * What one value contributes to each `sum`, `avg` and `collect`, keyed by aggregate name. Terms let a table subtract
- * exactly what it added, even if the user's functions have changed since.
+ * The contribution ("term") of one value to each `sum`, `avg` and `collect`, keyed by aggregate name. A table
+ * aggregation stores the terms, so that it can later subtract exactly what it added, even if a new application version
+ * computes them differently.
  */
 export type Terms = Readonly<Record<string, unknown>>
 
 /** Named aggregates, combined into one. */
 export interface CombinedAggregate<V> {
   readonly names: readonly string[]
-  /** The kind of each aggregate. Custom aggregates have none unless they declare one. */
+  /** The `kind` of each aggregate, such as `sum`. For custom aggregates, `kind` is optional. */
   readonly kinds: readonly string[]
   /** Whether the step subtracts values. */
   readonly removes: boolean
   start(): States
-  /** Extracts the terms of a value, or is null if none of the aggregates uses terms. */
+  /**
+   * A function that returns a value's contribution to each aggregate (see `Terms`). Null if there is no `sum`, `avg` or
+   * `collect`.
+   */
   readonly terms: ((value: V) => Terms) | null
   add(states: States | undefined, value: V, terms?: Terms): States
   remove(states: States, value: V, terms?: Terms): States
@@ -232,8 +245,9 @@ interface Part<V> {
 }
 
 /**
- * Restores the dates and byte arrays that a term (see `Terms`) lost in its trip through JSON. It recomputes the term
- * from the value, and uses the result only if its JSON is the same.
+ * Restores the dates and byte arrays in a stored term (see `Terms`), which lost their types when the term was saved as
+ * JSON. It does so by recomputing the term from `value`. If the recomputed term has different JSON, the stored term is
+ * returned unchanged.
  */
 function withTypes(term: unknown, { of }: Split, value: unknown): unknown {
   if (typeof term === 'number') return term

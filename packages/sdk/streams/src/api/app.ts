@@ -19,8 +19,8 @@ import { storedTable, tableStore } from './table-steps.ts'
 
 export interface AppOptions {
   /**
-   * How long an input may have no records before it is idle and no longer holds back the watermark. When all inputs are
-   * idle, the clock closes the open windows. Default: 10 s.
+   * An input that has had no records for this long counts as idle, and no longer holds back the watermark. While all
+   * inputs are idle, open windows are closed based on real time. Default: 10 s.
    */
   readonly idle?: Duration
 }
@@ -33,14 +33,17 @@ export interface TableOptions<K, V> {
 }
 
 export interface NamedTableOptions<K, V> extends TableOptions<K, V> {
-  /** The name of the state store. A table with a new name is loaded from its topic again. Default: the topic. */
+  /**
+   * The name of the table's state store. If you change the name, the table is reloaded from its topic. Default: the
+   * topic's name.
+   */
   readonly name?: string
 }
 
 export interface StreamOptions<K, V> extends TableOptions<K, V> {
   /**
-   * Event time: a function that extracts it from the value, or `arrival` for processing time. Default: the record's
-   * timestamp.
+   * The source of each record's event time: `timestamp` for the record's timestamp (the default), `arrival` for the
+   * time of processing, or a function that extracts the time from the value.
    */
   readonly at?: 'timestamp' | 'arrival' | ((value: V, headers: readonly RecordHeader[]) => Date | number)
 }
@@ -81,7 +84,8 @@ export class App {
   }
 
   /**
-   * The records of a topic, or of several with the same formats. Tombstones are skipped: only a table can delete a key.
+   * Creates a stream from one topic, or from several topics that have the same formats. Tombstones are skipped, because
+   * deletions apply only to tables.
    */
   stream<V = Uint8Array, K = string>(
     topic: string | readonly string[],
@@ -107,7 +111,10 @@ export class App {
     return new Table(this.builder, storedTable(this.builder, origin, { name: options.name ?? topic, topic }))
   }
 
-  /** A table of which every worker has all partitions. Use it for small tables that are joined by any key. */
+  /**
+   * Creates a table that is fully replicated to every worker. A join can look up any key in it without repartitioning.
+   * Use it only for small tables.
+   */
   globalTable<V = Uint8Array, K = string>(topic: string, options: TableOptions<K, V> = {}): GlobalTable<K, V> {
     checkOptions('app.globalTable', TABLE, options)
     const formats = resolveFormats(options)
@@ -118,17 +125,17 @@ export class App {
   }
 
   /**
-   * Starts a worker of this application. Resolves when it has joined the group that shares the tasks; each process that
-   * calls `run` is a worker. Rejects with `MillraceError` if an input does not exist or the state of an earlier version
-   * would be lost, and with `AuthorizationError` if an ACL is missing.
+   * Starts a worker of this application. Each process that calls `run` is a worker, and the workers share the tasks
+   * through a group. Resolves once this worker has joined the group. Rejects with `MillraceError` if an input does not
+   * exist or the state of an earlier version would be lost, and with `AuthorizationError` if an ACL is missing.
    */
   run(options: RunOptions): Promise<Worker> {
     return startWorker(PROCESS, { topology: this.topology(), idleMs: this.idleMs }, options)
   }
 
   /**
-   * Checks whether `run` could replace the version that has run on a cluster, for example in a deployment pipeline. It
-   * starts and changes nothing.
+   * Checks whether this version of the application can take over from the version that last ran on the cluster. It
+   * starts no worker and changes nothing, so you can call it in a deployment pipeline.
    */
   check(options: CheckOptions): Promise<VersionCheck> {
     return checkApp(this.describe('json'), options)

@@ -10,7 +10,7 @@ export interface AsyncOptions {
   readonly concurrency?: number
   /** Whether results are emitted in the order of their records. Default: true. */
   readonly ordered?: boolean
-  /** The timeout of each call. Without it, a call fails when a commit has waited an hour for it. */
+  /** The timeout for each call. By default, a call fails only after it has blocked a commit for an hour. */
   readonly timeout?: Duration
 }
 

@@ -15,8 +15,8 @@ export interface Origin<K, V> {
   /** Whether rows may be in a different partition from the one that their key maps to. */
   readonly isRekeyed: boolean
   /**
-   * Whether the application has set the key format. If not, a join uses the other side's key format, so that equal keys
-   * land in the same partition.
+   * Whether the application chose the key format explicitly. If it did not, a join may adopt the key format of its
+   * other input, so that equal keys land in the same partition.
    */
   readonly hasKeyFormat: boolean
   /** The topic that the key format belongs to: a schema registry may have the key schema only for that topic. */
@@ -36,7 +36,7 @@ export interface StepDescription extends Pick<
   StepNode,
   'type' | 'inputs' | 'create' | 'lateMs' | 'delayMs' | 'keepMs'
 > {
-  /** The name of a stateful step, which must be stable. Stateless steps have none. */
+  /** The name of a stateful step, which must stay the same across application versions. Stateless steps omit it. */
   readonly name?: string
   readonly stores?: readonly StoreSpec[]
   readonly reads?: readonly string[]
@@ -106,12 +106,18 @@ export class Builder {
     return this.add(node)
   }
 
-  /** How long the steps up to here delay their results. Undefined if none of them emits results from a timer. */
+  /**
+   * Returns how far the upstream steps delay this input's rows, in event time. Returns undefined if no upstream step
+   * emits results from a timer.
+   */
   delayMs({ node }: Input): number | undefined {
     return this.delays.get(node)
   }
 
-  /** A name for a stateless node. It contains a space, which user-defined names cannot. */
+  /**
+   * Generates a unique name for a stateless node. The name contains a space, so it cannot collide with user-defined
+   * names, in which spaces are not allowed.
+   */
   uniqueName(type: string): string {
     const number = (this.numbers.get(type) ?? 0) + 1
     this.numbers.set(type, number)
@@ -129,14 +135,17 @@ export class Builder {
     return (node.kind === 'step' && ASYNCHRONOUS.has(node.type)) || node.inputs.some((input) => this.comesLater(input))
   }
 
-  /** A step that changes the keys. They are strings unless `options` has a format. */
+  /** Adds a step that changes the keys. The new keys are strings, unless `options` specifies a key format. */
   rekey<R, V>(type: string, origin: Origin<unknown, V>, create: OperatorFactory, options?: KeyOption<R>): Origin<R, V> {
     const input = this.step({ type, inputs: [origin.input], create })
     const key = options?.key ?? (text as unknown as Format<R>)
     return { input, key, value: origin.value, isRekeyed: true, hasKeyFormat: options !== undefined }
   }
 
-  /** Repartitions the rows if they may be in the wrong partition. `name` is the step that requires it. */
+  /**
+   * Repartitions the rows if their keys may have changed. `name` is the name of the step that needs its input
+   * partitioned by key.
+   */
   ensurePartitioned<K, V>(origin: Origin<K, V>, name: string): Origin<K, V> {
     return origin.isRekeyed ? this.repartition(origin, name) : origin
   }
@@ -186,13 +195,17 @@ function formatKind(format: Format<unknown>): string {
 }
 
 interface RepartitionOptions<K> extends Pick<SinkNode, 'partitions' | 'partitionOf' | 'fallback'> {
-  /** The format with which keys are written, if it is not the one with which they are read. */
+  /** The format for writing keys, if it differs from the format for reading them back. */
   readonly key?: Format<K>
 }
 
-/** Gives both sides of a join the same key format, unless the application has set them. */
+/**
+ * Aligns the key formats of a join's two sides. A side that was rekeyed without an explicit key format adopts the other
+ * side's format.
+ */
 export function withSameKeys<K, A extends Origin<K, unknown>, B extends Origin<K, unknown>>(left: A, right: B): [A, B] {
-  // Repartitioned keys must be encoded like those of the side that is not repartitioned.
+  // The side that is repartitioned must encode its keys exactly as the other side does, so use the other side's topic
+  // to look up the key schema.
   const { keyTopic } = left.isRekeyed ? right : left
   if (left.isRekeyed && !left.hasKeyFormat)
     return [{ ...left, key: right.key, hasKeyFormat: right.hasKeyFormat, keyTopic }, right]

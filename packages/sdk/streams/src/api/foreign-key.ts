@@ -30,8 +30,8 @@ export function joinForeignKey(
   const subscribing = builder.step({
     type: 'subscribe',
     inputs: [left.input],
-    // This store is written last: a left row must not count as emitted before its result is stored. The next start can
-    // then repair a partial commit.
+    // Write the store of emitted rows last, so that a left row is never marked as emitted before its result is stored.
+    // If a crash interrupts the commit, the next start can then repair it.
     stores: [{ ...emittedStore(join.left.emitted, left.key, name), writeOrder: 'last' }],
     create: subscribe(join),
   })
@@ -45,7 +45,8 @@ export function joinForeignKey(
     type: 'answer',
     name: `${name}-answer`,
     inputs: [subscriptions.input, right.input],
-    // The emitted store is written last: a right row must not count as emitted before its pending fan-out is stored.
+    // Write the store of emitted rows last. A right row must not be marked as emitted until the pending updates for its
+    // subscribers (the left rows that refer to it) are stored.
     stores: [subscribers, { ...emittedStore(join.right.emitted, right.key, name), writeOrder: 'last' }],
     reads: right.reads,
     create: respond(subscribers.name, join.right),

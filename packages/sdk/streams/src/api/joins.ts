@@ -14,10 +14,16 @@ import type { StoreSpec } from '../task/store.ts'
 import { timerStore } from '../task/timers.ts'
 import { type Builder, type Origin, type TableOrigin, withSameKeys } from './builder.ts'
 
-/** A lookup in a table. It emits a result for every record of the left side, or only for those with a match. */
+/**
+ * The join type of a table lookup. `inner` emits a result only for records with a match in the table, and `left` for
+ * every record.
+ */
 export type LookupKind = 'inner' | 'left'
 
-/** The values of both sides. A side is null if it has no match and the join type allows that. */
+/**
+ * The types of the left and right values that a join passes to `merge`. A value is nullable if the join type can emit
+ * results without that side.
+ */
 export type Left<V, Kind extends JoinKind> = Kind extends 'outer' ? V | null : V
 export type Right<W, Kind extends JoinKind> = Kind extends 'inner' ? W : W | null
 
@@ -117,8 +123,8 @@ export function joinStreams<K, V, W>(
 }
 
 /**
- * Adds a stream-table join. Only the stream may need repartitioning, because the table is read in place. A global table
- * needs none, because every worker has all of it.
+ * Adds a stream-table join. The stream is repartitioned if necessary, while the table is read from its existing store.
+ * A join with a global table needs no repartitioning, because every worker has the whole table.
  */
 export function joinLookup<K, V>(
   builder: Builder,
@@ -178,11 +184,12 @@ export function joinAsOf<K, V, W>(
     role: 'internal',
   }
   const timers = { ...timerStore(`${name}-ends`, right.key), isAdded: true }
-  // The store is created even if this join never holds records back, because the previous application version may have
-  // left some in it.
+  // This store buffers left records that are waiting for the right side. Create it even if this join never has to wait,
+  // because an earlier application version may have left records in it.
   const held = heldStore(`${timers.name}-held`, left.key, left.value)
-  // If the right side emits its versions from timers, they appear only after the watermark has passed their time. Left
-  // records must then wait 1 ms longer.
+  // Decide how long left records wait for the right side. Right rows that are emitted by a timer appear only after the
+  // watermark has passed their timestamp. In that case, a left record waits until the watermark is 1 ms beyond its own
+  // timestamp.
   const waitMs = builder.delayMs(right.input) !== undefined ? 1 : builder.comesLater(right.input) ? 0 : null
   const stores = { versions: name, timers: timers.name, held: held.name }
   const expires = builder.nodes.some((node) => hasTtl(node) && table?.reads.includes(node.name) === true)

@@ -36,7 +36,10 @@ export interface AnyProcessOptions {
   readonly onTimer?: ProcessStep['onTimer']
 }
 
-/** The option names of `process`. Unknown names are allowed, because a class instance may have extra fields. */
+/**
+ * Validates the options of `process`. Unknown options are allowed, because the options may be a class instance with
+ * fields of its own.
+ */
 const PROCESS = optionNames<AnyProcessOptions>(
   { state: any, outputs: any, onRecord: any, onTimer: any },
   { open: true },

@@ -1,5 +1,5 @@
-// Streams, windowed streams and tables return each other, so they share a file. The other files of this directory build
-// their steps.
+// The classes for streams, windowed streams and tables share this file, because their methods return instances of each
+// other. The steps behind those methods are built in the other files of this directory.
 import { MillraceError } from '@millrace/base'
 import { type Format, json } from '@millrace/client'
 import { any, checkOptions, KEY, optionNames } from '../arguments.ts'
@@ -113,8 +113,8 @@ export class Stream<K, V> {
   }
 
   /**
-   * Changes the keys of the records. Steps that need all records of a key in one task then read them through a
-   * repartition topic. Keys are strings unless a format is given.
+   * Changes the keys of the records. If a later step needs its input partitioned by key, as aggregations and joins do,
+   * a repartition topic is inserted automatically. The new keys are strings unless you pass a format.
    */
   keyBy(keyOf: RecordFunction<K, V, string>): Stream<string, V>
   keyBy<R>(keyOf: RecordFunction<K, V, R>, options: KeyOption<R>): Stream<R, V>
@@ -123,7 +123,10 @@ export class Stream<K, V> {
     return new Stream(this.builder, this.builder.rekey('keyBy', this.origin, keyBy(keyOf), options))
   }
 
-  /** Sends the records through a repartition topic, to share it between steps or to set its number of `partitions`. */
+  /**
+   * Sends the records through a repartition topic. Use this to let several steps share one repartition topic, or to
+   * choose the topic's number of `partitions`.
+   */
   repartition(name: string, options: { readonly partitions?: number } = {}): Stream<K, V> {
     checkOptions('stream.repartition', REPARTITION, options)
     return new Stream(this.builder, this.builder.repartition(this.origin, name, options))
@@ -163,7 +166,9 @@ export class Stream<K, V> {
     options: TableJoinOptions<Kind>,
     merge: (left: V, right: Right<W, Kind>) => R,
   ): Stream<K, R>
-  /** Joins each record with the current value of the key that `key` extracts from it. */
+  /**
+   * Joins each record with a row of a global table. The function `options.key` computes the lookup key from the record.
+   */
   join<L, W, R, Kind extends LookupKind = 'inner'>(
     name: string,
     other: GlobalTable<L, W>,
@@ -186,9 +191,9 @@ export class Stream<K, V> {
   }
 
   /**
-   * Joins each record with the value that was valid for its key at the record's event time. `versions` is a stream or a
-   * table whose records are valid from their own event time. If they pass through a repartition topic, each record
-   * waits until the watermark of the versions has reached it.
+   * Joins each record with the value that its key had in `versions` at the record's event time. `versions` is a stream
+   * or a table, in which each value takes effect at its own event time. If `versions` passes through a repartition
+   * topic, a record waits until the watermark of `versions` reaches the record's event time.
    */
   asOf<W, R, Kind extends LookupKind = 'inner'>(
     name: string,
@@ -233,7 +238,10 @@ export class Stream<K, V> {
     return this.next('predict', predict(model, options, merge), { value: json<R>() })
   }
 
-  /** Writes the records to a topic. Without `value` and `key` they keep their formats, and new values become JSON. */
+  /**
+   * Writes the records to a topic. By default, keys and values are written in the formats in which they were read, and
+   * values that a step has computed are written as JSON. Pass `value` or `options.key` to choose other formats.
+   */
   to(topic: string, value: Format<V> = this.origin.value, options: { readonly key?: Format<K> } = {}): void {
     checkOptions('stream.to', KEY, options)
     const { key = this.origin.key } = options
@@ -268,8 +276,9 @@ export class Windowed<K, V, W extends WindowOptions = WindowOptions> {
   }
 
   /**
-   * Aggregates the values of each key and window: `{ n: count() }` makes `{ key, start, end, n }`. Results of sessions
-   * that are emitted on change also have `replaces`.
+   * Aggregates the values of each key and window. For example, `{ n: count() }` gives `{ key, start, end, n }`. For
+   * session windows with `emit: 'onChange'`, each result also has `replaces`, which lists the earlier results that it
+   * supersedes.
    */
   aggregate<R, E extends Emit>(
     name: string,
@@ -336,7 +345,7 @@ export class Table<K, V> {
     options: TableJoinOptions<Kind> & { readonly key?: undefined },
     merge: (left: Left<V, Kind>, right: Right<W, Kind>) => R,
   ): Table<K, R>
-  /** A foreign-key join: joins each value with the value that it refers to in another table. */
+  /** A foreign-key join: joins each row with the row of `other` whose key is returned by `options.key`. */
   join<L, W, R, Kind extends LookupKind = 'inner'>(
     name: string,
     other: Table<L, W>,

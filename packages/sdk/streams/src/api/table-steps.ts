@@ -20,8 +20,8 @@ import type { Builder, KeyOption, Origin, TableOrigin } from './builder.ts'
 /** The options of a table with its own state store. */
 export interface StateOptions {
   /**
-   * The time to live of a key after its last update, in event time. The key is then deleted, here and in downstream
-   * steps. Default: unlimited.
+   * How long a key is kept after its last update, in event time. The key is then deleted from this table, and the
+   * deletion is passed on to downstream steps. Default: unlimited.
    */
   readonly ttl?: Duration
 }
@@ -52,8 +52,8 @@ export function storedTable<K, V>(
   const source = builder.ensurePartitioned(origin, name)
   const expiry = createExpiry(name, ttl)
   const spec = { ...tableStore(name, source), ...(topic === undefined ? {} : { topic }) }
-  // A table that stores its source topic's bytes unchanged had no changelog in earlier releases, so seed it from that
-  // topic.
+  // Earlier releases kept no changelog for a table that stores its source topic's bytes unchanged. Set `seed`, so that
+  // such a table can be loaded from the source topic after an upgrade.
   const isTopic = topic !== undefined && spec.value === source.value && forState(source.key) === source.key
   const input = builder.step({
     type: 'table',
@@ -138,7 +138,8 @@ export function groupedTable<K, V, G>(
 
 /** Writes rows to an output topic. */
 export function writeTo<K, V>(builder: Builder, { input, key, value }: Origin<K, V>, topic: string): void {
-  // Reject an invalid format now. At run time it would fail every result, and `onError` could skip them all.
+  // Reject an invalid format while the topology is being built. At run time, every result would fail to encode, and
+  // `onError: 'skip'` would then drop them all.
   for (const [part, format] of Object.entries({ key, value }))
     if (!['encode', 'decode'].some((method) => method in Object(format)))
       throw new MillraceError('CONFIG_INVALID', `to: what is given for the ${part}s of ${topic} is not a format`, {

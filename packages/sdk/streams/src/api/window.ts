@@ -20,11 +20,14 @@ interface Lateness {
 }
 
 interface Aligned extends Lateness {
-  /** A time at which some window starts. Default: 1970-01-01T00:00Z, so that hourly windows start on the hour. */
+  /**
+   * Aligns the windows so that one of them starts at this time. Default: 1970-01-01T00:00Z, so that hourly windows
+   * start on the hour.
+   */
   readonly align?: Date | number
   /**
-   * Windows of whole days start at midnight in this time zone, such as `Europe/Berlin`, also across daylight saving
-   * changes. Default: UTC.
+   * A time zone, such as `Europe/Berlin`. Windows of whole days start at midnight in this zone, even across daylight
+   * saving changes. Default: UTC.
    */
   readonly zone?: string
 }
@@ -66,8 +69,9 @@ export const WINDOW: argument.Validator = optionNames<Record<WindowNames, unknow
 
 export interface EmitOptions<E extends Emit = Emit> {
   /**
-   * When results are emitted: `onChange` after each record, or `onClose` once per window, when the watermark has
-   * reached its end plus `late`. There is no default, because either would surprise some users.
+   * When results are emitted. `onChange` emits an updated result after each record. `onClose` emits one result per
+   * window, when the watermark reaches the window's end plus `late`. This option is required, because either default
+   * would surprise some users.
    */
   readonly emit: E
 }
@@ -80,14 +84,17 @@ type Flat<T> = { [Name in keyof T]: T[Name] }
 /** The result of a window: its key, its bounds in milliseconds since 1970, and the aggregates. */
 export type WindowResult<K, R> = Flat<{ readonly key: K; readonly start: number; readonly end: number } & R>
 
-/** The bounds of earlier results that are superseded, because their sessions have been merged into this one. */
+/**
+ * When session windows merge, the result for the merged session supersedes earlier results. `replaces` lists the window
+ * bounds of those earlier results.
+ */
 export interface Replaces {
   readonly replaces: readonly { readonly start: number; readonly end: number }[]
 }
 
 export type IfGrowing<W, E> = [W, E] extends [{ readonly session: Duration }, 'onChange'] ? Replaces : unknown
 
-/** Adds a windowed aggregation. The result has the formats of its input. */
+/** Adds a windowed aggregation step. The returned `Origin` keeps the key and value formats of the input. */
 export function windowStep<K, V>(
   builder: Builder,
   origin: Origin<K, V>,

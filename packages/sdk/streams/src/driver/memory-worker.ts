@@ -88,8 +88,8 @@ export class MemoryWorker {
   }
 
   /**
-   * Discards all tasks and restarts them from the databases. Uncommitted work is lost; after `send`, `advance` and
-   * `settled` there is none.
+   * Discards all tasks and restarts them from their databases, losing any uncommitted work. Nothing is lost right after
+   * `send`, `advance` or `settled`, because these commit everything.
    */
   restart(): void {
     for (const running of this.tasks) {
@@ -115,7 +115,7 @@ export class MemoryWorker {
   private begin(): void {
     for (const { task } of this.tasks) task.advance(this.now)
     this.run()
-    // Advance the tasks, which have only just learned that they are caught up.
+    // Advance the tasks again, because they learned only in the run above that their inputs are caught up.
     for (const { task } of this.tasks) task.advance(this.now)
     this.run()
   }

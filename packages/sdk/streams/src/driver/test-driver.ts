@@ -22,7 +22,10 @@ export interface TestDriverOptions {
   readonly partitions?: number
   /** The initial time of the clock. Default: 2026-01-01T00:00Z. */
   readonly now?: Date | number
-  /** Called with a record that cannot be processed; it is skipped. By default the call that caused it throws. */
+  /**
+   * Called with the error when a record cannot be processed. The record is then skipped. Without this callback, the
+   * error is thrown from the driver call that triggered it, such as `send`.
+   */
   readonly onError?: (error: StepError) => void
 }
 
@@ -67,7 +70,8 @@ export class TestDriver {
       if (onError === undefined) throw error
       onError(error)
     }
-    // Without a cache all state is encoded and decoded, which exposes values that do not survive the round trip.
+    // Disable the state cache, so that every stored value is encoded and decoded. Tests then reveal values that do not
+    // survive that round trip.
     this.worker = new MemoryWorker({
       topology: this.topology,
       partitions,
@@ -78,7 +82,10 @@ export class TestDriver {
     })
   }
 
-  /** A topic that the application reads or writes. Keys and values have the formats that it uses. */
+  /**
+   * Returns a topic that the application reads or writes. Keys and values are encoded with the application's formats
+   * for that topic.
+   */
   topic<V = unknown, K = unknown>(name: string): TestTopic<K, V> {
     const topic = getOrInsert(this.topics, name, () => new TestTopic(this.worker, name, this.resolveFormats(name)))
     return topic as TestTopic<K, V>
@@ -200,7 +207,10 @@ export class TestStore<K, V> {
     this.spec = spec
   }
 
-  /** The value of a key. For windows, the result of the window that starts at `start`, or else of the latest one. */
+  /**
+   * Returns the value of a key. In a windowed store, `start` selects the window, and the default is the key's latest
+   * window.
+   */
   get(key: K, start?: Date | number): V | undefined {
     const wanted = keyText(withSortedFields(key))
     const found = this.entries().filter((entry) => keyText(withSortedFields(entry.key)) === wanted)
@@ -208,7 +218,10 @@ export class TestStore<K, V> {
     return found.find((entry) => entry.start === Number(start))?.value
   }
 
-  /** All entries. Window entries include their start, and are sorted by it. */
+  /**
+   * Returns all entries. In a windowed store, the entries include their window's start time and are sorted by that
+   * time.
+   */
   entries(): StoredEntry<K, V>[] {
     const { keys, value, shown = (stored: unknown) => stored, role, name: topic } = this.spec
     const decoded = this.worker.entries(topic).flatMap(([key, entry]): StoredEntry<K, V>[] => {

@@ -6,15 +6,19 @@ export interface Description {
   readonly application: string
   /** The application version. It is set only in the description that a running application stores. */
   readonly version?: number
-  /** The earlier version numbers, keyed by topology hash. They are set only in a stored description. */
+  /**
+   * The application's earlier version numbers, keyed by topology hash. Set only in the description that a running
+   * application stores.
+   */
   readonly earlier?: Readonly<Record<string, number>>
   /**
-   * Whether object keys are equal regardless of field order. Missing if the application was first started by a release
-   * without this feature.
+   * Whether two record keys that are objects count as equal if only the order of their fields differs. Absent if the
+   * application was first started with a library release that lacked this feature.
    */
   readonly hasSortedKeys?: boolean
   /**
-   * The repartition topics in which the field order of a key decides its partition. Only a stored description has them.
+   * The repartition topics in which the order of a key's fields still affects the choice of partition. Set only in the
+   * description that a running application stores.
    */
   readonly unsortedTopics?: readonly string[]
   /** The kind of the keys in each repartition topic: `text`, `json`, `bytes`, `custom`, or `schema` with an ID. */
@@ -41,8 +45,9 @@ export interface NodeDescription {
   /** The kinds of the step's aggregates. Descriptions written by earlier releases lack this field. */
   readonly kinds?: string
   /**
-   * Every grace period (`late`) that the step has had, oldest first. It is set only in a stored description, and only
-   * if the grace period has changed. The field name is part of the stored format.
+   * Every grace period (`late`) that the step has had, oldest first. Set only in the description that a running
+   * application stores, and only if the grace period has ever changed. Do not rename this field, because its name is
+   * persisted.
    */
   readonly lates?: readonly string[]
   readonly stores: readonly string[]
@@ -72,13 +77,13 @@ export const ANY_TIME = {
   'message.timestamp.before.max.ms': NO_LIMIT,
 }
 /**
- * Internal topics need a higher size limit, because state entries, changes with their old values and dead letters can
- * be larger than the application's own records.
+ * A higher record size limit for internal topics. State entries, dead letters, and table changes that include the old
+ * value can all be larger than the application's own records.
  */
 export const LARGE = { 'max.message.bytes': String(16 * 1024 * 1024) }
 /**
- * The settings of repartition topics. Records are deleted only after processing, and small segments free the space
- * sooner.
+ * The settings of repartition topics. Retention is unlimited, because workers delete the records after processing them.
+ * Segments are small, so that the disk space of deleted records is freed quickly.
  */
 const REPARTITION = {
   'cleanup.policy': 'delete',

@@ -88,7 +88,10 @@ function drawSubTopology({ id, nodes }: SubTopologyDescription, { boxes }: Layou
   )
 }
 
-/** The steps whose state a step reads without receiving their rows. */
+/**
+ * Returns the steps whose state stores this step reads, such as the table in a lookup join. Steps that are also its
+ * direct inputs are left out.
+ */
 function joinedTables({ inputs, reads }: NodeDescription, nodes: readonly NodeDescription[]): Input[] {
   const owners = nodes.filter(({ stores }) => reads.some((store) => stores.includes(store)))
   return owners

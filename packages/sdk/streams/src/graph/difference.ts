@@ -5,7 +5,7 @@ import { Lineage } from './lineage.ts'
 export interface TopologyDifference {
   /** The names of new stateful steps. */
   readonly added: readonly string[]
-  /** Steps whose state the new version does not or cannot use. It would start without that state. */
+  /** The steps whose existing state would be lost, because the new version does not or cannot use it. */
   readonly losesState: readonly LostState[]
   /** Steps that keep their state, but have different settings or inputs. */
   readonly changed: readonly string[]
@@ -29,7 +29,8 @@ export function stateSignature({
   kinds = '',
 }: Pick<NodeDescription, 'type' | 'settings' | 'kinds'>): string {
   const { zone } = settings
-  // Applications have committed a hash of this string, so it must not change for a step without a zone.
+  // Append `zone` only if it is set. Existing applications have committed a hash of this string, so the string must
+  // stay the same for steps without a zone.
   const own = [type, kinds, ...STRUCTURE.map((setting) => settings[setting] ?? null)]
   return JSON.stringify(zone === undefined ? own : [...own, zone])
 }
@@ -71,8 +72,8 @@ export function topologyFingerprint({ parts }: Description): string {
 function otherStructure(before: NodeDescription, after: NodeDescription): string | null {
   if (before.type !== after.type) return `it was ${before.type} and is ${after.type} now`
   for (const setting of new Set([...STRUCTURE, ...Object.keys({ ...before.settings, ...after.settings })])) {
-    // A join's `kind` may change, except in a stream-stream join, where the kind decides whether the state marks
-    // matched records.
+    // A join's `kind` (inner, left or outer) may change, except in a stream-stream join. Whether that join marks
+    // matched records in its state depends on the kind, so the old state would not fit.
     if (CHANGEABLE.includes(setting) || (setting === 'kind' && !('before' in before.settings))) continue
     const [old, next] = [before.settings[setting], after.settings[setting]]
     if (old !== next) return `${setting} was ${old ?? 'not set'} and is ${next ?? 'not set'} now`
@@ -84,8 +85,9 @@ function otherStructure(before: NodeDescription, after: NodeDescription): string
 }
 
 /**
- * Describes a change of key format, or returns null. A new format changes a key's bytes, and with them its partition
- * and state entry. Custom formats cannot be compared.
+ * Returns a message if the key format of any of these topics has changed, and null otherwise. A new format encodes a
+ * key differently, so the key would no longer map to its partition and its state entry. Custom formats cannot be
+ * compared, and are assumed to be unchanged.
  */
 function otherKeys(before: Description, after: Description, topics: readonly string[]): string | null {
   for (const topic of topics) {
@@ -99,16 +101,16 @@ function otherKeys(before: Description, after: Description, topics: readonly str
 type StepIn = readonly [Lineage, NodeDescription]
 
 /**
- * Describes an incompatible change of a step's inputs, or returns null. State is tied to the partitions that the task
- * reads, so each input must keep at least one of its topics.
+ * Returns a message if a step's inputs have changed incompatibly, and null otherwise. A step's state is tied to the
+ * partitions that its task reads, so each input must still read at least one of its previous topics.
  */
 function otherInput([old, before]: StepIn, [next, after]: StepIn): string | null {
   const shares = (a: readonly string[] = [], b: readonly string[] = []): boolean => a.some((topic) => b.includes(topic))
   const sides = next.sourceTopics(after)
   for (const [at, topics] of old.sourceTopics(before).entries())
     if (!shares(topics, sides[at])) return `it read ${formatList(topics)} and reads ${formatList(sides[at] ?? [])} now`
-  // Swapping the sides of a join does not change the names of its internal topics, so compare the original input
-  // topics.
+  // Detect a join whose left and right sides were swapped. The join's internal topics keep their names in that case, so
+  // compare the application's input topics instead.
   const [[left, right], [nextLeft, nextRight]] = [old.originTopics(before), next.originTopics(after)]
   if (!shares(left, nextLeft) && shares(left, nextRight) && shares(right, nextLeft)) return 'its sides were swapped'
   const [tables, nextTables] = [old.groupedTables(before), next.groupedTables(after)].map((all) =>

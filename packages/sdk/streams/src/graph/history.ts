@@ -7,19 +7,23 @@ import { subTopologyName, type SubTopology, type Topology } from './topology.ts'
 /** The version history of an application, stored beside the description of the latest version. */
 export interface History {
   /**
-   * The application version that added each step, omitting the first version's steps. Commits from before that version
-   * belong to a different step with the same name.
+   * Maps each step's name to the application version that added the step. Steps that have existed from the start are
+   * omitted. If a commit mentions a step but predates the step's version, it refers to a removed step that had the same
+   * name.
    */
   readonly since: Readonly<Record<string, number>>
   /** The steps that a version has dropped. */
   readonly dropped: Readonly<Record<string, DroppedStep>>
   /** Maps each topic to the name of the sub-topology that read it last. */
   readonly readers: Readonly<Record<string, string>>
-  /** Maps each topic to the sub-topology that read it before the one in `readers`. */
+  /**
+   * Maps each topic to its previous reader: the sub-topology that read the topic before the current entry in `readers`
+   * took over.
+   */
   readonly formerReaders: Readonly<Record<string, string>>
   /**
-   * The oldest version that assigns each topic to the same tasks as this one. Tasks of older versions must not run at
-   * the same time.
+   * The oldest application version that assigns topics to tasks in the same way as the latest version. Tasks of any
+   * version before that must not run alongside tasks of the latest version.
    */
   readonly sharesTasksFrom: number
 }
@@ -51,7 +55,10 @@ export function versionNumber({ description }: StoredVersion): number {
   return description.version ?? 1
 }
 
-/** The version number that a topology had before it was replaced, if it has run. */
+/**
+ * If the topology of `program` has run before and was then replaced, returns the version number that it had. Returns
+ * undefined for a new topology and for the current one.
+ */
 export function findEarlierVersion(program: Description, { description }: StoredVersion): number | undefined {
   return topologyId(program) === topologyId(description) ? undefined : description.earlier?.[topologyId(program)]
 }
@@ -100,8 +107,8 @@ function nextSteps(
     if (old.steps.has(step.name)) return since[step.name] ?? 0
     const last = dropped[step.name]
     const topics = [next.sourceTopics(step), next.originTopics(step)].flat(2)
-    // A dropped step's state is still valid if its inputs have not been processed since it was dropped, as after a
-    // quick rollback.
+    // The step may have been dropped earlier and is now being added back. Its old state is still valid if no input was
+    // processed while the step was absent, as after a quick rollback.
     const isIntact =
       last !== undefined && last.sides === String(next.sourceTopics(step)) && lastActiveVersion(topics) < last.version
     return isIntact ? last.since : version
@@ -145,14 +152,15 @@ function namedTopics({ parts }: Description): NamedTopics[] {
 }
 
 /**
- * Names the sub-topologies. If a sub-topology shares a topic with one in the stored version, it inherits that name, and
- * therefore its tasks, state and transactions.
+ * Assigns names to the sub-topologies. A sub-topology inherits the name of a stored sub-topology that read one of the
+ * same topics. With the name, it takes over that sub-topology's tasks, state and transactions.
  */
 export function withNames(topology: Topology, stored: Description | undefined): Topology {
   const before = stored === undefined ? [] : namedTopics(stored)
   const inherited = namesFrom(before, topology.parts, new Set())
-  // If a new version splits a sub-topology, one half may inherit the other half's default name, and only one half would
-  // run. On such a collision, assign the names again, with each default name reserved for its own sub-topology.
+  // Inherited names can collide. If a new version splits a sub-topology in two, one half may inherit a name that is
+  // also the other half's default name, and only one of them would run. In that case, assign the names again, without
+  // letting any sub-topology inherit the default name of another.
   const isUnique = new Set(inherited).size === inherited.length
   const names = isUnique ? inherited : namesFrom(before, topology.parts, new Set(topology.parts.map(subTopologyName)))
   return { ...topology, parts: topology.parts.map((subTopology, at) => ({ ...subTopology, name: names[at] })) }

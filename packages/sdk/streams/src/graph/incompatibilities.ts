@@ -17,9 +17,15 @@ export type Refusal = Incompatibility
 
 /** What a cluster knows about the versions that have run. */
 export interface Past {
-  /** Returns whether a new step has the name of one that was dropped, whose internal topics may still have records. */
+  /**
+   * Returns whether a new step reuses the name of a dropped step. The dropped step's internal topics may still contain
+   * records.
+   */
   readonly isReused?: (step: string) => boolean
-  /** Returns whether these topics still have rows that an earlier release emitted without recording them as emitted. */
+  /**
+   * Returns whether the tasks that read these topics are still backfilling an `EmittedRows` store. That happens after
+   * an upgrade from a library release that did not record which rows it emitted.
+   */
   readonly isAdopting?: (topics: readonly string[]) => boolean
 }
 
@@ -67,7 +73,10 @@ function shapeOf(nodes: readonly NodeDescription[]): string {
   return JSON.stringify(nodes.map(({ type, settings }) => [type, settings['kind']]))
 }
 
-/** Returns the advice to rename a step and drop its state, which works for any step. The text completes a sentence. */
+/**
+ * Returns the part of an error message that advises the user to rename a step and drop its old state. The text is the
+ * end of a sentence that the caller begins.
+ */
 export function renaming(lineage: Lineage, name: string): string {
   const step = lineage.steps.get(name) as NodeDescription
   if (step.type === 'answer' || 'by' in step.settings) {
@@ -82,8 +91,8 @@ export function renaming(lineage: Lineage, name: string): string {
 }
 
 /**
- * The internal topics that `after` no longer reads, although it still has a step or output that their records are
- * destined for.
+ * Returns the repartition topics that version `after` no longer reads, but whose records were meant for a step or
+ * output topic that still exists. Any unprocessed records in these topics would be lost.
  */
 export function abandonedTopics(before: Description, after: Description): string[] {
   const [old, next] = [new Lineage(before), new Lineage(after)]

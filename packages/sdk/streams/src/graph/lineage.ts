@@ -20,7 +20,8 @@ export class Lineage {
   }
 
   /**
-   * Returns the topics that the task reads for each input of a step. The step's state is partitioned like these topics.
+   * For each input of a step, returns the nearest upstream topics, which are the ones that the step's task reads. The
+   * step's state is partitioned like these topics.
    */
   sourceTopics(step: NodeDescription): string[][] {
     return step.inputs.map(({ node }) => topicsReadBy(this.upstream([node], ({ type }) => type !== 'read')))
@@ -34,8 +35,8 @@ export class Lineage {
   }
 
   /**
-   * Returns the tables whose groups a step aggregates, and whose old values it therefore subtracts. The list is empty
-   * for other steps.
+   * If the step aggregates a `table.groupBy(...)`, returns the stored tables that feed it. The step subtracts the old
+   * value whenever a row of these tables changes. Returns an empty list for other steps.
    */
   groupedTables(step: NodeDescription): NodeDescription[] {
     const way = this.upstream(this.predecessors(step), ({ type }) => type === 'read' || type === 'write')
@@ -44,8 +45,8 @@ export class Lineage {
   }
 
   /**
-   * For a `groupBy` aggregate or a step of a foreign-key join: the stored tables from which its rows come, and the
-   * nodes in between. It is empty for other steps.
+   * Returns the nodes upstream of a step, as far back as the nearest stored tables. This applies to `groupBy`
+   * aggregates and to the `answer` step of a foreign-key join. For other steps, the result is empty.
    */
   derivation(step: NodeDescription): NodeDescription[] {
     if (step.type !== 'answer' && this.groupedTables(step).length === 0) return []
@@ -58,8 +59,8 @@ export class Lineage {
   }
 
   /**
-   * Returns the steps whose state would be wrong if a topic were replayed. Tables and the steps downstream of them are
-   * excluded, because they converge to the same values.
+   * Returns the stateful steps that would count records twice if a topic were replayed. Tables, and the steps that
+   * consume them as tables, are excluded, because a replay leaves them with the same final values.
    */
   countingFrom(topic: string): NodeDescription[] {
     const isTable = ({ type }: NodeDescription): boolean => type === 'table'
@@ -72,7 +73,10 @@ export class Lineage {
     return [...reached].filter((node) => node.stores.length > 0 && !isTable(node))
   }
 
-  /** The nodes that the records of these topics reach. The search stops at a node that does not forward them. */
+  /**
+   * Returns the nodes downstream of these topics. The search does not continue past a node for which `passes` returns
+   * false.
+   */
   downstream(topics: readonly string[], passes: (node: NodeDescription) => boolean = () => true): NodeDescription[] {
     const sources = [...this.nodes.values()].filter(({ type, topic = '' }) => type === 'read' && topics.includes(topic))
     return this.walk(sources, (node) => (passes(node) ? this.successors(node) : []))

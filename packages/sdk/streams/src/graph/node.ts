@@ -15,7 +15,7 @@ export interface Input {
   readonly output?: string | undefined
 }
 
-/** Values that describe a step, such as the size of a window. A change of them is a change of the topology. */
+/** A step's settings, such as the size of a window. Changing a setting counts as changing the topology. */
 export type Settings = Readonly<Record<string, string | number | boolean>>
 
 /** The source of event time: the record's timestamp, its content, or processing time. */
@@ -29,8 +29,11 @@ export interface SourceNode {
   readonly name: string
   readonly topic: string
   /**
-   * - `stream`, `table`: an input topic. A stream skips tombstones; in a table they delete.
-   * - `global`: a table of which every worker has all partitions.
+   * The role of the source topic:
+   *
+   * - `stream`: an input topic whose tombstones are skipped.
+   * - `table`: an input topic whose tombstones delete their keys.
+   * - `global`: the topic of a global table, which every worker reads in full.
    * - `repartition`: an internal topic, written by another sub-topology.
    */
   readonly role: 'stream' | 'table' | 'global' | 'repartition'
@@ -51,14 +54,17 @@ export interface SinkNode {
   readonly value: Format<unknown>
   /** The kind of key format, as in `Description.keyFormats`. */
   readonly keyFormat?: string | undefined
-  /** The partition count of an internal topic. Default: that of its source. */
+  /** The partition count of an internal topic. By default, it is derived from the input topics. */
   readonly partitions?: number
   /**
-   * The partition for a row with this key. If it is missing or returns undefined, the key's bytes determine the
+   * Chooses the partition for a key. If this function is absent or returns undefined, the key's bytes determine the
    * partition.
    */
   readonly partitionOf?: (key: unknown) => number | undefined
-  /** The format that yields the bytes to partition by, for topics in which equal keys can have different encodings. */
+  /**
+   * A separate key format that is used only to choose the partition. It is needed if the topic's own format can encode
+   * equal keys as different bytes.
+   */
   readonly partitionKey?: Format<unknown>
   /** Builds the substitute record that is sent to an internal topic if a row cannot be written. */
   readonly fallback?: (row: Row) => Pick<Row, 'key' | 'value'>
@@ -78,7 +84,7 @@ export interface StepNode {
   readonly inputs: readonly Input[]
   /** The state stores that this step owns. */
   readonly stores: readonly StoreSpec[]
-  /** The stores of other steps that this step reads. They are in the same sub-topology. */
+  /** The stores of other steps that this step reads. Those steps are always in the same sub-topology as this step. */
   readonly reads: readonly string[]
   readonly settings: Settings
   /** The kinds of the step's aggregates, such as `count, sum`. */
@@ -86,11 +92,11 @@ export interface StepNode {
   /** The grace period, by which the step's watermark lags behind its inputs. */
   readonly lateMs?: number | undefined
   /**
-   * How far, in event time, the results that the step emits from timers lag behind its inputs. The downstream watermark
-   * lags by the same amount.
+   * How far the step's output can lag behind its input, in event time, because results are emitted later by timers. The
+   * downstream watermark is held back by the same amount.
    */
   readonly delayMs?: number | undefined
-  /** For `asOf`: how long it keeps the versions of its second input. */
+  /** How long an `asOf` join keeps a superseded value of its second input. */
   readonly keepMs?: number
   readonly create: OperatorFactory
 }

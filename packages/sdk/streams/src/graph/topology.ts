@@ -17,7 +17,7 @@ export interface SubTopology {
   readonly stores: readonly StoreSpec[]
 }
 
-/** Everything about an application that does not depend on where it runs. */
+/** An application's processing graph, independent of the cluster and the worker on which it runs. */
 export interface Topology {
   /** The name of the application: the group ID, and the prefix of internal topics. */
   readonly name: string
@@ -28,13 +28,17 @@ export interface Topology {
   readonly globals: SubTopology
   /** Whether object keys are equal regardless of field order. */
   readonly hasSortedKeys?: boolean
-  /** The repartition topics that are partitioned by the unsorted bytes of their keys, despite `hasSortedKeys`. */
+  /**
+   * The exceptions to `hasSortedKeys`: repartition topics in which a key's fields are not sorted before its partition
+   * is chosen.
+   */
   readonly unsortedTopics?: readonly string[]
 }
 
 /**
- * Names a sub-topology after its first topic, which no other sub-topology reads. The name is stable across versions, so
- * during an upgrade old and new workers share the same tasks and state, and no result is written twice.
+ * Returns a sub-topology's name. The default is the name of its first source topic, which no other sub-topology reads.
+ * The name is stable across application versions, so during an upgrade old and new workers share the same tasks and
+ * state, and no result is written twice.
  */
 export function subTopologyName({ id, name, sources }: SubTopology): string {
   return name ?? sources[0]?.topic ?? String(id)
@@ -79,7 +83,10 @@ export function repartitionTopic(application: string, name: string): string {
 
 const GLOBALS = -1
 
-/** The sub-topologies that write to a repartition topic. Each of their tasks sends watermark markers to it. */
+/**
+ * Returns the sub-topologies that write to a repartition topic. Every task of these sub-topologies sends watermark
+ * markers to the topic.
+ */
 export function writersOf({ parts }: Topology, topic: string): SubTopology[] {
   return parts.filter(({ sinks }) => sinks.some((sink) => sink.role === 'repartition' && sink.topic === topic))
 }
@@ -112,8 +119,8 @@ function connectedComponents(groups: readonly (readonly string[])[]): string[][]
 }
 
 /**
- * Topics that must be co-partitioned, because a step needs the records with equal keys from all of them. Internal
- * topics can be created to match.
+ * Returns the groups of topics that must be co-partitioned, because a step such as a join needs equal keys from all of
+ * them in the same task. An internal topic in a group can be created with the matching partition count.
  */
 export function copartitionGroups({ nodes }: SubTopology): string[][] {
   const topics = new Map<string, ReadonlySet<string>>()

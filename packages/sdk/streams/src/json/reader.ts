@@ -1,5 +1,5 @@
-// Reads scalars, and flat objects with known fields, from compact JSON in ASCII. Each function returns undefined for
-// any other input, including escapes, exponents and all errors.
+// A fast JSON parser for simple values: scalars, and flat objects with known fields, in ASCII without whitespace. Each
+// function returns undefined for any other input, such as escapes, exponents or invalid JSON.
 
 export type Read = (bytes: Uint8Array) => unknown
 
@@ -21,15 +21,15 @@ const UTF8 = new TextDecoder()
 /** The position after the last scalar that was read. */
 const cursor = { at: 0 }
 /**
- * The last object read, for `isUnchanged`. One is enough, because a record usually reaches its sinks before the next is
- * read.
+ * The most recently parsed object, which `isUnchanged` compares against. Remembering one object is enough, because a
+ * record usually reaches its sinks before the next record is parsed.
  */
 const last: { bytes: Uint8Array | null; names: readonly string[]; values: readonly unknown[] } = {
   bytes: null,
   names: [],
   values: [],
 }
-/** All tasks share the readers, so that V8 optimizes each of them once. */
+/** The generated object readers. All tasks share this cache, so that V8 has to optimize each reader only once. */
 const readers = new Map<string, Read>()
 
 /** Returns true if an object is known to have the fields that were read from these bytes. */
@@ -47,7 +47,10 @@ export function readScalar(bytes: Uint8Array): unknown {
   return cursor.at === bytes.length ? value : undefined
 }
 
-/** Returns the reader of objects with exactly these fields. Only generated code is faster than `JSON.parse`. */
+/**
+ * Returns a function that parses JSON objects with exactly these fields. The function is generated code, because a
+ * generic parser would be no faster than `JSON.parse`.
+ */
 export function objectReader(names: readonly string[]): Read | undefined {
   const id = JSON.stringify(names)
   if (readers.has(id) || readers.size >= MAX_READERS || names.length === 0 || names.includes('__proto__'))

@@ -4,12 +4,15 @@ import { SMALL_BYTES, writeSmall } from './writer.ts'
 
 /** The maximum number of object shapes (field lists) with a generated reader, per topic or store. */
 const MAX_SHAPES = 8
-/** How many values skip the fast path after one has failed it. This keeps the overhead low for unsuitable data. */
+/**
+ * When a value does not fit the fast path, this many following values bypass the fast path too. This limits the wasted
+ * work for data that never fits.
+ */
 const BACKOFF = 16
 
 /**
- * A faster equivalent of `json()` for small values, where `JSON.parse` and `JSON.stringify` take much of a task's time.
- * Each topic and store has its own instance, which learns the fields that occur there.
+ * A faster equivalent of `json()` for small values, for which `JSON.parse` and `JSON.stringify` would take much of a
+ * task's time. An instance specializes itself for the field names that it sees, so each topic and store has its own.
  */
 export class SmallJson implements PlainFormat<unknown> {
   private readonly readers: Read[] = []

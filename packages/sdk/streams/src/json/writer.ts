@@ -1,12 +1,14 @@
-// Writes small, plain ASCII values as JSON bytes, without building a string. Each function takes a position in the slab
-// and returns the next position, or `FAILED` if the value is too large or unsupported.
+// Writes small, plain ASCII values as JSON directly into a shared buffer (the slab), without building a string. Each
+// function takes the position at which to write, and returns the position after its output, or `FAILED` if the value is
+// too large or unsupported.
 
 /** The size limit of the fast path. For larger documents, Node's own functions are just as fast. */
 export const SMALL_BYTES = 256
 
 const SLAB_BYTES = 16_384
 /**
- * Spare room in the slab. The limit is checked only before each value, so a number and closing brackets can overrun it.
+ * Spare bytes at the end of the output buffer. The size limit is checked only before each value, so a final number and
+ * closing brackets can be written past the limit.
  */
 const SLACK_BYTES = SMALL_BYTES + 64
 /** The position that signals failure. It is so large that every later limit check fails too. */

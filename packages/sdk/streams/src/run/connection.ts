@@ -14,7 +14,7 @@ export interface StreamsConnection extends Partial<ConnectionOptions> {
 /** Validated connection options. */
 export type Connection = ConnectionOptions | { readonly client: Client }
 
-/** A client, and the function that closes it unless it belongs to the caller. */
+/** A client and a function that releases it. `release` closes the client, unless the application supplied it. */
 export interface ClientHandle {
   readonly client: Client
   readonly release: () => Promise<void>

@@ -32,21 +32,21 @@ export interface RunOptions extends StreamsConnection {
   /** The commit interval. Default: 100 ms. */
   readonly commitInterval?: Duration
   /**
-   * What happens to a record, window or timer that cannot be decoded, processed or written. `fail`, the default, stops
-   * the worker. `skip` continues with the next one. With `{ deadLetter: 'topic' }` the record is written there as it
-   * was read, with the error in its headers.
+   * What to do when a record, window or timer cannot be decoded, processed or written. `fail`, the default, stops the
+   * worker. `skip` drops the failed item and continues. `{ deadLetter: 'topic' }` writes the original record to that
+   * topic, with the error in its headers.
    */
   readonly onError?: 'fail' | 'skip' | { readonly deadLetter: string }
   /** Where to resume if the next records of an input were deleted before they were processed. Default: `fail`. */
   readonly onOutOfRange?: 'fail' | 'earliest' | 'latest'
   /**
-   * Steps of an earlier version whose state is no longer needed. A version that removes a stateful step refuses to
-   * start unless it is listed here.
+   * The names of removed steps whose state may be discarded. If a new application version removes a stateful step that
+   * is not listed here, the worker refuses to start.
    */
   readonly dropState?: readonly string[]
   /**
-   * The number of standby replicas: other workers that keep a copy of each task's state, so that one of them can take
-   * over at once. Each needs the disk space and CPU time to write it. Default: 0.
+   * The number of standby replicas per task. A standby is a copy of the task's state on another worker, which lets that
+   * worker take over immediately. Each standby costs disk space and CPU time. Default: 0.
    */
   readonly standbys?: number
   /**
@@ -54,8 +54,8 @@ export interface RunOptions extends StreamsConnection {
    */
   readonly snapshots?: SnapshotOptions
   /**
-   * The URL at which other processes can reach this one, such as `http://10.0.0.5:8080`. `worker.locate` returns it on
-   * every worker.
+   * The URL at which other processes can reach this worker, such as `http://10.0.0.5:8080`. Any worker's `locate`
+   * returns this URL for the keys that this worker owns.
    */
   readonly address?: string
   /**
@@ -68,8 +68,9 @@ export interface RunOptions extends StreamsConnection {
    */
   readonly sessionTimeout?: Duration
   /**
-   * How long a stopping task waits while no call of `mapAsync` or `predict` completes. It then stops without a commit,
-   * and the records are reprocessed where it starts next. Default: 20 s.
+   * How long a stopping task waits for its pending `mapAsync` or `predict` calls. The timeout restarts whenever a call
+   * completes. If it expires, the task stops without committing, and the task's next owner reprocesses the records.
+   * Default: 20 s.
    */
   readonly closeTimeout?: Duration
   /**
@@ -78,8 +79,8 @@ export interface RunOptions extends StreamsConnection {
    */
   readonly log?: Logger
   /**
-   * For tests: the clock of timers and idle inputs, in milliseconds since 1970. Pass a test cluster, and
-   * `cluster.advance` moves it. Default: the system's.
+   * A replacement clock for tests, in milliseconds since 1970. It drives timers and the detection of idle inputs. If
+   * you pass a test cluster, `cluster.advance` moves the time. Default: the system clock.
    */
   readonly clock?: { now(): number }
 }

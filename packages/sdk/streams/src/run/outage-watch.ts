@@ -9,16 +9,17 @@ export interface OutageWatchDeps {
 }
 
 /**
- * A call that takes this many timer ticks indicates an outage. A stall of this process counts as one tick, however long
- * it lasts.
+ * A request to the cluster that takes this many timer ticks indicates an outage. Ticks are counted instead of time, so
+ * that a pause of this process, which counts as a single tick, is not mistaken for an outage.
  */
 const OUTAGE_TICKS = 8
 const TICK_MS = 250
 const MAX_RECOVERY_MS = 60_000
 
 /**
- * Notices that the cluster does not respond. Producers buffer their records during an outage and reconnect at different
- * times, so a partition without records is not idle until they have had time to deliver them.
+ * Detects cluster outages, so that they do not make input partitions look idle. During an outage, producers buffer
+ * their records, and afterwards they reconnect at different times. A quiet partition therefore counts as idle only
+ * after the producers have had time to deliver those records.
  */
 export class OutageWatch {
   private readonly world: World

@@ -23,8 +23,8 @@ interface TopicCounts {
 }
 
 /**
- * Describes the named topics that exist. Rejects if the user is not authorized for one, whereas a topic listing would
- * silently omit it.
+ * Describes the given topics, and skips those that do not exist. Rejects if the user is not authorized for a topic.
+ * Listing all topics would not work here, because an unauthorized topic would look like a missing one.
  */
 export async function findTopics(
   { admin }: Client,
@@ -52,8 +52,9 @@ function throwUnless(code: ErrorCode, error: unknown): void {
 }
 
 /**
- * Rejects if an input does not exist, or is partitioned differently from the state or from the other inputs of a join.
- * It looks up the inputs, the internal topics and `others`.
+ * Checks the application's input topics. Rejects if an input does not exist, or if its partition count does not match
+ * the existing state or the other inputs of a join. Returns the partition counts of the inputs, the internal topics and
+ * the topics in `others`.
  */
 export async function checkTopics(
   client: Client,
@@ -70,8 +71,8 @@ export async function checkTopics(
 }
 
 /**
- * Creates the missing internal, output and dead letter topics. Rejects as `checkTopics` does, and if a repartition
- * topic of the `stored` version was deleted.
+ * Creates the missing internal, output and dead letter topics. Rejects if `checkTopics` fails, or if a repartition
+ * topic of the `stored` application version has been deleted.
  */
 export async function prepareTopics(
   client: Client,
@@ -102,7 +103,8 @@ async function checkNotDeleted({ admin }: Client, stored: Description, missing: 
     internalTopics.some((topic) => topic.kind === 'repartition' && topic.name === name),
   )
   if (deleted === undefined) return
-  // Nothing is lost if the application is starting over, because it will write the deleted records again.
+  // If the group has no progress, the application is starting over and will produce the deleted records again, so
+  // nothing is lost.
   if ((await admin.groups.offsets(application)).every(({ offset }) => offset === 0)) return
   throw new MillraceError(
     'CONFIG_INVALID',
@@ -112,11 +114,11 @@ async function checkNotDeleted({ admin }: Client, stored: Description, missing: 
 }
 
 /**
- * Applies the required settings to internal topics that an earlier release created with cluster defaults. Topic
- * overrides are kept.
+ * Applies the required configs to internal topics that an earlier library release created with the cluster's defaults.
+ * Configs that are explicitly set on a topic are left alone.
  *
- * Rejects if the user may not correct a wrong setting, because the cluster's retention would delete state. Other errors
- * are logged.
+ * Rejects if a config is wrong and the user is not authorized to change it, because the default retention would delete
+ * state. Other errors are only logged.
  */
 export async function completeConfigs({ admin }: Client, topology: Topology, log: Logger): Promise<void> {
   const topics = describe(topology).internalTopics
@@ -140,8 +142,8 @@ export async function completeConfigs({ admin }: Client, topology: Topology, log
 }
 
 /**
- * Checks at startup that the user may read the settings of each table's topic. A task needs them only after a day of
- * downtime, which is too late to discover a missing ACL.
+ * Warns at startup if the user may not read the configs of a table's topic. A task reads those configs only after a day
+ * of downtime, so a missing ACL would otherwise go unnoticed until then.
  */
 export async function checkTableAccess({ admin }: Client, { parts }: Topology, log: Logger): Promise<void> {
   for (const topic of new Set(parts.flatMap(({ stores }) => stores.flatMap((store) => store.topic ?? []))))
@@ -179,8 +181,9 @@ function resultTopics({ nodes }: Topology): NewTopic[] {
 }
 
 /**
- * Decides the partition count of every topic. A repartition topic matches the topics that it is joined with. If those
- * are all repartition topics, they match the largest input of the sub-topologies that write them.
+ * Determines the partition count of every topic. A new repartition topic gets the same count as the topics that it is
+ * joined with. If none of those has a count yet, it gets the highest partition count among the inputs of the
+ * sub-topologies that write these topics.
  */
 function partitionCounts(topology: Topology, existing: PartitionCounts): Map<string, number> {
   const counts = knownCounts(topology, existing)

@@ -9,7 +9,10 @@ const MAX_KINDS = 100
 
 const ignore = (): void => undefined
 
-/** The default logger of a worker. It emits warnings and errors as process warnings, and only counts repeats. */
+/**
+ * A worker's default logger, which emits warnings and errors through `process.emitWarning`. Repeats of a warning are
+ * suppressed for a while, and reported as a count.
+ */
 export class WarningLog implements Logger {
   readonly debug = ignore
   readonly info = ignore
@@ -26,8 +29,8 @@ export class WarningLog implements Logger {
   warn({ task, error }: LogFields, event: string): void {
     const denial = findAuthorizationError(error)
     const cause = denial ?? (error instanceof Error ? error : null)
-    // Group warnings by error name, because messages differ for each record or partition. Only denials are grouped by
-    // message.
+    // Recognize a repeated warning by the error's name, because its message differs for each record or partition. For
+    // authorization errors, use the message instead, so that each missing ACL is reported.
     const repeats = this.admit(`${event} ${denial?.message ?? cause?.name}`)
     if (repeats === null) return
     const subject = typeof task === 'string' ? `${this.application}, task ${task}` : this.application
@@ -49,7 +52,8 @@ export class WarningLog implements Logger {
   }
 
   /**
-   * Returns how many warnings of this kind were suppressed since the last one, or null if this one is suppressed too.
+   * Rate-limits warnings of one kind. Returns null if this warning should be suppressed. If it should be emitted,
+   * returns the number of warnings suppressed since the last emitted one.
    */
   private admit(kind: string): number | null {
     const now = this.world.now()
@@ -90,8 +94,8 @@ export function withReasons(log: Logger): Logger {
 const PROGRESS_INTERVAL_MS = 10_000
 
 /**
- * Logs the completion of a restore, and its progress if it takes long. Returns the function that reports how much is
- * left to read.
+ * Returns a progress callback for a state restore, to be called with the amount that is left to read. The callback logs
+ * when the restore completes, and periodically during a long restore.
  */
 export function restoreLogger(
   { world, log }: { readonly world: World; readonly log: Logger },

@@ -138,16 +138,16 @@ export class Worker implements AsyncDisposable {
   }
 
   /**
-   * The local partitions of the state store of a step or table, as committed. Throws if no store has this name.
-   * `locate` finds the worker that owns a key.
+   * Returns a handle for querying the state store of a step or table. Queries see the committed state of this worker's
+   * partitions. Use `locate` to find the worker that owns a key. Throws if no store has this name.
    */
   store<V = unknown, K = string>(name: string): WorkerStore<K, V> {
     return this.queries.store<K, V>(name)
   }
 
   /**
-   * The `address` of the worker that owns a key of a store, which may be this one. Waits while the key's task moves;
-   * null if that exceeds `queryTimeout`.
+   * Returns the `address` of the worker that owns a key in a store, which may be this worker. If the key's task is
+   * being reassigned, waits for up to `queryTimeout`, and returns null if the task still has no owner.
    */
   locate(store: string, key: unknown): Promise<string | null> {
     return this.queries.locate(store, key)
@@ -250,7 +250,10 @@ export class Worker implements AsyncDisposable {
     return this.closing
   }
 
-  /** Restarts all tasks. Resolves once they have stopped processing records; each then waits for its `turn`. */
+  /**
+   * Restarts all tasks, and resolves once they have stopped processing records. Each task resumes when its `turn`
+   * callback resolves.
+   */
   private restartTasks({ commit = true } = {}): Promise<unknown> {
     return Promise.all([...Array.from(this.runners.values(), (runner) => runner.restart({ commit })), ...this.stopping])
   }
@@ -268,16 +271,18 @@ export class Worker implements AsyncDisposable {
       void this.restartTasks({ commit: false })
       this.standbys.assign(new Set())
     }
-    // A version is stored only after its topics exist, so a missing topic of the stored version has been deleted.
+    // Read the stored version before looking up the topics. A version is stored only after its topics are created, so
+    // `prepareTopics` can conclude that a missing topic was deleted.
     const stored = await storedVersion(client, topology.name).catch(failed)
     const next = await prepareTopics(client, topology, settings, stored?.description).catch(failed)
     if (change === 'restored') await storeAgain(client, this.deps).catch(failed)
     if (this.closing !== null) return
     for (const [topic, count] of next) counts.set(topic, count)
-    // Restart the existing tasks too. They may gain a partition of a smaller input, or must now expect markers from
-    // more upstream tasks.
+    // Added partitions affect the existing tasks too, so restart them. A task may now have a partition in an input
+    // where it had none, or must expect watermark markers from more upstream tasks.
     void this.restartTasks()
-    // The worker joins its group only when the global tables are loaded.
+    // Report the new task counts to the group. Skip this while the global tables are loading, because the worker must
+    // not join the group before they are ready.
     if (this.globals !== null) this.group.share(this.rollout.works)
   }
 

@@ -10,7 +10,9 @@ export interface World extends Pick<ClientWorld, 'now' | 'wallMs' | 'uuid' | 'af
 
 /** The file system that holds the state directory. A database is a directory of files. */
 export interface Disk {
-  /** Returns a name that is the same for all workers that share this directory, and for no others. */
+  /**
+   * Returns an ID for a directory. Two workers get the same ID only if they use the same directory on the same machine.
+   */
   identify(directory: string): string
   /** Creates a directory and its parents, unless it exists. */
   mkdir(directory: string): Promise<void>
@@ -52,8 +54,8 @@ export interface Database {
    */
   entries(range: KeyRange & { readonly values?: boolean }): Promise<(readonly [key: Buffer, value: Buffer])[]>
   /**
-   * Applies the changes atomically and in order. Writes are not synced. They survive a crash of the process, but a
-   * power failure can lose any write since the database was opened, even if it keeps later ones.
+   * Applies the changes atomically and in order, without syncing them to disk. A write survives a process crash. A
+   * power failure can lose any write made since the database was opened, even if later writes survive.
    */
   write(changes: readonly DatabaseChange[]): Promise<void>
   /** Resolves with the approximate number of bytes on disk between two keys. */

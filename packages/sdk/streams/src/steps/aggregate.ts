@@ -9,18 +9,19 @@ import { type Expiry, type ExpiringStore, expiringStore } from './expiry.ts'
 import { emitComputed, emitDeletion, orNothing } from './tables.ts'
 
 /**
- * The state field that lists the hashes of values for which `add` failed, so that they are not subtracted later. Values
- * that `remove` would also reject are not listed.
+ * The field of an aggregate's state that lists the hashes of values for which `add` threw. These values were never
+ * counted, so they must not be subtracted later. A value is not listed if `remove` throws for it too, because it then
+ * cannot be subtracted anyway.
  */
 const UNCOUNTED = '$uncounted'
 
 /**
- * Aggregates all values of a key. The input is a stream, whose values are added, or a table, whose old values are
- * subtracted first. The output is a table. As in Kafka Streams, a key remains when all of its values have been
- * subtracted, with a count of 0.
+ * Aggregates the values of each key into a table. For a stream input, each value is added. For a table input, the row's
+ * old value is subtracted before its new value is added. As in Kafka Streams, a key remains, with a count of 0, after
+ * all its values have been subtracted.
  *
- * A value that cannot be added is treated as missing. The value that it replaces is still subtracted, but the failed
- * value never is.
+ * If adding a value fails, the update is treated like a deletion: the old value is still subtracted. The failed value
+ * is not subtracted when it is replaced later.
  */
 export class AggregateOperator {
   private readonly context: StepContext
@@ -99,8 +100,8 @@ export class AggregateOperator {
     try {
       return withUncounted(combined.remove(states, row.old, terms), uncounted)
     } catch (error) {
-      // Report the error, unless `add` rejects the value too. In that case it was never counted, and its record has
-      // already failed.
+      // Subtracting the old value has failed. Report that, unless `add` throws for this value too. Such a value was
+      // never counted, and the error was already reported when its record arrived.
       if (row.old === null || orNothing(() => combined.add(undefined, row.old)).error === undefined)
         this.context.failed(error, row)
       return states
@@ -111,8 +112,9 @@ export class AggregateOperator {
   private withFailed(left: States | undefined, value: unknown): States | undefined {
     const states = left ?? this.combined.start()
     const isRefused = (run: () => States): boolean => orNothing(run).error !== undefined
-    // A value that is always rejected need not be recorded. Test `add` on an empty state too, because `remove` may fail
-    // only with the group's current values.
+    // There is no need to record a value that `remove` will always reject, because it can never be subtracted. But
+    // `remove` might be failing only because of the group's current state. So treat the value as invalid only if adding
+    // it to an empty state fails too.
     if (isRefused(() => this.combined.remove(states, value)) && isRefused(() => this.combined.add(undefined, value)))
       return left
     return withUncounted(states, [...readUncounted(states), hashValue(value)])

@@ -13,17 +13,21 @@ export interface AsOfJoin extends Join {
   readonly stores: { readonly versions: string; readonly timers: string; readonly held: string }
   readonly keepMs: number
   /**
-   * How far the watermark must pass a record before it is joined, or null if versions cannot arrive after newer
-   * records.
+   * A record is joined once the watermark is this far past its timestamp, so that delayed right-side values can arrive
+   * first. Null if right-side values are never delayed, so that records need not wait.
    */
   readonly waitMs: number | null
-  /** The table that supplies the versions. It is set only if the table's values expire. */
+  /**
+   * The table on the right side of the join. It is set only if the table has a TTL, so that the join can check for
+   * expired values.
+   */
   readonly table: TableReader<unknown, unknown> | undefined
 }
 
 /**
- * Joins each record (input 0) with the version of its key (input 1) that was valid at the record's time. A version is
- * kept for `keepMs` after it is superseded. The latest version is always kept.
+ * Joins each record of input 0 with the value that its key had in input 1 at the record's event time. The operator
+ * stores the successive values ("versions") of each key. It keeps the latest version indefinitely, and a superseded
+ * version for `keepMs`.
  */
 export function asOf({ stores, keepMs, waitMs, table, kind, merge }: AsOfJoin): OperatorFactory {
   return (context) => {
@@ -47,7 +51,8 @@ export function asOf({ stores, keepMs, waitMs, table, kind, merge }: AsOfJoin): 
       const items = before?.items ?? []
       const at = items.findLastIndex((item) => item.time < time) + 1
       const next = items.toSpliced(at, items[at]?.time === time ? 1 : 0, { time, value, mark: 0 })
-      // Keep the versions that buffered rows will need when their timers fire.
+      // Drop the versions that are past their retention. Measure from the next timer if that is earlier than the
+      // watermark, because rows that are waiting for their timers still need the older versions.
       const horizon = Math.min(context.safeWatermark(), context.nextTimer()) - keepMs
       const first = next.findLastIndex((item) => item.time <= horizon)
       versions.set(key, { items: next.slice(Math.max(0, first)), last: 0 }, Math.max(timestamp, time))
@@ -57,9 +62,10 @@ export function asOf({ stores, keepMs, waitMs, table, kind, merge }: AsOfJoin): 
     const join = (row: Row): void => {
       const items = versions.get(row.key)?.items ?? []
       const version = items.findLast((item) => item.time <= row.timestamp)
-      // The latest version may have expired without the table having emitted that yet, so check the table directly.
-      // Compare values rather than timestamps, because a joined row that has lost one side can revert to an earlier
-      // timestamp.
+      // The key's latest value may have passed its TTL, although the table has not yet emitted the deletion. To find
+      // out, look the key up in the table twice, with and without applying the TTL at the record's time. Compare the
+      // two values rather than their timestamps: if the table is itself a join and one side has expired, the row's
+      // timestamp can move backwards.
       const isCurrent = lookup !== undefined && version === items.at(-1) && lookup(row.key).timestamp === version?.time
       const unexpired = isCurrent ? lookup(row.key, undefined, row.timestamp) : undefined
       const hasExpired = isCurrent && !isDeepStrictEqual(unexpired?.value, lookup(row.key).value)

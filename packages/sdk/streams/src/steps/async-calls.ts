@@ -14,7 +14,10 @@ export interface AsyncCalls {
   readonly maxWaitMs: number
 }
 
-/** Limits the queue to this many rounds of concurrent calls, because a commit must wait for all queued calls. */
+/**
+ * Limits the number of queued calls to this multiple of the concurrency. A commit must wait for all queued calls, so a
+ * long queue would delay it.
+ */
 const MAX_ROUNDS = 16
 
 /** A call counts as a straggler once its duration exceeds the typical duration by this factor. */
@@ -118,8 +121,8 @@ export class AsyncOperator {
   }
 
   /**
-   * Makes the call, and returns for each row a function that emits its result or throws. A failed batch is retried row
-   * by row, so that one row cannot fail the others.
+   * Calls the user's function for a batch of rows. Returns one callback per row, which emits the row's result or throws
+   * its error. A failed batch is retried row by row, so that one bad row cannot fail the others.
    */
   private async outcomes(rows: readonly Row[]): Promise<(() => void)[]> {
     try {

@@ -4,8 +4,9 @@ import type { OnTimer } from '../task/timers.ts'
 export interface Closing {
   readonly timers: string
   /**
-   * Called, possibly more than once, when the watermark or the clock closes a window. `isPast` is true if `onPast`
-   * follows immediately.
+   * Called when a window closes, either because the watermark has reached its end or because enough real time has
+   * passed on idle inputs. It may be called more than once. `isPast` is true if `onPast` will be called right
+   * afterwards.
    */
   readonly onEnd: (end: number, key: unknown, isPast: boolean) => void
   /** Called when the watermark has passed the window's end, so that no more records can belong to it. */
@@ -13,11 +14,13 @@ export interface Closing {
 }
 
 /**
- * Returns a function that sets a timer for the end of a window. On an idle topic, the clock closes the window, but the
- * state needed to recognize or join further records is kept until `onPast`.
+ * Returns a function that sets a timer for the end of a window. If the inputs are idle, real time can close the window
+ * (`onEnd`) before the watermark passes it (`onPast`). The window's state is kept until `onPast`, because more records
+ * for the window may still arrive.
  *
- * Each timer's `mark` is the index of the grace period with which it was stored. A timer stored with a grace period
- * shorter than the longest fires early, and is then rescheduled.
+ * The grace period can change between application versions, so each timer's `mark` records which entry of
+ * `gracePeriods` it was stored with. A timer that was not stored with the longest grace period fires too early, and is
+ * then rescheduled.
  */
 export function closingTimers(
   context: StepContext,

@@ -12,8 +12,8 @@ import { type Lookup, orNothing, type ReadableTable, StoredRecord } from './tabl
 export type Emission = readonly unknown[]
 
 /**
- * The store of `EmittedRows`. Without transactions it is written before the table, so that a replayed record finds what
- * was emitted last.
+ * Defines the store for `EmittedRows`. Without transactions, this store's changes are written before the table's
+ * changes. A record that is replayed after a crash can then still see what was last emitted for its key.
  */
 export function emittedStore(name: string, key: Format<unknown>, owner: string): StoreSpec {
   return { name, keys: plainKeys(key), value: json(), role: 'internal', isAdded: true, writeOrder: 'first', owner }
@@ -35,11 +35,12 @@ export interface Emitter<E extends Emission> {
 }
 
 /**
- * Records what a step has emitted for each row of a table, so that any later application version can retract exactly
- * that.
+ * Records what a step has emitted for each row of a table. When the row changes, the step can then retract exactly that
+ * output, even if a new application version would compute it differently.
  *
  * There is no way to tell whether the user's functions have changed. So after each start, a background job recomputes
- * all rows and corrects those that differ. The same job feeds the table's existing rows to a new step.
+ * the output for all rows, and emits corrections where it differs. The same job feeds the table's existing rows to a
+ * newly added step.
  */
 export class EmittedRows<E extends Emission> {
   private readonly context: StepContext
@@ -77,8 +78,8 @@ export class EmittedRows<E extends Emission> {
   }
 
   /**
-   * Reconstructs what an earlier release emitted for the row's old value, assuming that the user functions are
-   * unchanged.
+   * Recomputes the output for the row's old value. This is the fallback for rows that an earlier library release
+   * emitted without recording them. It assumes that the user's functions have not changed since.
    */
   private recomputeOld({ key, old: value, oldTimestamp: timestamp, headers }: Row): E | null {
     return value === null ? null : orNothing(() => this.emitter.project({ key, value, timestamp, headers }, null)).value
@@ -88,7 +89,8 @@ export class EmittedRows<E extends Emission> {
     const { context, skipped } = this
     const { table, store } = this.emitter
     for (const name of table.reads) yield* context.scan(name).each((key) => this.reconcile(key))
-    // Check the recorded keys too. If the current functions filter a row out, its deletion never reaches this step.
+    // Also check the keys that have a recorded output but may no longer be in the table. If a changed filter excludes a
+    // row, that row's deletion never reaches this step, so its output must be retracted here.
     yield* context.scan(store).each((key) => this.reconcile(key))
     if (!skipped.needsHeaders) context.adopting.delete(store)
     if (!skipped.hasFailed && !skipped.needsHeaders) return
@@ -125,8 +127,9 @@ export class EmittedRows<E extends Emission> {
     const { hasFailed, needsHeaders } = this.context.lookups
     if (needsHeaders) this.skipped.needsHeaders = true
     else if (hasFailed || error !== undefined) this.skipped.hasFailed = true
-    // A failed lookup never retracts an earlier result. If nothing has been emitted yet, emit what a record would have
-    // produced, such as a left join result without its right side.
+    // If a user function failed during the lookup, keep the row's earlier result (null means "no change"). If the row
+    // has no earlier result, emit the same fallback as normal processing would, such as a left join result without its
+    // right side.
     return needsHeaders || (hasFailed && before !== null) ? null : found
   }
 }

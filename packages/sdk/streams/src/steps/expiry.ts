@@ -12,8 +12,8 @@ export interface Expiry {
 }
 
 /**
- * Returns two stores: the timers, and each key's timer time. The second reveals keys whose timer is missing or too
- * late, because they were written before the TTL was added or shortened.
+ * Defines the two stores that a TTL needs. One holds the expiry timers, and the other maps each key to the time of its
+ * timer. That map reveals keys that need a new timer, because they were written before the TTL was added or shortened.
  */
 export function expiryStores(expiry: Expiry | null, key: Format<unknown>): StoreSpec[] {
   if (expiry === null) return []
@@ -25,8 +25,8 @@ export function expiryStores(expiry: Expiry | null, key: Format<unknown>): Store
 }
 
 /**
- * Returns when an entry with this timestamp expires. It never expires before its timer, and a key written before the
- * TTL was added has no timer.
+ * Returns the time at which an entry expires: the end of its TTL or the time of its timer, whichever is later. Returns
+ * Infinity for a key without a timer, that is, a key that was written before the TTL was added.
  */
 export function expiresAt(context: StepContext, { timers, ttlMs }: Expiry, key: unknown, timestamp: number): number {
   return Math.max(timestamp + ttlMs + 1, context.store<unknown, number>(`${timers}-times`).get(key) ?? Infinity)
@@ -36,16 +36,16 @@ export function expiresAt(context: StepContext, { timers, ttlMs }: Expiry, key: 
 export type OnExpired = (key: unknown, value: unknown, time: number) => void
 
 /**
- * How long past its TTL an entry is left to its timer before `expire` removes it. Timers fire only with the next
- * record.
+ * `expire` removes an entry only once it is this far past its TTL. Until then, removal is left to the entry's timer,
+ * which is always slightly late because it fires only when the next record arrives.
  */
 const GRACE_MS = 1000
 
 /** A store whose entries may expire. */
 export interface ExpiringStore<K, V> extends Store<K, V> {
   /**
-   * Expires a key's entry now if its TTL had elapsed at `time`. Waiting for its timer would make the result depend on
-   * how other records advance the watermark.
+   * Removes a key's entry immediately if its TTL has elapsed by `time`. The entry's timer would do that too, but only
+   * when the watermark advances, so results would depend on the timing of unrelated records.
    */
   expire(key: K, time: number): void
 }
@@ -107,7 +107,7 @@ export function expiringStore<K, V>(
     set(key, value, time) {
       const { value: before, timestamp: last } = entries.entry(key)
       const own = context.isPlausible(time) ? time : context.wallClock()
-      // A record that is out of order must not shorten the life of its key.
+      // Keep the later of the two timestamps, so that an out-of-order record does not make its key expire sooner.
       const timestamp = before !== undefined && context.isPlausible(last) ? Math.max(own, last) : own
       const timer = before === undefined ? undefined : timerTimes.get(key)
       if (timer === undefined || timer > timestamp + ttlMs + 1) setTimer(key, timestamp)

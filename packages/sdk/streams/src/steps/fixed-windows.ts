@@ -20,8 +20,9 @@ export interface WindowStep {
 }
 
 /**
- * The field that marks a window whose final result was triggered by the clock, so that further records for it are late.
- * No aggregate can be named `end`, because results already have that field.
+ * The state field that marks a window as closed ahead of the watermark, because its inputs were idle. Further records
+ * for that window count as late. The name `end` cannot collide with an aggregate's name, because it is reserved in
+ * window results.
  */
 const CLOSED = 'end'
 
@@ -51,8 +52,8 @@ export function fixedWindows(step: WindowStep, bounds: WindowBounds): OperatorFa
         if (!isPast) states.set(at, { ...state, [CLOSED]: end }, timestamp)
       } catch (error) {
         if (!(error instanceof RefusedError)) throw error
-        // The state is too large to add the closed mark. Store the mark alone, since nothing else is needed from now
-        // on.
+        // Adding the closed flag would make the state too large to store. Store only the flag, because a closed window
+        // no longer needs its aggregates.
         states.set(at, { [CLOSED]: end }, timestamp)
       }
       emitResult(at, state, { timestamp, headers: NO_HEADERS })

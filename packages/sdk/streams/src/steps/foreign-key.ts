@@ -8,29 +8,36 @@ import type { Join } from './stream-join.ts'
 import { type Send, type Subscriber, Subscribers } from './subscribers.ts'
 import { emitChange, orNothing, type ReadableTable, StoredRecord } from './tables.ts'
 
-// A foreign-key join takes three steps, because the rows of both sides are in different partitions:
+// A foreign-key join takes three steps, because a left row and the right row that it refers to can be in different
+// partitions:
 //
-// 1. The left side subscribes to the key that it refers to: `subscribe` writes to a repartition topic.
-// 2. `respond`, beside the right table, stores the subscribers. It responds at once, and again whenever the right value
-//    changes.
-// 3. `resolve`, beside the left table, joins the response with the current left value, unless that refers to another
-//    key by now.
+// 1. `subscribe` runs in the left table's task. It sends a subscription for each row's foreign key through a
+//    repartition topic.
+// 2. `respond` runs in the right table's task. It stores the subscription and sends back the right value, both
+//    immediately and whenever that value changes.
+// 3. `resolve` runs in the left table's task. It joins the response with the current left row, unless that row's
+//    foreign key has changed in the meantime.
 
 /** A message with which a left key subscribes to a right key, or unsubscribes. */
 export interface Subscription extends Subscriber {
   readonly isOver: boolean
-  /** The right key in Base64, if it could not be written as the record's key. */
+  /**
+   * The foreign key in Base64. It is set only if the foreign key could not be encoded as the key of the subscription
+   * record.
+   */
   readonly refused?: string
 }
 
 /**
- * The fallback for a subscription whose key the schema rejects. No right row can have that key, but the left side still
- * needs a response, or it would keep its previous match.
+ * Builds a substitute for a subscription whose foreign key does not fit the right table's key schema. No right row can
+ * have such a key. The subscription must still be sent, because without a response the left row would keep its previous
+ * match.
  */
 export function withoutKey(rightKeys: TextFormat<unknown>): (unsent: Row) => Pick<Row, 'key' | 'value'> {
   return ({ key, value }) => ({
     key: null,
-    // Marked as an unsubscription, so that earlier versions ignore it.
+    // Set `isOver`, so that earlier library releases, which do not know `refused`, treat this as a harmless
+    // unsubscription.
     value: { ...(value as Subscription), isOver: true, refused: rightKeys.encode(key) } satisfies Subscription,
   })
 }
@@ -42,8 +49,8 @@ export interface SubscriptionResponse {
 }
 
 /**
- * The fallback for a response whose right value cannot be sent. The value is reported as missing, so that the join
- * result does not keep the previous one.
+ * Builds a substitute for a response whose right value cannot be written. The substitute reports the right row as
+ * missing, so that the join result does not keep an outdated right value.
  */
 export function withoutValue({ key, value }: Row): Pick<Row, 'key' | 'value'> {
   return { key, value: { of: (value as SubscriptionResponse).of, value: null } satisfies SubscriptionResponse }
@@ -69,8 +76,8 @@ const EMPTY_KEY = '='
 type ForeignKeyExtractor = (value: unknown) => unknown
 
 /**
- * Returns a function that extracts the right key from a left value, along with its string form. It throws if the key
- * cannot be encoded, because the subscription would never receive a response.
+ * Returns a function that extracts the foreign key from a left value, along with the key's Base64 form. That function
+ * throws if the key cannot be encoded, because a subscription for it would never get a response.
  */
 function references(
   context: StepContext,
@@ -106,12 +113,15 @@ function digestOf({ values }: Side, value: unknown): string {
   return digest(orNothing(() => values.encode(value)).value ?? '')
 }
 
-/** The key of a left row, a digest of what its result depends on, and the right key if it refers to one. */
+/**
+ * What is recorded for a left row: its key (`from`), a hash of its value and the join's definition, and its foreign key
+ * (`to`) if it has one.
+ */
 type Referrer = readonly [from: string, digest: string] | readonly [from: string, digest: string, to: string]
 
 export function subscribe({ name, keyOf, kind, merge, left, right }: ForeignKeyJoin): OperatorFactory {
-  // Detect a change of `merge` by its source text. Its results cannot be recomputed here, because the right values are
-  // in other tasks.
+  // Hash the source text of `merge`, to detect that a new application version has changed it. Comparing its results is
+  // not possible here, because the right values are in other tasks.
   const version = digest(`${kind} ${String(merge)}`)
   return (context) => {
     const emit = context.output()
@@ -127,16 +137,17 @@ export function subscribe({ name, keyOf, kind, merge, left, right }: ForeignKeyJ
       store: left.emitted,
       project(record, before) {
         const { key, value } = record
-        // Results keep the key bytes of the last record, because a key read from the state can have a different field
-        // order.
+        // When a row is recomputed from the state, reuse the key bytes that were recorded for it. A key read from the
+        // state can have a different field order than the original record's key, which would change the result's key
+        // bytes.
         const from = record instanceof StoredRecord && before !== null ? before[0] : encode(key)
         const own = [from, version + digestOf(left, value)] as const
         const to = reference(value)
         return to === null ? own : [...own, right.keys.encode(to.key)]
       },
       replace(row, before, after) {
-        // Unsubscribe under both encodings of the left key. Earlier releases subscribed with the record's key bytes,
-        // which may differ from those stored in `before`.
+        // Unsubscribe with both the recorded key bytes and this record's key bytes. The two can differ in field order,
+        // and a subscription from an earlier library release used the record's bytes.
         if (before !== null)
           for (const from of new Set([before[0], encode(row.key)]))
             if (from !== after?.[0] || before[2] !== after[2]) send(row, before, { from, isOver: true })
@@ -192,8 +203,8 @@ export function respond(store: string, right: Side): OperatorFactory {
 }
 
 /**
- * Joins responses (input 0) with the left table (input 1). The results are stored, because each is built from two
- * separate messages.
+ * Joins the right side's responses (input 0) with the left table (input 1). The results must be stored, because the
+ * right values arrive only as messages and cannot be looked up again.
  */
 export function resolve({ name: store, keyOf, kind, merge, left: { table }, right }: ForeignKeyJoin): OperatorFactory {
   const { keys, values } = right
@@ -225,8 +236,9 @@ export function resolve({ name: store, keyOf, kind, merge, left: { table }, righ
       if (input === 1) return
       const { of, value } = row.value as SubscriptionResponse
       if (refersTo.of !== of) return
-      // Use the later timestamp. A right-side change can be older than the result that it replaces, and `asOf` would
-      // then treat the old result as the latest.
+      // Give the result the later of the left row's and the response's timestamps. A change on the right side can have
+      // an older timestamp than the result that it replaces. A downstream `asOf` join would then treat the replaced
+      // result as the newer one.
       const source = { timestamp: Math.max(row.timestamp, timestamp), headers: row.headers }
       change(new Row(row.key, null, source), () => {
         if (value !== null) return merge(left, values.decode(value))

@@ -33,7 +33,10 @@ export interface GroupBy {
  */
 type Stored = readonly [unknown] | string
 
-/** A row's group, its value, and the `Terms` of that value or null. */
+/**
+ * What is stored for each table row: its group key, its value, and its contribution to each aggregate (`Terms`), or
+ * null if no aggregate uses terms.
+ */
 type Membership = readonly [group: Stored, value: Stored, terms: unknown]
 
 /** Wraps an error from an aggregate's function, so that it is reported under the aggregate step's name. */
@@ -94,7 +97,8 @@ class GroupWriter {
     const { terms } = this.grouping.combined
     if (terms === null) return [key, value, null]
     try {
-      // Compute the terms from the decoded value, which is what the aggregate will read from the repartition topic.
+      // Compute the aggregate terms from the value after it has been encoded and decoded, because that is the form in
+      // which the aggregate step reads it from the repartition topic.
       return [key, value, throughJson(terms(this.values.decode(value)))]
     } catch (cause) {
       throw new TermsError('an aggregate has failed', { cause })

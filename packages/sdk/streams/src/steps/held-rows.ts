@@ -18,8 +18,8 @@ interface Held {
 }
 
 /**
- * The store of `HeldRows`. Earlier releases ignore it, so its rows stay there until a newer release runs the task
- * again.
+ * Defines the store for `HeldRows`. Earlier library releases ignore this store. If such a release takes over the task,
+ * the buffered rows stay in the store until a newer release runs the task again.
  */
 export function heldStore(name: string, key: Format<unknown>, value: Format<unknown>): StoreSpec {
   const format = forState(value)
@@ -37,8 +37,9 @@ export function heldStore(name: string, key: Format<unknown>, value: Format<unkn
 }
 
 /**
- * Buffers rows until the watermark reaches them. This is needed because a record is processed before it advances the
- * watermark. Rows are stored in one list per key and timestamp, and the step sets a timer for each list.
+ * Buffers rows until the watermark reaches their timestamps, so that earlier timers and events are handled first. Even
+ * in-order rows may need this, because the watermark advances only after a record has been processed. Rows are stored
+ * in one list per key and timestamp, and the step sets a timer to release each list.
  */
 export class HeldRows {
   private readonly context: StepContext
@@ -56,8 +57,8 @@ export class HeldRows {
   }
 
   /**
-   * Finds the stored rows, and sets their timers again. A worker of an earlier release, which ignores these timers, may
-   * have owned the task in the meantime.
+   * Finds the buffered rows in the store at startup, and sets their timers again. The timers may be gone if the task
+   * ran on an earlier library release in the meantime, because those releases do not handle buffered rows.
    */
   restore(timers: Timers): void {
     const found = ({ key, start, part }: PartKey): void => {
@@ -79,8 +80,8 @@ export class HeldRows {
   }
 
   /**
-   * Buffers a row, and returns the time at which to call `release`. A row with an implausible timestamp waits only for
-   * the rows ahead of it.
+   * Buffers a row, and returns the time at which to call `release`. A row with a timestamp far in the future is not
+   * held until that time. It is released together with the last buffered rows of its key.
    */
   add({ key, value, bytes, timestamp, headers }: Row, waitMs = 0): number {
     const before = this.context.isPlausible(timestamp) ? undefined : this.keys.get(this.context.keyId(key))

@@ -3,8 +3,8 @@ export const DAY_MS = 86_400_000
 const MAX_DAYS = 1000
 
 /**
- * The days of a time zone, numbered from 1970-01-01. They have 23 or 25 hours at daylight saving changes. With
- * `beginMs` they start that long after midnight, in local time.
+ * The calendar days of a time zone, numbered from 1970-01-01. A day has 23 or 25 hours when daylight saving time
+ * changes. Each day starts `beginMs` after local midnight.
  */
 export class LocalDays {
   private readonly format: Intl.DateTimeFormat

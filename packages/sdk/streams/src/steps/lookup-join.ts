@@ -30,8 +30,9 @@ export interface TablePair extends Join {
 }
 
 /**
- * Joins two tables by key. A change on either side updates the result. `store` holds the keys of emitted results, so
- * that each receives its tombstone even if a new version would not have emitted that result.
+ * Joins two tables by key. A change on either side updates the result. `store` records the keys for which a result has
+ * been emitted. A removed result therefore always gets a tombstone, even if the current application version would not
+ * have produced that result.
  */
 export function tableJoin({ left, right, kind, merge }: TablePair, store: string): OperatorFactory {
   return (context) => {
@@ -48,8 +49,8 @@ export function tableJoin({ left, right, kind, merge }: TablePair, store: string
       // Copy the fields, because a store updates its entries in place.
       return { left: a.value ?? null, right: b.value ?? null, timestamp: Math.max(a.timestamp, b.timestamp) }
     }
-    // If both sides derive from the same table, each change arrives once per side. The first arrival emits the full
-    // result, so track the changes already handled and skip the second.
+    // If both sides derive from the same table, each change arrives twice, once per side. The first arrival already
+    // emits the complete result, so remember which changes were handled and skip the second arrival.
     let lastSeen: { readonly changes: readonly Change[]; readonly count: number } | null = null
     return (row) => {
       const changes = context.changes.all

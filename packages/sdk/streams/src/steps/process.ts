@@ -31,8 +31,8 @@ export interface KeyState<T> {
 /** Timers of the current key. A key has one timer of each name; setting it again reschedules it. */
 export interface KeyTimers {
   /**
-   * Schedules a call of `onTimer`. `at` is in milliseconds since 1970, and a fraction is rounded up. It is in event
-   * time, unless the option `clock` is `wall`.
+   * Schedules a call of `onTimer` at the time `at`, in milliseconds since 1970. Fractions are rounded up. The timer
+   * uses event time, unless you pass `clock: 'wall'`.
    */
   set(name: string, at: number, options?: { readonly clock?: ProgramClock }): void
   /** Cancels the timer with this name, if the key has one. */
@@ -87,7 +87,10 @@ export class ProcessOperator implements ProcessContext {
   readonly outputs: Record<string, (value: unknown) => void> = {}
   private readonly context: StepContext
   private readonly step: ProcessStep
-  /** The time of the timer that is firing. On an idle topic it is ahead of the watermark. */
+  /**
+   * The time of the event-time timer that is currently firing. It can be ahead of the watermark, because timers also
+   * fire while the inputs are idle.
+   */
   private fired = -Infinity
   /** The states whose entries expire. */
   private readonly stores: ExpiringStore<unknown, unknown>[] = []
@@ -166,8 +169,8 @@ export class ProcessOperator implements ProcessContext {
   }
 
   /**
-   * Validates the key's state again, because a user function may have mutated a value after setting it. At commit time,
-   * the error could no longer be attributed to a record.
+   * Checks again that the key's state can be stored, because the user's function may have mutated a value after setting
+   * it. If the problem were found only at commit time, it could not be attributed to a record.
    */
   private checkState(row: StreamRecord): void {
     for (const store of this.all)
@@ -179,8 +182,9 @@ export class ProcessOperator implements ProcessContext {
   }
 
   /**
-   * Whether the key has a timer that is due before this row. If so, the row must wait. Otherwise, when reading a
-   * backlog, it could reschedule a timer that would already have fired in live processing.
+   * Whether the row's key has an event-time timer at or before the row's timestamp. Such a row must wait until that
+   * timer has fired. When the task reads a backlog, the row could otherwise reschedule a timer that would already have
+   * fired in live processing.
    */
   private hasTimerBefore(row: Row): boolean {
     const times = this.times.get(row.key)
@@ -204,14 +208,18 @@ export class ProcessOperator implements ProcessContext {
   }
 
   /**
-   * Fires the key's timers for this time, then processes the rows that waited for them. Those rows may set more timers.
+   * Fires the key's timers for this time, then processes the rows that were waiting for those timers. Those rows may
+   * set new timers for the same time, so the timers are checked once more.
    */
   private fire(clock: ProgramClock, time: number, key: unknown): void {
     this.fireTimers(clock, time, key)
     if (clock === 'event' && this.held.release(time, key)) this.fireTimers(clock, time, key)
   }
 
-  /** Fires the key's due timers according to the state, so that timers that were rescheduled or cleared are skipped. */
+  /**
+   * Fires the key's timers that are due at `time`. It looks them up in the key's state, because the timer queue can
+   * still contain timers that were rescheduled or cleared.
+   */
   private fireTimers(clock: ProgramClock, time: number, key: unknown): void {
     const isDue = ([, timer]: [string, TimerTimes[string]]): boolean => timer.clock === clock && timer.at === time
     // Loop, because a timer's callback can set another timer for the same time.

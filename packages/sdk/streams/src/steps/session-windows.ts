@@ -12,28 +12,29 @@ export interface Session {
   readonly end: number
   readonly states: States
   /**
-   * Set when the clock has closed the session. Its final result has been emitted, so records within its bounds are
-   * late.
+   * Set if the session was closed ahead of the watermark, because the inputs were idle. Its final result has been
+   * emitted, so further records within its bounds count as late.
    */
   readonly isClosed?: true
 }
 
 /**
- * How many extra grace periods a session is kept. A record older than the grace period can still join an open session,
- * and merge it with one that has ended.
+ * With `emit: 'onChange'`, an ended session is kept for this many additional grace periods. It may still be needed,
+ * because even a record older than the grace period can extend an open session backwards and merge it with the ended
+ * session.
  */
 const KEPT_LATE = 3
 
 /**
- * Marks a timer that was set while `emit` was `onChange`. If a later version switches to `onClose`, the timer's
- * sessions still need their final results.
+ * The mark of a timer that was set while `emit` was `onChange`. If a later application version switches to `onClose`,
+ * the mark shows that the timer's sessions have not yet emitted a final result.
  */
 const NOT_EMITTED = 1
 
 /**
- * Sessions of records that are at most `gapMs` apart. A record can extend a session, or merge several into one; the
- * result then names those that it `replaces`. A session closes when the step's watermark has passed its end by more
- * than `gapMs`.
+ * Groups each key's records into sessions, in which consecutive records are at most `gapMs` apart. A record can extend
+ * a session or merge several sessions. The result's `replaces` field then lists the superseded sessions. A session
+ * closes when the step's watermark is more than `gapMs` past the session's end.
  */
 export class SessionOperator {
   private readonly context: StepContext
@@ -115,8 +116,8 @@ export class SessionOperator {
         this.sessions.set(key, next, latestEnd(all))
       } catch (error) {
         if (!(error instanceof RefusedError)) throw error
-        // The state is too large to mark these sessions as closed, so drop them. Left open, they would keep the state
-        // full forever.
+        // Marking these sessions as closed would make the key's state too large to store, so delete them instead. If
+        // they stayed open, they would never be removed, and the state would remain at its size limit.
         const others = all.filter((session) => !over.includes(session))
         this.sessions.set(key, others, latestEnd(all))
       }
@@ -135,8 +136,8 @@ export class SessionOperator {
   private forget(time: number, key: unknown): void {
     const all = this.sessions.get(key) ?? []
     const isFinal = this.step.emit === 'onClose'
-    // Keep the session before an open one, because a late record can merge the two as long as no final result was
-    // emitted.
+    // With `onChange`, keep an ended session if an open session follows closely, because a late record could still
+    // merge the two. With `onClose`, keep an ended session only until its final result is emitted.
     const kept = all.filter((session, index) => {
       const next = all[index + 1]
       if (!this.isOver(session, time)) return true

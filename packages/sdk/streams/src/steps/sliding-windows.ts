@@ -15,8 +15,9 @@ export interface Instant {
 export interface Slide {
   readonly instants: readonly Instant[]
   /**
-   * The end of the last closed window. It prevents a second result, since a window can have two timers, and records can
-   * arrive after the clock has closed it.
+   * The end time of the key's last closed window, which keeps a window from emitting its final result twice. That could
+   * happen because a window can have two timers, and because records can still arrive after a window was closed on idle
+   * inputs.
    */
   readonly closed: number | null
 }
@@ -24,11 +25,12 @@ export interface Slide {
 const EMPTY: Slide = { instants: [], closed: null }
 
 /**
- * Sliding windows [start, end], both inclusive and `sizeMs` apart. A key has a window for each set of records that fits
- * into one: one that ends at each record, and one that begins right after it.
+ * Aggregates over sliding windows [start, end] of length `sizeMs`, with both bounds inclusive. Each record defines two
+ * windows: one that ends at its timestamp, and one that starts just after it. Together, these windows cover every
+ * distinct set of records that a window can contain.
  *
- * Only per-timestamp aggregates are stored. Window aggregates are merged from them, because a record is in many
- * windows.
+ * A record belongs to many windows, so the state holds one aggregate per timestamp rather than per window. A window's
+ * result is computed by merging those aggregates.
  */
 export class SlidingOperator {
   private readonly context: StepContext
@@ -60,8 +62,9 @@ export class SlidingOperator {
     if (isIncomplete(row, this.context)) return
     const closed = this.context.watermark()
     if (time + this.sizeMs < closed) return forwardLate(this.context, this.late, row)
-    // Close overdue windows first, so that this record counts only in open ones. A closed window cannot be recomputed,
-    // because its other records have been dropped.
+    // This record is behind the watermark. Close the windows that are already due before adding it, so that it counts
+    // only in windows that are still open. A closed window cannot be updated, because the data of its other records has
+    // been dropped.
     if (time < closed && this.step.emit === 'onClose') {
       this.close(closed - 1, key)
       this.setTimer(closed, key)
@@ -152,10 +155,12 @@ class FailedMerge {
 type Merged = States | FailedMerge
 
 /**
- * Yields the aggregate of each non-empty window, given the window starts in order.
+ * Yields the aggregate of each non-empty window. `starts` must be sorted.
  *
- * Each instant is merged at most twice, however many windows contain it. `back` holds the aggregates from each instant
- * to the end of a block, and `front` the aggregate of the instants after that block.
+ * To avoid merging every window from scratch, the per-timestamp aggregates (`instants`) are divided at a split point.
+ * `back` holds the combined aggregate from each instant up to the split point, and `front` holds the running aggregate
+ * of the instants after it. A window's result is one entry of `back` merged with `front`. Each instant is thus merged
+ * at most twice.
  */
 function* windowStates(
   instants: readonly Instant[],

@@ -23,7 +23,10 @@ export interface StreamJoin extends Join {
 /** The match status of a stored record, kept in its `mark`. */
 const WAITING = 0
 const DONE = 1
-/** The record was emitted as unmatched when the clock closed its window, so it can no longer match. */
+/**
+ * Marks a record that was emitted as unmatched because its join window closed while the inputs were idle. Such a record
+ * must not be matched afterwards.
+ */
 const ALONE = 2
 
 type SideName = 'left' | 'right'
@@ -82,7 +85,8 @@ export class StreamJoinOperator {
     const matches = this.visitMatches(row, side, time - beforeMs, time + afterMs)
     const hasMatch = matches.length > 0
     if (hasMatch) this.context.emitEach(row, matches, emitMatch)
-    // The matches of a late record may have expired, so it is never reported as unmatched.
+    // A late record without a match goes to the `late` output instead of being emitted as unmatched, because it may
+    // have had matches that have since expired.
     if (isLate) return hasMatch ? undefined : forwardLate(this.context, this.late, row)
     const start = this.startOf(time)
     if (records.add(key, start, { time, value, mark: hasMatch ? DONE : WAITING }))
@@ -92,7 +96,8 @@ export class StreamJoinOperator {
 
   private visitMatches(row: Row, side: SideName, from: number, to: number): Item<unknown>[] {
     const other = this.sides[side === 'left' ? 'right' : 'left']
-    // Skip older records even if their list still exists, because they were already emitted as unmatched.
+    // Ignore the other side's records whose join window has closed, even if they are still stored. They may already
+    // have been emitted as unmatched.
     const oldest = Math.max(from, this.context.watermark() - other.afterMs)
     const matches: Item<unknown>[] = []
     const visit = (item: Item<unknown>): Item<unknown> | void => {
@@ -105,7 +110,10 @@ export class StreamJoinOperator {
     return matches
   }
 
-  /** Emits the result for one pair. If it fails, the record and its other pairs are still processed. */
+  /**
+   * Emits the join result for one pair of records. An error is reported but not thrown, so that the row's other matches
+   * are still processed.
+   */
   private emitPair(row: Row, side: SideName, match: Item<unknown> | null): void {
     const other = match === null ? null : match.value
     const { merge } = this.join

@@ -5,8 +5,9 @@ import type { StepContext } from '../task/step-context.ts'
 import type { Store, StoreSpec } from '../task/store.ts'
 
 /**
- * A left key in Base64, and the partition of its row. The partition cannot be derived from these bytes, because the
- * topic may encode the key differently. Earlier releases omit it, in messages and in the state.
+ * A left row that subscribes to a right key: the row's key in Base64, and its partition. The partition is explicit
+ * because it cannot be computed from `from`, since the left topic may encode the key differently. It is missing in
+ * messages and state written by earlier library releases.
  */
 export interface Subscriber {
   readonly from: string
@@ -27,7 +28,10 @@ interface FanOut {
   readonly to: string
   last: string
   readonly timestamp: number
-  /** Sends the change to a subscriber. It is not stored, so it is missing after a restart. */
+  /**
+   * Sends the right row's change to a subscriber. This function is not persisted, so it has to be recreated after a
+   * restart.
+   */
   send?: Send
 }
 
@@ -46,8 +50,9 @@ const PARTIAL: LinkKey = [NO_KEY, 'partial']
 const UNLINKED: Link = { previous: NO_KEY, next: '' }
 
 /**
- * The store of `Subscribers`. Without transactions it is written before the right table. Replaying a deletion that the
- * table already has emits nothing, so the pending notifications must be stored first.
+ * Defines the store for `Subscribers`. Without transactions, its changes, which include the pending notifications, are
+ * written before those of the right table. In the opposite order, a crash could save a row's deletion but lose its
+ * notifications. Replaying the deletion would not resend them, because the row is already gone.
  */
 export function subscriberStore(name: string): StoreSpec<LinkKey, Link> {
   const partialMark = { key: PARTIAL, value: UNLINKED }
@@ -62,9 +67,9 @@ export function subscriberStore(name: string): StoreSpec<LinkKey, Link> {
 }
 
 /**
- * Tracks which left keys refer to each right key, with one store entry per subscription. The entries of a right key
- * form a doubly linked list, because stores have no synchronous scan. A partial commit can break the links, which are
- * then rebuilt from the entries.
+ * Tracks which left keys refer to each right key, with one store entry per subscription. Stores cannot be scanned
+ * synchronously, so the entries for one right key form a doubly linked list. If a crash leaves a partial commit with
+ * broken links, the list is rebuilt from the entries.
  */
 export class Subscribers {
   private readonly context: StepContext
@@ -106,8 +111,8 @@ export class Subscribers {
   }
 
   /**
-   * Calls `send` for each subscriber of a right key. This finishes before the next record is processed, but can span
-   * many turns and commits.
+   * Calls `send` for each subscriber of a right key. With many subscribers, the work is spread over several event loop
+   * turns and commits. It always finishes before the task processes its next record.
    */
   notify(to: string, timestamp: number, send: Send): void {
     const fanOut = { to, last: '', timestamp, send }
@@ -123,7 +128,10 @@ export class Subscribers {
     return this.isBroken || this.fanOuts.length > 0
   }
 
-  /** Notifies subscribers until it has to pause or finds a broken link. Returns whether it has reached the end. */
+  /**
+   * Notifies a right key's subscribers in list order. Returns true once all are notified, and false if the task has to
+   * pause or the list has a broken link.
+   */
   private walk(fanOut: FanOut): boolean {
     const { to, timestamp } = fanOut
     // Start over if the last notified subscriber is gone. A worker of an earlier release may have removed it.

@@ -10,15 +10,16 @@ export interface TableFilter {
   /** Returns the value, or null to leave it out. */
   readonly select: TableFunction
   /**
-   * Identifies the filter within its store. Filters have no names, so a different filter may inherit the store in a new
-   * version.
+   * Identifies this filter in the entries of its store. Filters have no names, so in a new application version a
+   * different filter may inherit the store, and must not trust the old entries.
    */
   readonly id: string
 }
 
 /**
- * Filters a table, and stores the keys that it has filtered out. Tombstones are suppressed only for those keys, because
- * any other key may have passed before, with an older filter or with different headers.
+ * Filters a table. A value that fails the filter is emitted as a tombstone, unless its key is known to be filtered out
+ * already. The operator stores those keys. Testing the old value again would not be reliable, because that value may
+ * have passed an older version of the filter, or passed with different headers.
  */
 export class TableFilterOperator {
   private readonly context: StepContext
@@ -52,14 +53,15 @@ export class TableFilterOperator {
   }
 
   private wasEmitted(row: Row, { wasLeftOut }: { readonly wasLeftOut: boolean }): boolean | undefined {
-    // An old value that was filtered out counts as emitted if it passes the current filter, because a downstream lookup
-    // may have seen it.
+    // The old value was filtered out when it arrived, but the filter may have changed since. Lookups apply the current
+    // filter, so if the old value passes now, a downstream step may have seen it. Treat it as emitted in that case.
     if (wasLeftOut) return this.passes(row.key, row.old, row.oldTimestamp) === true
     return this.context.adopting.has(this.filter.store) ? undefined : row.hadValue
   }
 
   /**
-   * Returns whether a value passes the filter, or undefined if it is null, or if the filter throws or needs headers.
+   * Returns whether a stored value passes the filter. Returns undefined if there is no answer: the value is null, the
+   * filter throws, or the filter reads headers, which are not stored.
    */
   private passes(key: unknown, value: unknown, timestamp: number): boolean | undefined {
     if (value === null) return undefined

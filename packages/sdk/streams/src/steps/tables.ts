@@ -7,8 +7,11 @@ import { expiresAt, type Expiry, expiringStore, type OnExpired } from './expiry.
 /**
  * Looks up the current value of a key in a table. A derived table has no state of its own, and computes the value.
  *
- * With `since`, it returns the value from before the changes being propagated. With `at`, it omits values that have
- * expired by that event time, since the table's watermark can lag far behind in a backlog.
+ * `since` is an index into the changes that the current record has caused (see `Changes`). If it is given, the result
+ * is the value from before the change at that index.
+ *
+ * If `at` is given, a value whose TTL has elapsed by that event time counts as missing. The table may not have deleted
+ * the value yet, because its watermark can lag far behind during a backlog.
  */
 export type Lookup<K, V> = (key: K, since?: number, at?: number) => StoreEntry<V>
 
@@ -56,8 +59,9 @@ export function emitComputed(emit: (row: Row) => void, computed: Computed): void
 }
 
 /**
- * Calls a user function, and returns null with the error if it throws. Callers treat the value as missing and retract
- * the old result before they fail the record. Otherwise that result would remain forever.
+ * Calls a user function and catches its error, in which case `value` is null. This lets the caller retract the key's
+ * previous result before it reports the error. If the error were thrown right away, that outdated result would remain
+ * forever.
  */
 export function orNothing<T>(compute: () => T): {
   readonly value: T | null
@@ -127,8 +131,8 @@ export function mapTable(change: TableFunction): OperatorFactory {
 }
 
 /**
- * A record rebuilt from the state, for a table's user function. Headers are not stored, so it notes any attempt to read
- * them.
+ * A record rebuilt from a table's state, to be passed to a user function. The state has no headers, so reading
+ * `headers` sets the flag `lookups.needsHeaders`, which tells the caller that the result is unreliable.
  */
 export class StoredRecord<K, V> implements StreamRecord<K, V> {
   readonly key: K

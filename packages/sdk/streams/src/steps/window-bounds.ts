@@ -10,7 +10,10 @@ export interface WindowBounds {
   startOf(end: number): number
 }
 
-/** Windows of one length that begin every `everyMs`. `alignMs` is the start of one of them. */
+/**
+ * Returns the bounds of windows that are `sizeMs` long and start every `everyMs`. The windows are aligned so that one
+ * starts at `alignMs`.
+ */
 export function evenWindows(sizeMs: number, everyMs: number, alignMs: number): WindowBounds {
   return {
     lastStart(time) {

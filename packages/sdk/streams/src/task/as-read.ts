@@ -13,9 +13,9 @@ export function isJson(format: Format<unknown>): boolean {
 }
 
 /**
- * Encodes a value, reusing the original bytes (`read`) if the value is unchanged. This preserves JSON numbers that
- * JavaScript would round, such as 64-bit IDs. The encodings are compared, because a user function may have mutated the
- * value in place.
+ * Encodes a value, reusing the bytes that it was decoded from (`read`) if it is unchanged. This preserves JSON numbers
+ * that JavaScript would round, such as 64-bit IDs. The check for changes compares content rather than object identity,
+ * because a user function may have mutated the value in place.
  */
 export function encodeAsRead(
   value: unknown,

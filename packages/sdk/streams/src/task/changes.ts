@@ -7,8 +7,8 @@ export interface Change extends StoreEntry<unknown> {
 }
 
 /**
- * The table changes caused by one record or timer. A step that both reads a table and receives its changes must know
- * the previous values, and which changes it has already emitted.
+ * A log of the table changes that the current record or timer has caused. It is for steps that both look up a table and
+ * receive its changes, such as table joins. They use it to find previous values, and to avoid emitting a change twice.
  */
 export class Changes {
   private changes: Change[] = []
@@ -19,7 +19,10 @@ export class Changes {
     this.keyId = keyId
   }
 
-  /** The changes so far. Each record or timer has its own array, so callers can compare it by identity. */
+  /**
+   * The changes that the current record or timer has caused so far. Each record or timer gets a new array, so callers
+   * can tell from the array's identity whether they are still handling the same one.
+   */
   get all(): readonly Change[] {
     return this.depth === 0 ? [] : this.changes
   }
@@ -36,8 +39,8 @@ export class Changes {
   }
 
   /**
-   * Returns a key's value from before the changes at index `since` and later, or undefined if they do not affect the
-   * key.
+   * Finds the first change to a key at or after the index `since`. That entry holds the key's previous value. Returns
+   * undefined if the key has not changed since then.
    */
   before(store: string, { key, since }: { readonly key: unknown; readonly since: number }): Change | undefined {
     if (this.depth === 0) return undefined

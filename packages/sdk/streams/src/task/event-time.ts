@@ -5,8 +5,9 @@ import type { RecordHeader } from '@millrace/client'
 
 const DAY_MS = 86_400_000
 /**
- * How much longer than its known delay an idle input may hold back other inputs while it has a pending result. The
- * limit is needed because the result's timer can be a month away.
+ * An idle input still holds back the watermark if an upstream timer is about to emit a result into it. This applies
+ * only if the result is due within the input's `delayMs` plus this time. Without the limit, a timer that is a month
+ * away would stall the other inputs.
  */
 const MAX_HOLD_MS = 2 * 3_600_000
 /** The time that a task needs to restart and discover the upstream tasks of added partitions. */
@@ -42,21 +43,25 @@ export interface Watermark {
   readonly time: number
   readonly isIdle: boolean
   /**
-   * The estimated event time of an idle input: the clock minus the lag of its records. It fires timers, but does not
-   * make records late.
+   * An estimate of the current event time of an idle input: real time, minus the amount by which the input's records
+   * were lagging. The estimate fires timers, but unlike `time` it does not make records late.
    */
   readonly clock: number
   /** The earliest event time of a result that an upstream timer will emit, or Infinity. */
   readonly next: number
   /** How long the upstream steps delay their results. */
   readonly delayMs: number
-  /** The event time that the input is about to reach, with its next record or by the clock. */
+  /**
+   * The event time that the input is about to reach: the time of its next record, or an estimate from real time if it
+   * has no unread records.
+   */
   readonly upcoming?: number
 }
 
 /**
- * Returns the minimum watermark of the active inputs. An idle input limits it only to the time of its next pending
- * result, which would otherwise be late.
+ * Combines the watermarks of several inputs by taking the minimum over the active ones. An idle input is ignored,
+ * unless an upstream timer will soon emit a result into it. The combined watermark then stays below that result's time,
+ * so that the result is not late.
  */
 function minimum(inputs: Iterable<Watermark>): Watermark {
   let active = Infinity
@@ -81,8 +86,8 @@ function minimum(inputs: Iterable<Watermark>): Watermark {
 }
 
 /**
- * A `Watermark` on its way through a repartition topic. `time` is null before the first record, and in a marker that
- * opens a commit.
+ * The message that carries a task's `Watermark` through a repartition topic. `time` is null if the task has not seen a
+ * record yet. It is also null in the marker with which a previously idle task starts a commit.
  */
 export interface Marker {
   /** The ID of the sending task. */
@@ -108,8 +113,8 @@ export function readMarker(headers: readonly RecordHeader[]): Marker | null {
 }
 
 /**
- * A watermark as stored in offset commit metadata. `idleFrom` is the watermark plus its lag, or null if the upstream
- * task is active.
+ * A watermark as stored in the metadata of a committed offset. `idleFrom` is the clock time from which an idle input's
+ * estimated event time advances beyond `time`. It is null for an upstream task that is active.
  */
 type ChannelTime = readonly [time: number | null, idleFrom: number | null, next?: number]
 
@@ -157,8 +162,9 @@ export class InputWatermark implements Watermark {
     if (eventTime > this.time) this.time = eventTime
     this.idleAt = now + this.idleMs
     this.lagMs = now - this.time
-    // Do not count the time that a recent record waited for the task to start as lag, so that windows that ended
-    // meanwhile close without further delay.
+    // While reading the backlog at startup, measure the lag up to the record's write time rather than up to now.
+    // Counting the task's downtime as lag would delay the closing of windows that ended during the downtime. This
+    // applies only if the lag is under a day.
     if (this.backlogLagMs !== null && this.lagMs < DAY_MS)
       this.lagMs = Math.min(this.lagMs, Math.max(this.backlogLagMs, writtenAt - this.time))
   }
@@ -184,20 +190,23 @@ interface Writer {
   readonly task: string
   readonly time: number
   /**
-   * The time from which an idle writer's estimated event time advances with the clock, starting at `time`. It is null
-   * while the writer is active, since only the writer knows what it still has to read.
+   * Used to estimate the event time of an idle upstream task, as `time + (now - idleFrom)`. Null while that task is
+   * active: it may still have older records to read, so no estimate is possible.
    */
   readonly idleFrom: number | null
   readonly next: number
   /** Whether this entry comes from the last commit, and no marker has confirmed it since. */
   readonly isRestored: boolean
-  /** When this writer stops holding back the watermark. It is Infinity for tasks of the current version. */
+  /**
+   * When to stop waiting for this upstream task if it sends no further marker. Infinity for the tasks that are known to
+   * exist in the current application version.
+   */
   readonly expiresAt: number
 }
 
 /**
- * Identifies a writer by its partition. The sub-topology number in a task ID is ignored, because it can change between
- * versions.
+ * Returns the partition number in an upstream task's ID, which is used to identify that task. The sub-topology number
+ * in the ID is ignored, because it can change between application versions.
  */
 function writerId(task: string): string {
   return task.slice(task.lastIndexOf('_') + 1)
@@ -212,8 +221,9 @@ export class RepartitionWatermark implements Watermark {
   next = Infinity
   readonly delayMs: number
   /**
-   * Until this time (`idleMs` after the backlog was read), upstream tasks that were idle before this task started count
-   * as active. They may have received records since.
+   * The time until which idle flags restored from the last commit are distrusted, because the upstream tasks may have
+   * received records since. Those tasks count as active until then. It is set to `idleMs` after this task first catches
+   * up with the partition.
    */
   idleAt = Infinity
   private awaitsWriters = true
@@ -226,8 +236,9 @@ export class RepartitionWatermark implements Watermark {
     this.delayMs = delayMs
     this.time = restoredTime(times['']?.[0], now)
     const stored = new Map(Object.entries(times).map(([task, time]) => [writerId(task), time]))
-    // If a watermark was committed, assume that tasks missing from that commit are idle. There may have been too many
-    // to store, and an idle task does not report again.
+    // If the last commit has an overall watermark but no entry for some upstream task, assume that this task is idle.
+    // The entries may have been dropped to fit the metadata size limit. An idle task sends no further markers, so
+    // waiting for it would stall the watermark.
     const unknown: ChannelTime = [null, stored.has('') ? now : null]
     for (const task of tasks) {
       const [time, idleFrom, next = Infinity] = stored.get(writerId(task)) ?? unknown
@@ -237,8 +248,8 @@ export class RepartitionWatermark implements Watermark {
   }
 
   /**
-   * Notes that a record has arrived. A commit can arrive in parts, and only its final marker says whether the writer is
-   * still idle.
+   * Notes that a data record has arrived. The partition then counts as active until the next marker. More records of
+   * the same upstream commit may follow, and only the marker at the end of that commit tells whether its task is idle.
    */
   record(): void {
     this.awaitsMarker = true
@@ -247,13 +258,16 @@ export class RepartitionWatermark implements Watermark {
   }
 
   /**
-   * Applies a marker. An unknown task is added as a writer, but with an expiry: it may belong to a new partition, or to
-   * an older version that will never report again.
+   * Applies a watermark marker from an upstream task. A task that is not known yet is tracked only for a limited time.
+   * It may be the task of a newly added partition, but it may also belong to an older application version and never
+   * send another marker.
    */
   marker({ from: task, time: reported, isIdle, next = Infinity, aheadMs = 0 }: Marker, now: number): void {
     const last = this.writers.get(writerId(task))
     const time = Math.max(reported ?? -Infinity, last?.time ?? -Infinity)
-    // The reported time can go backwards if a new version delays its results longer, so compensate for the difference.
+    // `reported` can be lower than the task's previous watermark if a new application version delays its results
+    // longer. `time` never decreases, so shift `idleFrom` by the difference, to keep the idle estimate based on
+    // `reported`.
     const idleFrom = isIdle ? now - aheadMs + (reported === null ? 0 : time - reported) : null
     const expiresAt = last?.expiresAt === Infinity ? Infinity : now + this.idleMs + DISCOVERY_MS
     this.writers.set(writerId(task), { task, time, idleFrom, next, isRestored: false, expiresAt })
@@ -297,7 +311,10 @@ export interface StepTiming {
   readonly clockLimit?: (() => number) | undefined
 }
 
-/** The watermark of a step or sink. The fields of `Watermark` are those of its output. */
+/**
+ * Tracks the watermark of a step or sink. The fields inherited from `Watermark` describe the step's output, not its
+ * inputs.
+ */
 export class StepWatermark implements Watermark {
   time = -Infinity
   isIdle = false
@@ -373,7 +390,10 @@ export class StepWatermark implements Watermark {
     this.close(this.highestInput - this.timing.lateMs)
   }
 
-  /** Passes the watermark on, but never ahead of a result: timers that are still due and pending calls hold it back. */
+  /**
+   * Updates the watermark that downstream steps see. Unfired due timers and pending asynchronous calls hold it back, so
+   * that their results are not late.
+   */
   publish(nextTimer: number): void {
     const { input, holds } = this
     const { lateMs, delayMs } = this.timing
@@ -399,8 +419,8 @@ export class StepWatermark implements Watermark {
   }
 
   /**
-   * How long the clock takes to reach a timer. Infinity while an input is active, or the clock waits for an upstream
-   * result.
+   * Returns how much real time must pass until a timer fires on idle inputs. Returns Infinity if real time alone cannot
+   * fire it, because an input is active or an upstream result has to arrive first.
    */
   untilDue(timer: number): number {
     const { clock, next } = this.input

@@ -13,11 +13,11 @@ const ITEMS_PER_STEP = 16
 const ONE_TO_ONE: ReadonlySet<string> = new Set(['map', 'filter', 'peek', 'branch', 'keyBy', 'merge', 'lookup'])
 
 /**
- * Spreads the results of one record over several turns, so that a large fan-out cannot make the worker's session time
- * out. The results still belong to one commit.
+ * Spreads the emission of one record's results over several event loop turns. A large fan-out could otherwise block
+ * heartbeats until the worker's session expires. The results still belong to one commit.
  *
- * A step may pause only if it is the last to handle the record. Otherwise the remaining work would overtake its
- * results.
+ * A step may pause like this only if no other step still has to handle the same record. Such a step would run during
+ * the pause, and its output would overtake the remaining results.
  */
 export class FanOut {
   private readonly errors: StepErrors
@@ -43,8 +43,8 @@ export class FanOut {
   createEmitter(step: StepNode): EmitEach {
     const mayPause = comesLast(step, this.options.subTopology)
     return (row, items, emit) => {
-      // Pause only for arrays, and copy them. Other tasks call the same user function meanwhile, and it may reuse its
-      // array or iterator state.
+      // Pause only if the user function returned an array, and copy that array first. During the pause, other tasks
+      // call the same function, which may reuse its array or the state behind an iterator.
       if (mayPause && Array.isArray(items) && items.length > ITEMS_PER_STEP)
         return this.run(step, row, this.emitInTurns(row, [...items], emit))
       for (const item of items) emit(row, item)

@@ -1,4 +1,7 @@
-/** Work that can be too long for one turn. It yields wherever it can pause, and yields a promise to wait for it. */
+/**
+ * Work that may take too long for one event loop turn, written as a generator. A job yields undefined at each point
+ * where it can be paused. If it yields a promise, it is resumed when that promise resolves.
+ */
 export type Job<Result = void> = Generator<Promise<unknown> | undefined, Result, void>
 
 export interface JobsDeps {
@@ -41,13 +44,19 @@ export class Jobs {
     return job !== undefined && !this.reads.has(job)
   }
 
-  /** Runs a job that emits nothing. It starts at once, and continues as soon as the database has responded. */
+  /**
+   * Runs a job that only loads data and emits no rows. The job is not queued: it starts immediately, and resumes as
+   * soon as each database read completes.
+   */
   load(job: Job): void {
     for (let step = job.next(); step.done !== true; step = job.next())
       if (step.value !== undefined) return this.suspend(job, step.value, () => this.load(job))
   }
 
-  /** Adds a job that completes before the next record or timer. The task can commit while it pauses. */
+  /**
+   * Queues a job that must complete before the next record or timer is handled. The task may commit while the job is
+   * paused.
+   */
   addUrgent(job: Job): void {
     this.urgent.push(job)
   }

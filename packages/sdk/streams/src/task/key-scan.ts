@@ -16,7 +16,10 @@ export interface KeyScanDeps<K> {
   readonly keys: KeyCodec<K>
   readonly context: FormatContext
   readonly pageSize: number
-  /** A sample key. `each` returns object keys with their fields in the same order. */
+  /**
+   * An example key that shows the original field order of object keys. `each` puts the fields of every scanned key into
+   * this order.
+   */
   readonly sample?: unknown
   readonly read: (range: ScanRange) => KeyPage | Promise<KeyPage>
   /** Returns the keys whose values may not have been written to the database yet. */

@@ -3,13 +3,14 @@ import { SmallJson } from '../json/small-json.ts'
 import { forState } from './state-format.ts'
 
 /**
- * How the keys of a store are encoded, and how they are looked up in memory. Two keys are equal if both `group` and
- * `id` are.
+ * Defines how a store's keys are encoded, and how they are looked up in memory. Two keys are equal if they have the
+ * same `group` and the same `id`.
  */
 export interface KeyCodec<K> {
   /**
-   * The first level of the in-memory lookup, such as a window start. It is not concatenated with `id`, because V8
-   * hashes an existing string much faster than a new one.
+   * Returns the first-level key for the in-memory lookup, such as a window's start time. `id` is the second level. Two
+   * levels are used instead of one concatenated string, because V8 hashes an existing string much faster than a newly
+   * built one.
    */
   group(key: K): string | number
   id(key: K): string | number
@@ -20,8 +21,8 @@ export interface KeyCodec<K> {
 }
 
 /**
- * The key of a window: its bytes are those of the key and the start as a 64-bit integer, as in Kafka's
- * `TimeWindowedSerializer`.
+ * The store key of a window. It is encoded as the record key followed by the window start as a 64-bit integer, as in
+ * Kafka's `TimeWindowedSerializer`.
  */
 export interface WindowKey<K = unknown> {
   readonly key: K
@@ -29,8 +30,8 @@ export interface WindowKey<K = unknown> {
 }
 
 /**
- * The key of one of several entries for a window. The part number is appended as a 32-bit integer, as in Kafka Streams'
- * window stores.
+ * The store key of one part of a window whose data is split over several entries. The part number is appended to the
+ * window key as a 32-bit integer, as in Kafka Streams' window stores.
  */
 export interface PartKey<K = unknown> extends WindowKey<K> {
   readonly part: number
@@ -119,8 +120,8 @@ export function latin1(bytes: Uint8Array): string {
 const NO_TOPIC: FormatContext = { topic: '', part: 'key' }
 
 /**
- * Returns a key's ID for in-memory lookups. Strings and numbers are identified by value, and other keys by their
- * encoded bytes. The first character distinguishes the two kinds.
+ * Returns a key's ID for in-memory lookups. A string or number is its own ID. Any other key is identified by its
+ * encoded bytes, with a prefix that keeps it from colliding with a string key.
  */
 function toKeyId<K>(key: K, format: Format<K>): string | number {
   if (typeof key === 'number') return key

@@ -117,8 +117,8 @@ export class Pending {
   }
 
   /**
-   * Adds to the time that commits have waited for `settled`. Calls without a timeout fail when the total exceeds the
-   * limit.
+   * Records that a commit has waited another `ms` for pending calls. A call without its own timeout fails once it has
+   * kept commits waiting for `MAX_WAIT_MS` in total.
    */
   waited(ms: number): void {
     this.waitedMs += ms

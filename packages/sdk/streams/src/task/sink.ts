@@ -66,8 +66,9 @@ function resultWriter(node: SinkNode, { send, limits, now }: Destination): (row:
 }
 
 /**
- * Writes changes to a repartition topic. Downstream steps must subtract an old value only if they once added it. So the
- * old and new value are checked independently, and one that cannot be written is treated as missing.
+ * Returns a function that writes table changes to a repartition topic. The old and the new value are checked
+ * separately, and a value that cannot be written is sent as missing. A value that was dropped when it was new is thus
+ * also dropped when it becomes the old value, so downstream steps never subtract a value that they did not add.
  */
 function changeWriter(node: SinkNode, { send, limits, now }: Destination): (row: Row) => void {
   const write = (row: Row): void => {

@@ -5,17 +5,18 @@ import { buildTopology, joinedTopics, type Topology } from '../graph/topology.ts
 import { sortedFormat } from './keys.ts'
 
 /**
- * Makes the state and the partitioning of internal topics ignore the field order of object keys. Record keys are
- * unchanged.
+ * Returns a topology that sorts the fields of object keys before storing them or choosing their partition in an
+ * internal topic, so that field order does not matter. The key bytes of the records themselves are unchanged.
  *
- * This is disabled for applications first started by an earlier release, whose keys are already partitioned and stored
- * unsorted.
+ * Sorting is not used for applications that were first started with an earlier library release, because their keys are
+ * already stored and partitioned unsorted.
  */
 export function withSortedKeys(topology: Topology, stored?: Description): Topology {
   const { name, nodes } = topology
   const own = new Set(nodes.flatMap((node) => (node.kind === 'sink' && node.role === 'repartition' ? node.topic : [])))
-  // External producers partition by unsorted key bytes, so topics joined with theirs must do the same. They stay
-  // unsorted even if the join is later removed.
+  // External producers choose partitions from unsorted keys. A repartition topic that is joined with an input topic
+  // must do the same to be co-partitioned. It stays unsorted even if a later version removes the join, so that its keys
+  // do not move.
   const kept = stored === undefined ? [] : unsortedTopics(stored)
   const isUnsorted = (topic: string): boolean => !own.has(topic) || kept.includes(topic)
   const groups = joinedTopics(topology.parts).filter((group) => group.some(isUnsorted))
@@ -36,8 +37,8 @@ export function withSortedKeys(topology: Topology, stored?: Description): Topolo
 }
 
 /**
- * Returns the stored version's unsorted topics. Earlier releases did not store the list, so it is then derived from the
- * joins.
+ * Returns the repartition topics that the stored version partitions by unsorted keys. If the description has no such
+ * list, as with earlier library releases, the list is derived from its joins.
  */
 export function unsortedTopics(stored: Description): readonly string[] {
   return stored.unsortedTopics ?? withSortedKeys(buildOutline(stored)).unsortedTopics ?? []

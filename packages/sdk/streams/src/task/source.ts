@@ -13,10 +13,12 @@ import { ownTime } from './topic-limits.ts'
 export const OLD_VALUE = 'millrace-old'
 
 /**
- * Prefixes of the headers that carry the `Terms` of the new and the old value. The aggregate's name is appended,
- * because earlier releases forward these headers downstream.
+ * The name prefixes of the headers that carry the aggregate `Terms` of a change's new and old value. The aggregate
+ * step's name is appended, because earlier library releases forward these headers, and a later aggregate must not
+ * mistake them for its own.
  *
- * The prefixes have the same length, so a topic that accepted a value also accepts its retraction.
+ * Both prefixes have the same length, so that retracting a value never takes more bytes than adding it did, and so fits
+ * the topic's size limit.
  */
 export const ADDED_TERMS = 'mr+:'
 export const REMOVED_TERMS = 'mr-:'
@@ -37,15 +39,19 @@ const ARRIVAL_IDLE_MS = 1000
 export class Source {
   readonly node: SourceNode
   readonly watermark: InputWatermark | RepartitionWatermark
-  /** The longest `keep` of the `asOf` steps that get their versions from this input topic, or -Infinity. */
+  /**
+   * The longest `keep` period among the `asOf` joins whose right side is this input topic, or -Infinity if there is no
+   * such join.
+   */
   readonly keepMs: number
   private readonly partition = { hasUnread: true }
   /** Caches the record that `eventTime` decoded, until `read` consumes it. */
   private head: { readonly record: ConsumedRecord; readonly row: Row | null } | null = null
 
   constructor(node: SourceNode, { subTopology, now, idleMs, commitMs = 0, times, writers }: TaskOptions) {
-    // Allow time for a commit. Otherwise the clock could overtake a record that is still waiting to be committed to a
-    // repartition topic.
+    // Make the idle timeout cover two commit intervals. A record reaches a repartition topic's readers only when it is
+    // committed. With a shorter timeout, the input could be declared idle, and windows closed, while a record is still
+    // waiting for that commit.
     const timeoutMs = node.at === 'arrival' ? ARRIVAL_IDLE_MS + 2 * commitMs : Math.max(idleMs, 2 * commitMs)
     const options = { now, idleMs: timeoutMs, times: times?.[node.name] ?? {} }
     this.node = { ...node, key: SmallJson.for(node.key), value: SmallJson.for(node.value) }
@@ -68,8 +74,8 @@ export class Source {
   }
 
   /**
-   * Marks the partition as fully read if `heads` has no record from it. It may have reached its end since the last
-   * `advance`.
+   * Notes that this source has no more records if `heads`, the next record of each input, has none from its topic. This
+   * catches a partition that has been read to its end since the last `advance`.
    */
   noteEnd(heads: readonly ConsumedRecord[], clock: Clock): void {
     if (this.watermark instanceof InputWatermark && heads.length > 0 && heads[0]?.topic !== this.node.topic)
@@ -133,8 +139,8 @@ function maxRetention(source: SourceNode, { steps }: SubTopology): number {
 }
 
 /**
- * Sorts the sources that feed a join first. If several sources read a topic, the first one's event times decide the
- * processing order, which matters most for joins.
+ * Moves the sources that feed a join to the front. If several sources read the same topic, that topic's records are
+ * ordered by the event times of the first source. Joins depend most on that order, so their sources take priority.
  */
 export function joinedFirst(sources: readonly Source[], { steps }: SubTopology): Source[] {
   const joined = new Set<string>()
@@ -154,22 +160,23 @@ export function firstRecord(sources: readonly Source[], heads: readonly Consumed
     const source = sources.find(({ node }) => node.topic === head.topic) as Source
     if (source.node.role === 'repartition' && findMarker(head) !== null) return head
     const time = source.eventTime(head, now)
-    // In a repartition topic, the next record does not predict the watermark, because its writers are at different
-    // event times.
+    // The next record's event time shows where the watermark is about to move. That does not hold for a repartition
+    // topic, which mixes records from upstream tasks that are at different event times.
     if (source.node.role !== 'repartition') source.watermark.upcoming = time
     if (time < earliest) [first, earliest] = [head, time]
     const isTable = sources.some(({ node }) => node.topic === head.topic && node.role === 'table')
     if (isTable && head.timestamp < (table?.timestamp ?? Infinity)) table = head
     if (source.keepMs < 0) continue
-    // The versions for an `asOf` join can be out of order, so prefer a version that was written before the other
-    // topics' next records. Read at most `keep` ahead, to bound the state.
+    // This topic is the right side of an `asOf` join, and its records can be out of event time order. If its next
+    // record was written before those of the other topics, give it priority, so that the join does not miss values
+    // queued behind it. To limit the state, let the topic run ahead by at most `keep`.
     const isOldest = heads.every(({ timestamp }) => head.timestamp <= timestamp)
     const from = isOldest ? Math.min(time, head.timestamp) - source.keepMs : time
     if (version === null || from < version.from) version = { record: head, from }
   }
   if (version !== null && version.from <= earliest && first !== table) first = version.record
-  // Table records have only write times. Process a table record before any event that was written after it, even if
-  // that event's time is older.
+  // A table record has no event time other than its write time. So process it before any stream record that was written
+  // later, even if that stream record has an older event time.
   return table !== null && earliest < first.timestamp && table.timestamp <= first.timestamp ? table : first
 }
 
@@ -247,7 +254,8 @@ export function preparation(sources: readonly SourceNode[]): ((record: ConsumedR
     ({ key, value }) => key.prepareDecode !== undefined || value.prepareDecode !== undefined,
   )
   if (loading.length === 0) return null
-  // Remember failures, because a record is prepared repeatedly while it waits for other topics.
+  // Remember the records whose schemas failed to load, so that the load is not repeated. This function is called again
+  // and again for a record that is waiting for other topics.
   const failed = new WeakSet<ConsumedRecord>()
   return async (record) => {
     if (failed.has(record)) return

@@ -3,8 +3,9 @@ import type { Format, FormatContext, PlainFormat } from '@millrace/client'
 import { isEnvironmentError } from '../errors.ts'
 
 /**
- * Returns the format to use in state stores, which are synchronous. A format that loads schemas asynchronously is
- * replaced by JSON, and its values are resolved to the current schema when they are read.
+ * Returns the format with which to keep a key or value in a state store. Stores are synchronous, so a format that loads
+ * schemas asynchronously is replaced by JSON. Values read back from that JSON are upgraded to the format's current
+ * reader schema.
  */
 export function forState<T>(format: Format<T>): Format<T> {
   if (format.prepareEncode === undefined && format.prepareDecode === undefined) return format
@@ -27,8 +28,9 @@ export function forState<T>(format: Format<T>): Format<T> {
 const JSON_MARK = Buffer.from('millrace-json ')
 
 /**
- * Returns the value format for a repartition topic. It falls back to JSON if the registry has no schema for that topic,
- * as happens when the application specifies none and reads each record with its writer schema.
+ * Returns the value format for a repartition topic. Values are written as JSON if the registry has no schema for that
+ * topic. This happens if the application's format has no schema of its own, and just decodes each record with the
+ * schema that wrote it.
  */
 export function forRepartition<T>(format: Format<T>): Format<T> {
   if (forState(format) === format) return format
@@ -52,9 +54,9 @@ export function forRepartition<T>(format: Format<T>): Format<T> {
 }
 
 /**
- * Returns the key format for a repartition topic. If the registry has no schema for that topic, it uses the key schema
- * of `source`, the other side of the join. JSON would not work, because equal keys need equal bytes to reach the same
- * partition.
+ * Returns the key format for a repartition topic. If the registry has no key schema for that topic, the schema of
+ * `source`, the topic on the other side of the join, is used. Keys cannot fall back to JSON as values do, because both
+ * sides must encode a key to the same bytes to get the same partition.
  */
 export function keysOfTopic<T>(format: Format<T>, source: string): Format<T> {
   if (forState(format) === format) return format
@@ -77,8 +79,8 @@ export function keysOfTopic<T>(format: Format<T>, source: string): Format<T> {
 }
 
 /**
- * Tags for the types that JSON lacks, each stored as an object with that single field. `$object` escapes an ordinary
- * object that looks like a tagged one.
+ * Tags for the types that JSON lacks. A value of such a type is stored as an object whose only field is the tag, as in
+ * `{ "$date": … }`. An ordinary object that happens to look like that is wrapped in `$object`.
  */
 const BYTES = '$bytes'
 const BIGINT = '$bigint'
@@ -94,8 +96,9 @@ const NUMBER = `${OWN}n`
 const NO_BUFFER = `${OWN}b`
 
 /**
- * The stored form of each placeholder. Whitespace marks the type, so that earlier releases can still read the state.
- * Keys are never marked, because their bytes must not change.
+ * Maps each placeholder to the text that is stored for it. The type is encoded as JSON whitespace, such as `null`
+ * followed by a tab for NaN, so that earlier library releases can still parse the state. This is done only for values,
+ * because the bytes of existing keys must not change.
  */
 const MARKS = [
   [`"${NUMBER}NaN"`, 'null\t'],

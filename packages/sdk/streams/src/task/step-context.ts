@@ -18,10 +18,14 @@ export interface StepContext {
   scan<K>(store: string): KeyScan<K>
   /** Runs a job that emits nothing, before the task starts. */
   load(job: Job): void
-  /** Completes a job before the next record or timer. The watermark of the step waits for it. */
+  /**
+   * Schedules a job that completes before the next record or timer is handled. The step's watermark is held back until
+   * the job is done.
+   */
   defer(job: Job): void
   /**
-   * Runs a job interleaved with record processing. The job restarts if table rows change other than through records.
+   * Runs a job in the background, interleaved with record processing. The job is restarted if table rows are changed
+   * without an input record, as after a change of reader schema.
    */
   inBackground(start: () => Job): void
   /** Whether the turn is over, so that a step must defer the rest of a long job. */
@@ -32,29 +36,31 @@ export interface StepContext {
   /** The function that passes a row to one later node of the task. */
   receiver(node: string): (row: Row, input: number) => void
   /**
-   * The stores of emitted rows that are still incomplete, because an earlier release emitted rows without recording
-   * them. A step removes its store from this set once it has recorded (adopted) those rows.
+   * The names of the `EmittedRows` stores that still need backfilling. Earlier library releases emitted rows without
+   * recording them, so these stores are incomplete after an upgrade. A step removes its store from this set once it has
+   * recorded ("adopted") those rows.
    */
   readonly adopting: Set<string>
   /**
-   * Flags that this step's lookups set when a table's user function throws, or reads headers (which are not stored).
+   * Flags that are set during this step's table lookups. `hasFailed` means that a user function threw. `needsHeaders`
+   * means that a user function read the record's headers, which the state does not keep.
    */
   readonly lookups: { hasFailed: boolean; needsHeaders: boolean }
   /** Returns the timers for a clock, by default event time. `store` must name one of the step's `timerStore` stores. */
   timers(store: string, onTimer: OnTimer, clock?: TimerClock): Timers
   /**
-   * Returns the step's watermark, less its grace period. Windows that end at or before it are closed. It never moves
-   * back.
+   * Returns the step's watermark, with the grace period already subtracted. Windows that end at or before this time are
+   * closed. The value never decreases.
    */
   watermark(): number
   /**
-   * The watermark up to which state can be deleted. With `atLeastOnce` it is that of the last commit, because later
-   * records may be processed again.
+   * Returns the watermark up to which state can safely be deleted. With `atLeastOnce`, this is the watermark of the
+   * last commit, because the records after that commit may be reprocessed and would need the state again.
    */
   safeWatermark(): number
   /**
-   * Returns a lower bound for the step's next event-time timer. It can be behind the watermark when a row arrives,
-   * because results of asynchronous steps do not wait for timers.
+   * Returns a lower bound for the time of the step's next event-time timer. That time can be earlier than the
+   * watermark, because rows from an asynchronous step can arrive before the due timers have fired.
    */
   nextTimer(): number
   /** Whether an event time is plausible (not far in the future), by the same rule that watermarks use. */
@@ -62,8 +68,8 @@ export interface StepContext {
   /** Returns the input record being processed, to be stored with a buffered row. Returns null while timers fire. */
   input(): ConsumedRecord | null
   /**
-   * Passes a buffered row to `receive`. Errors are attributed to `input`, the row's original record, which is null for
-   * a timer that fires ahead of a record.
+   * Passes a buffered row to `receive`. Errors are attributed to `input`, the record that the row came from. Pass null
+   * for a row that has no such record, as when a key is expired ahead of its timer.
    */
   resume(row: Row, input: ConsumedRecord | null, receive: (row: Row) => void): void
   /**
@@ -74,11 +80,15 @@ export interface StepContext {
   /** Returns the wall-clock time in milliseconds since 1970. */
   wallClock(): number
   readonly changes: Changes
-  /** Expires a key's overdue values in the tables joined with this one. Call it before the key changes. */
+  /**
+   * Makes the tables that are joined with this table expire their value for `key`, if its TTL has elapsed by `time`.
+   * Call it before changing the key, so that the join does not use an expired value.
+   */
   expireJoined(key: unknown, time: number): void
   /**
-   * Registers this table for `expireJoined`. `time` is capped by the table's own inputs, because a lagging input may
-   * still renew the key.
+   * Registers the callback that runs when a joined table calls `expireJoined`. The `time` passed to the callback never
+   * exceeds the event time that this table's own inputs are about to reach, because a lagging input may still update
+   * the key and extend its TTL.
    */
   onJoinedChange(expire: (key: unknown, time: number) => void): void
   /** The canonical form of a key. Needed where the bytes of keys are compared. */
@@ -97,8 +107,9 @@ export interface StepContext {
 }
 
 /**
- * Rows whose results are pending. While there are any, the task does not commit, and the watermark stays where it was
- * when the oldest of them arrived, so that no result is late.
+ * Tracks the rows that are waiting for asynchronous results. The task does not commit while any row is pending. The
+ * step's output watermark is held at the value that it had when the oldest pending row arrived, so that no result is
+ * late.
  */
 export interface PendingWork {
   /** Whether the task has stopped, so that outstanding results are no longer needed. */
@@ -106,13 +117,13 @@ export interface PendingWork {
   /** Returns the function to call when the row's results have been emitted. */
   begin(row: Row): () => void
   /**
-   * Runs `resume`, which emits results, as part of the task. An error is attributed to the step and to this row, which
-   * was passed to `begin`.
+   * Runs a callback that emits the results of a pending row. `row` must have been passed to `begin`. An error in the
+   * callback is attributed to this step and that row.
    */
   resume(row: Row, resume: () => void): void
   /** Calls `emit` after all earlier results have been emitted. If the current turn is over, it runs in a later one. */
   deliver(emit: () => void): void
-  /** Calls `run` once after this many milliseconds of wall-clock time. Returns the function that cancels it. */
+  /** Calls `run` once after `ms` milliseconds of wall-clock time. Returns a function that cancels the timer. */
   after(ms: number, run: () => void): () => void
   /**
    * Watches a call that has no timeout, and calls `giveUp` if commits wait too long for it. Returns a function to
@@ -124,8 +135,9 @@ export interface PendingWork {
   /** Returns the current time on the clock that `after` uses. */
   now(): number
   /**
-   * Registers a function that returns the start time of the step's straggler (a slow call that leaves other slots
-   * idle), or Infinity.
+   * Registers a function with which the task checks for a straggler: an unusually slow call that keeps the step waiting
+   * while its other call slots are free. The function returns that call's start time, or Infinity if there is no
+   * straggler.
    */
   reportStraggler(since: () => number): void
   /** Backpressure: while `isFull` holds, the task accepts no records, and its timers wait. */

@@ -9,7 +9,10 @@ export class StepError extends Error {
   readonly retriable = false
   readonly fix = 'Fix the step or the record. Or set onError to skip such records or write them to a dead letter queue.'
   readonly step: string
-  /** The record as the step received it, or the key and time of a timer; null if its source could not decode it. */
+  /**
+   * The record as the failing step received it. For a failed timer, this holds the timer's key and time. Null if the
+   * input record could not be decoded.
+   */
   readonly record: StreamRecord | null
   /** The input record that led to the error, or null if a timer did. */
   readonly input: ConsumedRecord | null
@@ -34,7 +37,8 @@ function describeCause(cause: unknown): string {
 }
 
 /**
- * Passes errors to the task's host. What the host throws stops the task, even if a step or a user function catches it.
+ * Reports errors in steps to the task's host (the worker or the test driver). If the host responds by throwing, the
+ * task stops, even if a step or a user function catches that exception.
  */
 export class StepErrors {
   /** The record that is being processed. */
@@ -57,7 +61,10 @@ export class StepErrors {
     throw this.stop.error
   }
 
-  /** Wraps a step so that its errors are attributed to it. Upstream steps continue as if it had accepted the row. */
+  /**
+   * Wraps a step's receiver so that errors are reported under that step's name. The errors do not propagate, so
+   * upstream steps continue as if the row had been accepted.
+   */
   guard(step: string, receive: Receive): Receive {
     return (row, input) => {
       try {
@@ -79,7 +86,10 @@ export class StepErrors {
     }
   }
 
-  /** Runs one call from the host into the task. Rethrows any error with which the host stopped the task meanwhile. */
+  /**
+   * Runs one of the host's calls into the task. If the host's error handler threw during the call, that error is
+   * rethrown at the end, even if a step caught it.
+   */
   call(run: () => void): void {
     this.beginCall()
     run()

@@ -8,7 +8,9 @@ import type { TaskOptions } from './task-options.ts'
 import { BUCKET_LIMIT } from './timer-buckets.ts'
 import { type TimerClock, TimerQueue, type OnTimer, type Timers, type TimerStore } from './timers.ts'
 
-/** The entry of a step's first timer store that holds its watermark. Earlier releases ignore it. */
+/**
+ * The key under which a step's watermark is saved in its first timer store. Earlier library releases ignore this entry.
+ */
 const WATERMARK: PartKey<string> = { key: 'watermark', start: 0, part: 0 }
 
 export interface StepTimersDeps {
@@ -25,8 +27,8 @@ export class StepTimers {
   private readonly deps: StepTimersDeps
   private readonly queues: Readonly<Record<TimerClock, TimerQueue[]>> = { event: [], records: [], wall: [] }
   /**
-   * The grace period included in stored timer times. It is the longest that the step has ever had, so that no timer
-   * fires too late after `late` changes.
+   * The offset that is added to a timer's time when the timer is stored. It is the longest grace period that the step
+   * has ever had, so that changing `late` cannot make an existing timer fire too late.
    */
   private readonly shiftMs: number
   private store: TimerStore | null = null
@@ -105,7 +107,8 @@ export class StepTimers {
     const until = time + this.shiftMs
     for (const queue of this.queues[clock]) {
       if (queue.next <= until && !this.isHeld) queue.fire(until)
-      // If this queue has paused, stop here, so that a TTL cannot delete state that its remaining timers need.
+      // If this queue paused before firing all its due timers, do not go on to the next queue. That queue may hold TTL
+      // timers, which would delete state that the unfired timers still need.
       if (queue.next <= until) return
     }
   }
@@ -141,8 +144,9 @@ export class StepTimers {
       if (found !== undefined) lists.push({ ...found, part: 0 })
     }
     if (lists.length === 0) return
-    // This state is from an earlier release, which stored no watermark. Except for sessions, the last timer's mark
-    // shows which grace period was used to close windows.
+    // This state was written by an earlier library release, which did not store the step's watermark. Reconstruct the
+    // watermark by subtracting the grace period that was in use. The `mark` of the last timer identifies that grace
+    // period, except in session windows.
     const last = store.get(lists.reduce((a, b) => (a.start > b.start ? a : b)))?.items.at(-1)
     this.watermark.close(this.watermark.reached - (this.deps.context.gracePeriods[last?.mark ?? 0] ?? Infinity))
   }

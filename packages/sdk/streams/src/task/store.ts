@@ -5,19 +5,20 @@ import type { KeyCodec } from './keys.ts'
 import { asBytes, INTERNAL_BYTES, NO_LIMITS, RefusedError, sizeRefusal, type TopicLimits } from './topic-limits.ts'
 
 /**
- * What a step sees of its state. Reads are synchronous and read one key. LevelDB has no synchronous scan, so only jobs
- * can use a `KeyScan`. Values are never changed in place, only replaced.
+ * A step's interface to one of its state stores. It offers only synchronous access by key. LevelDB's range scans are
+ * asynchronous, so they are available only to jobs, through `KeyScan`. Never mutate a stored value: replace it with
+ * `set`.
  */
 export interface Store<K, V> {
   get(key: K): V | undefined
   /** The value with its timestamp. The object is valid until the next change of the key. */
   entry(key: K): StoreEntry<V>
-  /** `timestamp` is the event time of the value. The record in the changelog has it, too. */
+  /** Stores a value. `timestamp` is the value's event time, and also becomes the timestamp of its changelog record. */
   set(key: K, value: V, timestamp: number): void
   delete(key: K, timestamp: number): void
   /**
-   * Validates a value again, in case the application has mutated it. Throws if `set` would now reject it, and reverts
-   * to the value as it was set.
+   * Validates a key's value again, in case the application has mutated it since `set`. If the value can no longer be
+   * stored, this undoes the mutation and throws.
    */
   checkAgain?(key: K): void
 }
@@ -28,8 +29,8 @@ export interface StoreEntry<V> {
 }
 
 /**
- * The definition of a store, as plain data. Its changelog has the same keys and values, so other applications can read
- * the state.
+ * The definition of a state store. The store's changelog uses the same key and value formats, so other applications can
+ * read the state from that topic.
  */
 // oxlint-disable-next-line typescript/no-explicit-any -- Stores of all types are in one list.
 export interface StoreSpec<K = any, V = any> {
@@ -41,37 +42,44 @@ export interface StoreSpec<K = any, V = any> {
   /** The source topic of a table. */
   readonly topic?: string
   /**
-   * The table's source topic, if earlier releases restored the table from that topic instead of a changelog. After
-   * compaction, the topic may hold only newer values that the task has not processed yet.
+   * The topic from which to load the table if it has no changelog yet, because earlier library releases restored it
+   * from its source topic. This is only a fallback: after compaction, the topic may hold only values that the task has
+   * not processed yet.
    */
   readonly seed?: string
-  /** What a query returns for a stored value; undefined to hide it from queries. Default: the value. */
+  /**
+   * Converts a stored value to the result that queries return. Return undefined to hide the entry from queries. By
+   * default, queries return the stored value.
+   */
   readonly shown?: (value: V) => unknown
   /** `internal` stores hold a step's lists and timers, and cannot be queried. */
   readonly role: 'table' | 'windows' | 'internal'
   /**
-   * Marks a store that earlier releases do not know. Descriptions omit it, because those releases would treat it as
-   * lost state.
+   * Marks a store that did not exist in earlier library releases. It is left out of the topology description, because a
+   * worker of such a release would take the unknown store for state that it is about to lose.
    */
   readonly isAdded?: boolean
-  /** For a store of emitted rows, the stateful step whose lifetime it shares. */
+  /**
+   * For an `EmittedRows` store, the name of the stateful step that it belongs to. The store starts afresh whenever that
+   * step does.
+   */
   readonly owner?: string
   /**
-   * Whether this store's changes are written before or after those of other stores. With `around`, values come first
-   * and tombstones last.
+   * Whether this store's changelog records are written before or after those of the other stores. With `around`, its
+   * updates are written first and its deletions last.
    *
-   * The order matters without transactions, where a crash can leave a partial commit. A timer must outlive the state
-   * that it serves, and a buffered row must remain until its results are written.
+   * The order matters without transactions, where a crash can leave a partial commit. For example, state must never be
+   * left without the timer that cleans it up, and a buffered row must not be deleted before its results are written.
    */
   readonly writeOrder?: 'first' | 'last' | 'around'
   /**
-   * A sentinel entry for detecting a partial commit, for steps whose entries depend on each other. A non-transactional
-   * commit writes it first and deletes it last.
+   * A sentinel entry for stores whose entries must be consistent with each other. A commit without transactions writes
+   * the sentinel first and deletes it last. If the sentinel exists at startup, the last commit was interrupted.
    */
   readonly partialMark?: { readonly key: K; readonly value: V }
 }
 
-/** What the database has for a key: the value of the last change and its timestamp. */
+/** A key's committed value in the local database, with its timestamp. */
 export interface StoredValue {
   readonly value: Uint8Array
   readonly timestamp: number
@@ -129,7 +137,8 @@ export interface StoreOptions {
 }
 
 /**
- * Thrown when a commit contains a value that cannot be stored. The record that produced the value is unknown by then.
+ * Thrown at commit time if a state value cannot be stored. At that point, the error can no longer be attributed to an
+ * input record.
  */
 export class UnstorableError extends Error {
   override readonly name = 'UnstorableError'
@@ -140,10 +149,11 @@ export class UnstorableError extends Error {
 }
 
 /**
- * One store in one task. Changes stay in memory until the commit, so an aborted transaction leaves nothing behind, and
- * a frequently updated key is written once.
+ * A task's instance of a state store. Changes stay in memory until the commit, so an aborted transaction leaves nothing
+ * behind, and a frequently updated key is written only once per commit.
  *
- * Clean entries are cached in two generations. When `recent` is full, it replaces `older`.
+ * Unchanged entries are cached in two generations. When `recent` is full, it becomes `older`, and the previous `older`
+ * is discarded.
  */
 export class TaskStore<K, V> implements Store<K, V> {
   readonly spec: StoreSpec<K, V>
@@ -210,7 +220,8 @@ export class TaskStore<K, V> implements Store<K, V> {
     let entry = this.recent.get(group, id)
     if (entry !== undefined) return entry
     entry = this.older.get(group, id) ?? this.committed(key)
-    // Trim on reads too, because other tasks can read a global table for a long time between its commits.
+    // Evict cache entries on reads too, not only after commits. A global table may go a long time without a commit,
+    // while lookups keep filling its cache.
     const isFull = this.capacity > 0 && this.recent.bytes >= this.capacity + 2 * this.carriedBytes
     if (isFull && this.writing.length === 0) this.trim()
     this.recent.add(group, id, entry)
@@ -290,7 +301,8 @@ export class TaskStore<K, V> implements Store<K, V> {
     this.recent.bytes += bytes - entry.bytes
     entry.bytes = bytes
     entry.isStored = change.value !== null
-    // Copy a raw value, which would otherwise keep its whole fetched batch in memory.
+    // If the value is raw bytes, cache a copy. The original is a view into a fetched batch, and would keep that whole
+    // batch in memory.
     if (change.value !== null && change.value === entry.value) entry.value = Buffer.from(change.value) as V
     return change
   }

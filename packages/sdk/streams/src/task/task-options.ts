@@ -9,17 +9,21 @@ import type { TopicLimits, RecordContent } from './topic-limits.ts'
 export interface OutputRecord extends RecordContent {
   readonly topic: string
   readonly partition?: number | undefined
-  /** The bytes to partition by, if they are not those of the key. */
+  /** The bytes from which the partition is computed, if they differ from the encoded key. */
   readonly partitionKey?: Uint8Array | undefined
 }
 
 /**
- * What a task needs from its host: a worker with LevelDB and a cluster, or a test driver with maps.
+ * The services that a task needs from its host. The host is either a worker, which uses LevelDB and a cluster, or the
+ * test driver, which uses in-memory maps.
  */
 export interface TaskHost {
   /** Reads a key from the database, which must contain the changes of `commit` before `written` is called. */
   read(store: string, key: Uint8Array): StoredValue | undefined
-  /** Reads keys from the database. A host that returns promises awaits `jobs.loaded()` before it uses a new task. */
+  /**
+   * Reads a page of keys from the database. If this method returns promises, the host must await `jobs.loaded()` before
+   * it uses a new task.
+   */
   keys(store: string, range: ScanRange): KeyPage | Promise<KeyPage>
   /** Returns the store of a global table. */
   global(store: string): Store<unknown, unknown>
@@ -28,8 +32,8 @@ export interface TaskHost {
   /** The current limits of a topic that the task writes. Default: none. */
   limits?(topic: string): TopicLimits
   /**
-   * Returns the current time on the clock that `advance` uses, ignoring its pauses. Timeouts start from this time,
-   * because the last `advance` may have been long ago.
+   * Returns the current time, on the same scale as the times passed to `advance`. Unlike those times, it does not pause
+   * during an outage. Call timeouts are measured from it, because the last `advance` may have been long ago.
    */
   now?(): number
   /** Called when an asynchronous step has a result, or a job's database read has completed. */
@@ -41,8 +45,8 @@ export interface TaskHost {
   /** Whether timers are paused. */
   holdsTimers?(): boolean
   /**
-   * Logs an application mistake that does not stop the worker. If omitted, as in the test driver, the record fails
-   * instead.
+   * Logs a warning about a mistake in the application that need not stop the worker. If the host omits this function,
+   * as the test driver does, the mistake fails the current record instead.
    */
   readonly warn?: (message: string) => void
   /**
@@ -62,7 +66,7 @@ export interface TaskOptions {
   readonly host: TaskHost
   /** The clock, in milliseconds since 1970. */
   readonly now: number
-  /** The idle timeout: how long an input may have no records before it no longer holds back the watermark. */
+  /** An input that has had no records for this long counts as idle, and no longer holds back the watermark. */
   readonly idleMs: number
   /** How long records in a repartition topic wait for a commit before downstream tasks can read them. Default: 0. */
   readonly commitMs?: number
@@ -71,13 +75,13 @@ export interface TaskOptions {
   /** How many keys a scan reads at a time. Default: 256. */
   readonly pageSize?: number
   /**
-   * Freezes stored values, so that a function that mutates one fails instead of corrupting the state. It is slow, so it
-   * is for tests.
+   * Freezes stored values, so that a user function that mutates a value throws instead of corrupting the state.
+   * Freezing is slow, so use it only in tests.
    */
   readonly freezes?: boolean
   /**
-   * Encodes each value as it is set, so that an unstorable value fails its own record. Without this option `set` is
-   * faster, but the whole `commit` throws.
+   * Encodes each value as soon as it is set, so that a value that cannot be stored fails only the record that produced
+   * it. Without this option, `set` is faster, but such a value makes the whole `commit` throw.
    */
   readonly checksState?: boolean
   /** For each repartition topic that the sub-topology reads: the ids of the tasks that write to it. */

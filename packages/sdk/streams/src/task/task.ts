@@ -49,8 +49,9 @@ export class Task {
   /** Whether an earlier run of this task has committed anything. */
   private readonly hasRun: boolean
   /**
-   * The last marker sent to each topic. Sending a record clears it, because downstream tasks then wait for a new
-   * marker.
+   * The last watermark marker sent to each repartition topic, used to avoid sending duplicates. A topic's entry is
+   * removed when a data record is sent to it, because downstream tasks then need another marker even if it is
+   * unchanged.
    */
   private readonly markers = new Map<string, string>()
   private readonly changes: Changes
@@ -63,8 +64,8 @@ export class Task {
   /** The wall clock, for the application's wall-clock timers. */
   private wallClock: number
   /**
-   * The time up to which wall-clock timers fire. It does not advance while any are due, or timers that set new timers
-   * would starve the records.
+   * The time up to which wall-clock timers fire. It advances only once all due timers have fired. If it kept advancing,
+   * timers that set new timers could run forever and block record processing.
    */
   private wallTimers = -Infinity
   private hasWallTimersLeft = false
@@ -72,8 +73,8 @@ export class Task {
   private readonly inputs = new WeakMap<Row, ConsumedRecord>()
   private hasEnded = false
   /**
-   * True until the task knows which topics have unread records. Until then it ignores the clock, and timers due before
-   * the start have yet to fire.
+   * True until the first `advance`. A new task does not yet know which inputs have unread records, so it cannot treat
+   * any input as idle. It has also not yet fired the timers that were due before it started.
    */
   private isNew = true
 
@@ -118,8 +119,8 @@ export class Task {
   }
 
   /**
-   * Processes an input record. Until the first `advance` reports otherwise, no topic is assumed to have further
-   * records.
+   * Processes an input record. If `advance` has not been called yet, the task assumes that no other records are
+   * waiting.
    */
   process(record: ConsumedRecord): void {
     let hasMoved = this.isNew
@@ -136,17 +137,18 @@ export class Task {
     } finally {
       errors.input = null
     }
-    // Check for due timers even if the watermark has not moved, because the record may have set one in the past.
+    // Check for due timers even if the watermark has not moved, because the record may have set a timer for a time that
+    // has already passed.
     if (hasMoved || this.hasDue) this.moveTime()
     errors.endCall()
   }
 
   /**
-   * Advances the clock that detects idle inputs. The first call is an exception: it only fires the timers that were due
-   * before the task started.
+   * Advances the task's clock to `now`, which may make inputs idle and fire timers. On the first call no input becomes
+   * idle, so only the timers that were due before the task started fire.
    *
-   * `unread` lists the topics with unprocessed records. `wallClock`, which can jump, drives the application's
-   * wall-clock timers.
+   * `unread` lists the topics with unprocessed records. `wallClock` drives the application's wall-clock timers, and
+   * need not be monotonic.
    */
   advance(now: number, unread: readonly string[] = [], wallClock: number = now): void {
     const monotonic = Math.max(this.clock.now, now)
@@ -175,9 +177,9 @@ export class Task {
   }
 
   /**
-   * Returns the markers to write to every partition of the repartition topics, after the records already sent. Poll it
-   * often, such as every 200 ms. An idle task produces no new markers, because event time advances by itself
-   * downstream.
+   * Returns the new watermark markers. Write each marker to all partitions of its repartition topic, after the records
+   * that were already sent. Call this often, such as every 200 ms. An idle task produces no further markers, because
+   * downstream tasks estimate its event time from their own clocks.
    */
   takeMarkers(): { readonly topic: string; readonly marker: Marker }[] {
     return this.sinks.flatMap(({ role, name, topic }) => {
@@ -186,8 +188,9 @@ export class Task {
       if (role === 'topic' || reached === undefined) return []
       const { isIdle, next } = reached
       const time = finite(reached.time)
-      // A task's first run needs no initial marker, because downstream tasks assume that it is active. A later run
-      // does, since the task may have reported itself idle before.
+      // Skip the initial "active" marker if the task has never run before, because downstream tasks assume that a new
+      // task is active. After a restart the marker is needed, since the previous run may have ended with an "idle"
+      // marker.
       if (last === undefined && time === null && !isIdle && !this.hasRun) return []
       const marker = { from: this.id, time, isIdle, ...(isIdle && next < Infinity ? { next } : {}) }
       if (JSON.stringify(marker) === last) return []
@@ -197,7 +200,10 @@ export class Task {
     })
   }
 
-  /** Whether timers or a job have paused. They must finish before the next record is processed. */
+  /**
+   * Whether there are due timers or an unfinished blocking job. That work must finish before the next record is
+   * processed.
+   */
   get hasDue(): boolean {
     for (const timers of this.timers) if (timers.isDue || timers.next('wall') <= this.wallTimers) return true
     return this.jobs.isBlocking
@@ -210,7 +216,10 @@ export class Task {
     return stores.reduce((sum, store) => sum + store.estimateChangeBytes(), 0) >= limit.bytes
   }
 
-  /** Abandons the task. Asynchronous steps start no more calls, because another task resumes from the last commit. */
+  /**
+   * Abandons the task. Its asynchronous steps start no more calls, because the task's replacement will reprocess
+   * everything since the last commit.
+   */
   end(): void {
     this.hasEnded = true
   }
@@ -257,7 +266,10 @@ export class Task {
     return this.stepCounters
   }
 
-  /** Creates the operators in reverse order, because each needs the functions of those downstream. */
+  /**
+   * Creates the operators from the sinks back to the sources, because each operator needs the receive functions of its
+   * downstream operators.
+   */
   private operators(options: TaskOptions): Receivers {
     const receivers = new Map<string, Receive>()
     const { errors, host } = this
@@ -277,7 +289,8 @@ export class Task {
 
   private step(node: StepNode, receivers: Receivers, options: TaskOptions): Receive {
     const { errors, host, jobs } = this
-    // Some steps have no watermark of their own. The cast is safe, because those steps never use it.
+    // The watermark is undefined for steps that do not track time, such as `map`. The cast is safe, because those steps
+    // never access it.
     const watermark = this.watermarks.get(node.name) as StepWatermark
     const counters = this.stepCounters[node.name] ?? {}
     const gracePeriods = Object.hasOwn(options.gracePeriods ?? {}, node.name)
@@ -371,8 +384,9 @@ export class Task {
   }
 
   /**
-   * Returns the watermarks to commit, keyed by source. The first source also carries the watermarks of steps that have
-   * moved ahead of an idle source. Stateless steps are omitted, because their names change between versions.
+   * Returns the watermarks to commit, keyed by source name. A step's watermark can be ahead of an idle source, and then
+   * cannot be derived from the sources. Such step watermarks are stored in the first source's entry. Stateless steps
+   * are omitted, because their names change between application versions.
    */
   private reachedTimes(): TaskCommit['times'] {
     const steps = this.timers.map(
@@ -414,8 +428,8 @@ export class Task {
   }
 
   /**
-   * Runs the continuation of an asynchronous step. There is no caller to throw to, so `settled` reports any error from
-   * the host.
+   * Runs the continuation of an asynchronous step. It runs outside any call from the host, so an error cannot be thrown
+   * to a caller. The error makes `pending.settled()` reject instead.
    */
   private outsideOfCalls(run: () => void): void {
     try {

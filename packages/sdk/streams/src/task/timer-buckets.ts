@@ -12,7 +12,10 @@ export const BUCKET_LIMIT = 2 ** 63 - 1024
 /** At most this many pages of buckets are in memory. */
 const MAX_PAGES = 4
 
-/** The ordered one-second buckets in which a clock has timers. Only the next few hundred are kept in memory. */
+/**
+ * A sorted index of the one-second time buckets that contain timers, for one `TimerClock`. Only the earliest few
+ * hundred buckets are kept in memory, and later ones are loaded from the store as needed.
+ */
 export class TimerBuckets {
   private readonly clock: string
   private readonly scan: KeyScan<PartKey<string>>
@@ -45,8 +48,8 @@ export class TimerBuckets {
   }
 
   /**
-   * Registers a stored bucket. During a load this includes buckets beyond the horizon, since the page being read may
-   * miss them.
+   * Adds a bucket to the in-memory index. A bucket at or after `horizon` is normally skipped, because a later load will
+   * find it in the store. It is added if a load is in progress, since that load may have missed it.
    */
   add(bucket: number): void {
     if ((bucket >= this.horizon && !this.isLoading) || this.known.has(bucket)) return

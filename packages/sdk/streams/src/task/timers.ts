@@ -8,9 +8,9 @@ import type { Store, StoreSpec } from './store.ts'
 import { BUCKET_MS, TimerBuckets } from './timer-buckets.ts'
 
 /**
- * The clock that fires a timer. It is also the key of the timer lists, so one store can hold timers of all clocks.
+ * The kind of time that fires a timer. Timer lists are stored under this name, so one store can hold all kinds.
  *
- * - `event`: the step's watermark, or the clock while its inputs are idle. Used to emit results.
+ * - `event`: the step's watermark, or an estimate from real time while the inputs are idle. Used to emit results.
  * - `records`: the watermark alone. Used to delete state.
  * - `wall`: the wall clock.
  */
@@ -20,8 +20,9 @@ export type TimerClock = 'event' | 'records' | 'wall'
 export type OnTimer = (time: number, key: unknown, mark: number) => void
 
 /**
- * Timers are state: they are stored with the data and survive a restart. A timer may fire twice after a restart, or
- * after it was cancelled, so its step checks its own state to see whether anything is due.
+ * A step's timers. They are stored with the step's state, and survive a restart. A timer may fire a second time after a
+ * restart, and a cancelled timer may still fire. The step must therefore check its state to see whether anything is
+ * really due.
  */
 export interface Timers {
   /** Sets a timer. `mark` is an integer below 256 (default 0) that is passed back to the step when the timer fires. */
@@ -38,7 +39,8 @@ export function timerStore(name: string, key: Format<unknown>): StoreSpec {
 export type TimerStore = Store<PartKey<string>, Chunk<unknown>>
 
 /**
- * Tracks progress through one part of a timer list that has become due. It also serves as the store key of that part.
+ * The read position in one part of a due timer list (lists are stored in parts of 64 timers). The cursor extends
+ * `PartKey`, so it can also be used as that part's store key.
  */
 interface Cursor extends PartKey<string> {
   /** A lower bound for the time of the part's remaining timers. */
@@ -67,8 +69,9 @@ export interface TimerQueueDeps {
 }
 
 /**
- * The timers of one step and one clock, stored in one list per second. For the current second, memory holds only a
- * cursor for each part of 64 timers. A part is deleted once all of its timers have fired.
+ * A step's timers for one `TimerClock`. Timers that are due in the same second are stored in one list, which is split
+ * into parts of 64 timers. While a list is firing, only one cursor per part is kept in memory. A part is deleted once
+ * all its timers have fired.
  */
 export class TimerQueue implements Timers {
   private readonly clock: TimerClock
@@ -123,7 +126,8 @@ export class TimerQueue implements Timers {
 
   /** Calls `onTimer` for all timers up to `now`, in timestamp order, and once for each time, key and mark. */
   fire(now: number): void {
-    // Reset duplicate detection: a timer set since the last call must fire, even if it has the same time.
+    // Reset duplicate detection. A timer that was set after the previous call must fire, even if a timer with the same
+    // key and time has already fired.
     this.firing = -Infinity
     while (this.next <= now) {
       const cursor = this.cursors.peek()
@@ -181,8 +185,8 @@ export class TimerQueue implements Timers {
   }
 
   /**
-   * Deletes the list part that the first cursor has finished. Part 0 is deleted last, because it stores the list's
-   * length.
+   * Removes a cursor that has fired all its timers, and deletes its part of the list. Part 0 is kept until all other
+   * parts are done, because it stores the number of parts.
    */
   private finish(cursor: Cursor): void {
     const { key, start, part } = cursor

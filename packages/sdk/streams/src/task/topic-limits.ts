@@ -1,8 +1,9 @@
 import type { RecordHeader } from '@millrace/client'
 
 /**
- * The limits of a topic. A task checks each record where it is created, because a rejected commit does not identify the
- * input that caused it.
+ * The limits that a topic puts on records. A task checks each output record against them as soon as the record is
+ * created. If the broker rejected the record at commit time instead, the task could not tell which input had produced
+ * it.
  */
 export interface TopicLimits {
   /** The maximum size of a batch. */
@@ -36,7 +37,7 @@ export function toTimestamp(time: number): number {
   return Math.max(0, Math.floor(time))
 }
 
-/** Why a topic would reject a record now; null if it accepts it. */
+/** Returns the reason why a topic would reject a record at the time `now`, or null if the record is acceptable. */
 export function rejectionReason(limits: TopicLimits, record: RecordContent, now: number): string | null {
   if (limits.isCompacted && record.key === null) return 'has no key, and the topic is compacted (cleanup.policy)'
   return timeRefusal(limits, record.timestamp, now) ?? sizeRefusal(limits, batchBytes(record))
@@ -58,8 +59,8 @@ export function sizeRefusal({ maxBytes }: TopicLimits, bytes: number): string | 
 }
 
 /**
- * The maximum overhead of a record in an internal topic: the batch, and the headers for its event time and its old
- * value.
+ * The maximum overhead of a record in an internal topic, in bytes. It covers the batch header, and the framing of the
+ * record headers for the event time and the old value.
  */
 export const INTERNAL_BYTES = 150
 

@@ -1,4 +1,5 @@
-// Connects the nodes of a task: rows flow through their receivers, and time through their watermarks.
+// Connects the nodes of a task. Each node passes rows to the receive functions of its downstream nodes, and its
+// watermark feeds their watermarks.
 import type { Input, Node, Receive } from '../graph/node.ts'
 import { hasTtl, inputsOf, type SubTopology, upstreamOfLookups } from '../graph/topology.ts'
 import type { Row } from '../row.ts'
@@ -23,7 +24,10 @@ const IMMEDIATE: ReadonlySet<string> = new Set([
   'changes',
 ])
 
-/** Whether a node needs its own watermark. Other nodes go without, because watermarks add overhead to every record. */
+/**
+ * Whether a node needs its own watermark. Watermarks are created only where necessary, because each one adds work for
+ * every record.
+ */
 function tracksTime(node: Node): boolean {
   return node.kind === 'step' ? !IMMEDIATE.has(node.type) : node.role === 'repartition'
 }
@@ -36,8 +40,9 @@ export function stepWatermarks(
   const passed = new Map<string, Watermark>(sources.map(({ node, watermark }) => [node.name, watermark]))
   const stored = Object.assign({}, ...Object.values(times)) as ChannelTimes
   const steps = new Map<string, StepWatermark>()
-  // Limit the clock while an input has a backlog. Otherwise it could expire a value that the backlog still needs, or
-  // emit a result whose lookup depends on unread records.
+  // For steps that have a TTL or feed a lookup, do not let the idle clock pass the watermark of any input with unread
+  // records. The clock could otherwise expire a value that those records still need, or trigger a lookup in a table
+  // that has not yet applied them.
   const lookingUp = upstreamOfLookups(subTopology)
   const backlogTime = (): number => Math.min(...sources.map((source) => source.backlogTime))
   for (const node of subTopology.nodes) {

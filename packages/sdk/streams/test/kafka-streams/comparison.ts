@@ -14,7 +14,10 @@ interface Rule {
   readonly form: (results: readonly Result[]) => readonly string[]
   /** Leaves out results that only Kafka Streams has. docs/streams/from-kafka-streams.md has the reasons. */
   readonly without?: (results: readonly Result[], records: Recording['in']) => readonly Result[]
-  /** Removes results that differ by design from both sides. docs/streams/from-kafka-streams.md gives the reasons. */
+  /**
+   * Filters out the results in which Millrace intentionally differs from Kafka Streams. It is applied to the output of
+   * both. docs/streams/from-kafka-streams.md explains the differences.
+   */
   readonly except?: (results: readonly Result[], records: Recording['in']) => readonly Result[]
 }
 
@@ -61,9 +64,9 @@ const SLIDE_MS = 10_000
 const GRACE_MS = 30_000
 
 /**
- * Removes the sliding windows affected by a partly late record, whose own window has closed while later ones are open.
- * Millrace counts it in the open windows. Kafka Streams omits it there, and creates no window that starts right after
- * it.
+ * Removes the results of sliding windows that a partly late record affects. A record is partly late if the window that
+ * ends at it has closed, but later windows that contain it are still open. Millrace counts the record in those open
+ * windows. Kafka Streams does not, and also omits the window that starts just after the record.
  */
 function withoutHalfLate(results: readonly Result[], records: Recording['in']): Result[] {
   let latest = -Infinity
@@ -83,8 +86,9 @@ function withoutHalfLate(results: readonly Result[], records: Recording['in']): 
 const WITHIN_MS = 3000
 
 /**
- * Removes premature unmatched results. Kafka Streams emits an out-of-order record as unmatched immediately, ignoring
- * the grace period, and again when its match arrives. Millrace waits for the match.
+ * Removes outer join results that report a record as unmatched although it has a match. Kafka Streams emits such a
+ * result immediately for an out-of-order record, ignoring the grace period, and emits the joined result later. Millrace
+ * waits, and emits only the joined result.
  */
 function withoutPremature(results: readonly Result[], records: Recording['in']): Result[] {
   const times = timesBy(records, ([topic, key]) => `${topic} ${key}`)

@@ -189,14 +189,15 @@ function topology({ build }: Program, version: number): Topology {
 }
 
 /**
- * Returns the differences between a seed's results and the reference. `pinned` fixes the program, so that adding
- * programs does not change what the seed tests.
+ * Runs the program for a seed, and returns the differences from the reference results. Pass `pinned` to select the
+ * program by name, so that a regression seed keeps testing the same program when more programs are added.
  */
 export async function backlogFaults(seed: number, pinned?: ProgramName): Promise<string[]> {
   const random = new Random(seed + 0.75)
   const drawn = random.pick(Object.keys(PROGRAMS) as ProgramName[])
   const name = pinned ?? drawn
-  // Records arrive at whole minutes, so none races with an expiry.
+  // Add 30 seconds to the program's duration parameter. Records arrive at whole minutes, so no record then coincides
+  // with an expiry.
   const program: Program = PROGRAMS[name](random, random.int(1, 20) * MINUTE + 30_000)
   const arrivals = randomArrivals(random, program)
   const end = (arrivals.at(-1) as Arrival).at

@@ -58,7 +58,7 @@ interface StartedTask {
   readonly topics: MemoryTopics
   readonly failed: string[]
   readonly step: () => Promise<unknown>
-  /** Appends this many records, whose keys and values are their numbers. */
+  /** Appends `count` records. Each has its sequence number as both key and value. */
   readonly send: (count: number) => void
 }
 

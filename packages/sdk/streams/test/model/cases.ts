@@ -8,19 +8,19 @@ import { Relations } from './relations.ts'
 import { randomWindow } from './windows.ts'
 import { type Arrival, type Deployment, type Disturbance, type Outcome, Timeline } from './timeline.ts'
 
-// Checks that a program's results do not depend on when it runs. A seed generates a program, its input and its
-// disturbances, and each case runs three times.
+// Checks that a program's results do not depend on when it runs. A seed generates a program, its input, and
+// disturbances such as crashes. Each case is run in the three ways listed in `RUNS`.
 //
-// With failure injection, functions throw and topics reject records. The results must then be the same, minus the
-// failed records.
+// With failure injection, some user functions throw and some records are rejected by their topics. Only the failed
+// records may then be missing from the results.
 
 export const START = Date.UTC(2026, 0, 1)
 const MINUTE = 60_000
 export const HOUR = 3_600_000
 
 /**
- * A random program and its reference model. `kind` says whether to compare all records of the topic `out`, or only the
- * last of each key and window.
+ * A random program and its reference model. If `kind` is `rows`, all records of the topic `out` are compared with the
+ * model. If it is `last`, only the last record per key and window is compared.
  */
 export interface Program {
   readonly text: string
@@ -71,7 +71,8 @@ export function timeCase(seed: number): Case {
     if (random.chance(0.5)) app.stream('unrelated').to('copies')
     const shape = { lateMs, steps, extraLateMs, variesTime: true, isRevised: random.chance(0.5) }
     const program = programOf(new Flows(app, new Random(seed), shape))
-    // Reading several topics as one stream merges their sub-topologies, until a later version splits them again.
+    // In half of the versions, also read several inputs as one stream, which merges their sub-topologies. Upgrades then
+    // cover both merging and splitting sub-topologies.
     if (random.chance(0.5))
       app
         .stream(
@@ -185,7 +186,7 @@ function disturbancesOf(random: Random, end: number): Disturbance[] {
     const from = random.int(START, end)
     const kind = random.pick(['stop', 'crash', 'slow'] as const)
     const worker = random.pick([0, 1, 'all'] as const)
-    // The outage of a single worker is short, because the other worker takes over its tasks.
+    // If only one worker goes down, keep the outage short. This models the other worker taking over its tasks.
     const longest = kind !== 'slow' && worker !== 'all' ? 5000 : random.pick([5000, 10 * MINUTE, 4 * HOUR])
     return { kind, worker, from, to: from + random.int(1, longest) }
   })

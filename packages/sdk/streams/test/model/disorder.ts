@@ -1,6 +1,6 @@
-// Tests late and far-future records, and versions that change a step's settings. Which late records count depends on
-// timing, so there is no reference result. The results are checked against the properties in
-// docs/internals/streams-time.md instead.
+// Tests late and far-future records, and upgrades that change a step's settings. There is no exact expected result,
+// because timing decides whether a late record is counted. Instead, the results are checked against the properties in
+// docs/internals/streams-time.md.
 import { json } from '@millrace/client'
 import { collect, type Stream, streams, testDriver, type WindowOptions } from '@millrace/streams'
 import { HOUR, START, without } from './cases.ts'
@@ -31,8 +31,8 @@ interface Scenario {
   readonly arrivals: readonly Arrival[]
   readonly restarts: readonly Disturbance[]
   /**
-   * The records that must never be dropped. Each arrives at its event time, before any plausible later record, in a
-   * topic that all versions read.
+   * The indexes of the on-time records, which must never be dropped. A record is on time if it arrives exactly at its
+   * event time, no earlier arrival has moved the watermark past it, and all application versions read its topic.
    */
   readonly punctual: readonly number[]
 }
@@ -158,7 +158,8 @@ function* windowFaults({ arrivals, punctual, window }: Scenario, results: readon
     if (result.step !== 'onClose') continue
     closed.add(name)
     if (highestTime(arrivals, result.writtenAt) < result.end) yield `a window closes before its end: ${name}`
-    // Skip sessions, because a late record can extend an open session until it overlaps a closed one.
+    // Skip this check for session windows. A late record can extend an open session until it overlaps a closed session,
+    // so a record within a session's bounds may belong to another session.
     if ('session' in window) continue
     for (const id of punctual) {
       const { key, timestamp } = arrivals[id] as Arrival
@@ -169,8 +170,8 @@ function* windowFaults({ arrivals, punctual, window }: Scenario, results: readon
 }
 
 /**
- * Reports on-time records that are missing from the results. Scenarios that switch to `onChange` are skipped, because
- * their open windows emit nothing until the next record.
+ * Reports on-time records that are missing from the results. Scenarios that switch from `onClose` to `onChange` are
+ * skipped, because a window that is open during the switch emits nothing unless it gets another record.
  */
 function* droppedRecords({ versions, punctual }: Scenario, results: readonly Result[]): Generator<string> {
   if (versions.some(({ emit }, at) => emit === 'onChange' && versions[at - 1]?.emit === 'onClose')) return
@@ -194,8 +195,8 @@ function* expiryFaults({ arrivals, punctual, versions }: Scenario, results: read
 }
 
 /**
- * Returns the final results that do not depend on late records. Late records can also move the bounds of sliding
- * windows and sessions.
+ * Reduces the final results to their on-time records, so that different runs can be compared. Returns nothing for
+ * sliding windows and sessions with late records, because those records can also change the window bounds.
  */
 function comparable({ window, versions, arrivals, punctual }: Scenario, results: readonly Result[]): string[] {
   const isRead = ({ topic }: Arrival): boolean => versions.some(({ topics }) => topics.includes(topic))
@@ -248,7 +249,7 @@ function* oldRecordFaults({ arrivals, punctual }: Scenario): Generator<string> {
     if (id !== -1) yield `a record lacks its match: ${String(id)}`
 }
 
-/** The properties that the scenario of a seed violates; empty if there are none. */
+/** Runs the scenario for a seed, and returns the property violations that it finds. */
 export async function disorderFaults(seed: number): Promise<string[]> {
   const scenario = disorderScenario(seed)
   const runs = { steady: await run(scenario, []), restarted: await run(scenario, scenario.restarts) }

@@ -19,10 +19,10 @@ export interface Flaw {
 }
 
 /**
- * Injects failures into a program that skips errors: functions throw, and topics reject records.
+ * Injects failures into a program that runs with `onError: 'skip'`: user functions throw, and topics reject records.
  *
- * It has its own random generator, so a seed produces the same steps with and without failures. If no generator is
- * given, nothing fails.
+ * Failures are drawn from a separate random generator, so a seed produces the same program with and without them. If no
+ * generator is given, nothing fails.
  */
 export class Failures {
   /** The limits of the topic `out`. */

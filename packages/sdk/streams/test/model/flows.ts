@@ -22,7 +22,10 @@ export interface Shape {
   readonly extraLateMs?: () => number
   readonly steps: number
   readonly failures?: Failures
-  /** Whether event times come from the `at` option, and some `asOf` joins take their versions from a window. */
+  /**
+   * Whether to use more varied event times: they are extracted with the `at` option, and some `asOf` joins have a
+   * windowed aggregate as their right side.
+   */
   readonly variesTime?: boolean
   /** Whether to build a revised version of the program, with extra stateless steps and a different `keep`. */
   readonly isRevised?: boolean
@@ -119,7 +122,8 @@ export class Flows {
       () => this.joinedFlow(before),
       () => this.lookedUp(before),
       () => this.asOf(before),
-      // Timers need ordered input, because each record reschedules them. `keyBy` may reorder records.
+      // Add the timer step only if the records are still in order, which `keyBy` can break. Each record reschedules its
+      // key's timer, so the results depend on the order.
       () => (isOrdered ? this.timers(before) : this.windowed(before)),
     ])
     return add()
@@ -244,7 +248,8 @@ export class Flows {
     const merge = (left: Value, right: Value | null): Value => ({ u: left.u, x: 10 * left.x + (right?.x ?? -1) })
     return {
       ...before,
-      // Treat the result as unordered: its watermark also waits for the versions, which would delay downstream timers.
+      // Mark the output as unordered, so that no timer step is added after it. The join's watermark also waits for its
+      // right side, which would delay those timers.
       isOrdered: false,
       text: `${text}.asOf(versions${isDelayed ? '.window' : ''}${isBehind ? '.keyBy(key)' : ''})`,
       stream: stream.asOf(stepName, versions, { keep, kind: 'left' }, merge),
@@ -263,10 +268,10 @@ export class Flows {
 
   private timers(before: Flow): Flow {
     const { stream, model, text } = before
-    // Counts the records of a key until none has come for a minute.
+    // This step counts a key's records, and emits the count once the key has had no record for a minute.
     const stepName = this.name()
-    // Repartition in half of the cases. That keeps each key's records in order, but makes the watermark lag until the
-    // end of each commit.
+    // In half of the cases, repartition by the same key. Each key's records stay in order, but the watermark then lags
+    // behind them, because it advances only at the end of each upstream commit.
     const isBehind = this.names % 2 === 1
     const ordered = isBehind ? stream.keyBy((_, { key }) => key) : stream
     const [ofRecord, ofTimer] = [this.failures.flaw(), this.failures.flaw()]

@@ -79,7 +79,10 @@ export class MemoryTopics {
     return all.map((record) => this.append(record))
   }
 
-  /** Simulates a crash during the last commit without transactions: only its results and some of its changes remain. */
+  /**
+   * Simulates a crash in the middle of the last non-transactional commit. The commit's output records survive, but its
+   * offsets and some of its changelog records are removed.
+   */
   interrupt({ changes, offsets }: Commit): void {
     const { random } = this.options
     this.commits = this.commits.filter((offset) => !offsets.includes(offset))

@@ -159,7 +159,8 @@ export async function faultsOnCluster(cluster: TestCluster, seed: number, timeou
     const good = orders.filter((order) => order.flaw !== 'throws' && !refuses(out, order) && !isLost(order))
     const letters = onError === 'skip' ? 0 : orders.length - good.length
     const mayRepeat = guarantee === 'atLeastOnce'
-    // Without transactions, a result may already be written when the reconfigured changelog rejects its state.
+    // These orders may or may not be in the output. Without transactions, an order's result can be written before the
+    // changelog rejects the matching state change.
     const unsure = mayRepeat && internal?.kind === 'changelog' ? orders.filter(isLost) : []
     await until(() => difference(cluster, { name, good, unsure, letters, mayRepeat }))
     return []

@@ -10,7 +10,10 @@ import { stragglerFaults } from './stragglers.ts'
 
 const FIRST = Number(process.env['MILLRACE_SEED'] ?? 1)
 const SEEDS = Array.from({ length: 12 * inject('depth') }, (_, at) => FIRST + at)
-/** Seeds with which the random search has found bugs. The same goes for the seeds listed in the tests below. */
+/**
+ * Regression seeds: each has exposed a bug in a random search. The seeds listed in the tests below are regression seeds
+ * too.
+ */
 const FOUND = [1_049_687_441, 446_078_067, 307_131_033, 1_827_259_987]
 
 it(`the results of random programs do not depend on when they run (MILLRACE_SEED=${FIRST})`, async () => {

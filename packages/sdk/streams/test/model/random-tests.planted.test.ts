@@ -1,4 +1,5 @@
-// Plants bugs into the steps, one at a time. The random tests must find each of them, or they would prove nothing.
+// Checks that the random tests can detect bugs. It injects known bugs into the steps, one at a time, and expects the
+// random tests to find each.
 import { afterEach, expect, it, vi } from 'vitest'
 import { plant, restore } from '../../../../cluster/storage/test/planting.ts'
 import { Builder } from '../../src/api/builder.ts'

@@ -50,8 +50,8 @@ export class Relations {
   }
 
   /**
-   * Passes a table through `groupBy` on its own keys. This removes keys whose function has failed, for which an output
-   * topic would keep the last result.
+   * Groups a table by its own keys, so that its output can be compared with the model. If a user function fails for a
+   * key, an output topic keeps that key's previous result. The aggregation turns such a failure into a real deletion.
    */
   regrouped({ table, model, text }: Relation): Relation {
     const groups = table.groupBy((_, { key }) => key).aggregate(this.flows.name(), reversible)
@@ -132,7 +132,7 @@ export class Relations {
     const aggregates = failures.areDrawn ? { ...reversible, flawed, large } : reversible
     return {
       text: `${text}.groupBy${byTime ? '(by time)' : ''}`,
-      // A group that has lost all of its values stays with a count of 0.
+      // Filter out empty groups. The aggregate keeps them with a count of 0, but the model omits them.
       table: grouping
         .aggregate(name, aggregates)
         .filter(({ n, s }) => n !== 0 || s !== 0)

@@ -16,8 +16,8 @@ interface Result {
 }
 
 /**
- * Returns the windows of a random program whose last result is missing records. With `atLeastOnce`, a crash may make
- * records count twice, but must never lose one.
+ * Runs a random windowed program with `atLeastOnce`, and returns the windows whose last result lacks records. A crash
+ * may cause records to be counted twice, but must never lose a record.
  */
 export async function incompleteWindows(seed: number): Promise<string[]> {
   const random = new Random(seed)
@@ -31,7 +31,8 @@ export async function incompleteWindows(seed: number): Promise<string[]> {
   keyed.window(window.options).aggregate(flows.name(), aggregates, { emit: 'onClose' }).to('out')
   const arrivals = arrivalsOf(random, lateMs)
   const end = arrivals.at(-1)?.at ?? START
-  // Follow each outage with another crash. Only a backlog makes a window receive records and close in the same commit.
+  // Crash again shortly after each outage, while the backlog is being processed. This targets commits in which a window
+  // both receives records and closes, which happens only with a backlog.
   const disturbances = arrivals
     .filter(() => random.chance(0.2))
     .flatMap(({ at }) => {
@@ -65,8 +66,9 @@ export async function incompleteWindows(seed: number): Promise<string[]> {
 }
 
 /**
- * Tests a foreign-key join whose large fan-outs are interrupted by crashes, which with `atLeastOnce` also leave partial
- * commits. Each row's last result must still be correct, and no single turn may do a whole fan-out.
+ * Tests a foreign-key join in which many left rows refer to the same right row, and crashes interrupt the updates of
+ * those rows. With `atLeastOnce`, the crashes also leave partial commits. Each row's last result must still be correct,
+ * and the updates must be spread over several event loop turns.
  */
 export async function foreignKeyFaults(seed: number): Promise<string[]> {
   const random = new Random(seed)

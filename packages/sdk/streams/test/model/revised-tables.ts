@@ -14,8 +14,9 @@ export interface RevisedOutput {
 }
 
 /**
- * Adds a foreign-key join and, unless records may repeat, a sum of its groups. Each version has another filter and one
- * more stateless step. Version 1 renames the sum, and version 2 renames both.
+ * Adds a foreign-key join that changes with each application version. Unless `mayRepeat` is set, it also adds a grouped
+ * sum over the join's results. Each version uses a different filter and has one more stateless step. Version 1 renames
+ * the sum, and version 2 renames both the sum and the join.
  */
 export function addRevisedTables(
   app: App,

@@ -17,8 +17,8 @@ const { values: options } = parseArgs({
 const until = performance.now() + 1000 * Number(options.seconds)
 const first = options.seed === undefined ? randomInt(1, 2 ** 31) : Number(options.seed)
 /**
- * Only every Nth seed runs on a real cluster, which takes ten times as long. N is prime, so that all shapes are
- * covered.
+ * Only every Nth seed also runs on a real cluster, because that takes ten times as long. That test picks its topology
+ * as `seed % SHAPES.length`, so N is prime in order to reach every topology.
  */
 const ON_CLUSTER_EVERY = 37
 

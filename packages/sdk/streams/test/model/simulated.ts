@@ -17,7 +17,10 @@ export interface ProgramOptions {
   readonly idleMs: number
   readonly lateMs: number
   readonly hasGlobalTables: boolean
-  /** Whether streams reach their state only through repartition topics, so that their inputs can grow. */
+  /**
+   * Whether every stream is repartitioned before its stateful steps, so that partitions can be added to the input
+   * topics.
+   */
   readonly isRepartitioned: boolean
   /** Whether the program also has tables whose steps change with each version. */
   readonly isUpgraded: boolean
@@ -29,9 +32,12 @@ export interface ProgramOptions {
 const COUNTS_REPEATS = /groupBy|aggregate|process|s (left|outer)|window\(\w+ \d+s\)/
 const MAX_SUB_TOPOLOGIES = 3
 
-/** A random program for real workers, and the batch computation that judges its results. */
+/** A random program that real workers run, along with a batch computation of its expected results. */
 export class SimulatedProgram {
-  /** The output tables whose steps change with each version, as the current version defines them. */
+  /**
+   * The output tables whose definitions differ between application versions. This list holds the current version's
+   * definitions.
+   */
   revisedOutputs: readonly RevisedOutput[] = []
   dropState: readonly string[] = []
   private readonly options: ProgramOptions
@@ -90,8 +96,8 @@ export class SimulatedProgram {
   }
 
   /**
-   * Normalizes results for comparison. With `atLeastOnce`, results can repeat, and a window's final maximum is its only
-   * exact aggregate.
+   * Normalizes results for comparison. With `atLeastOnce`, records may be processed twice, so duplicate results are
+   * removed and counts and sums are ignored. For a window, only the maximum in its last result is compared.
    */
   private comparable(rows: readonly Row[]): string[] {
     const { kind, text } = this.program
@@ -127,7 +133,10 @@ class SimulatedFlows extends Flows {
     }
   }
 
-  /** Returns a repartitioned flow. Half of the time, it is merged with an input that has more partitions. */
+  /**
+   * Returns a flow that passes through a repartition topic. In half of the cases, the flow first merges two inputs with
+   * different partition counts.
+   */
   private repartitioned(): Flow {
     const wide = super.source()
     const narrow = this.random.chance(0.5) ? super.source() : null

@@ -1,5 +1,5 @@
-// Runs the real task loops of a program through days of arrivals, crashes and deployments. The clock jumps from one
-// event to the next, which a whole cluster with its heartbeats does not allow.
+// Runs a program's real task loops through simulated days of input, crashes and deployments. The clock jumps from one
+// event to the next. No cluster is used, because its heartbeats would not tolerate such jumps.
 import { json, type RecordHeader, text } from '@millrace/client'
 import { describe, type Description } from '../../src/graph/describe.ts'
 import { withGracePeriods } from '../../src/graph/history.ts'
@@ -97,7 +97,7 @@ export class Timeline {
         this.now += random.int(5, 100)
         continue
       }
-      // The clock also stops just before the next event, so that it moves while the tasks have no records.
+      // Also stop the clock 1 ms before the next event, so that the tasks see time pass while they have no records.
       const next = [arrivals[0]?.at ?? Infinity, edges.find((edge) => edge > this.now) ?? Infinity]
       const stops = [...next.flatMap((time) => [time - 1, time]), ...this.tasks.map(({ wakeAt }) => wakeAt)]
       this.now = Math.min(

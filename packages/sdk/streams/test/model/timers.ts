@@ -1,4 +1,4 @@
-// Compares a timer queue with a sorted list, while pages of its store arrive late and the task commits and restarts.
+// Tests `TimerQueue` against a sorted list as its model, with delayed store reads, commits and restarts.
 import { json } from '@millrace/client'
 import { Jobs } from '../../src/task/jobs.ts'
 import { type KeyPage, KeyScan, scanInMemory, type ScanRange } from '../../src/task/key-scan.ts'

@@ -90,7 +90,8 @@ const ANSWERS: Readonly<Record<string, (events: Events) => readonly unknown[]>> 
       },
     ).flat(),
 
-  // The windows depend on when the bids arrive, so only their sum is known.
+  // This query uses processing-time windows, whose counts are unpredictable. Only each bidder's total over all windows
+  // can be checked.
   q12: ({ bids }) =>
     Array.from(
       groups(bids, ({ bidder }) => bidder),

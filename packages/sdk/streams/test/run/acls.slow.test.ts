@@ -13,7 +13,10 @@ beforeAll(async () => void (cluster = await startCluster({ acls: [], timeoutMs: 
 afterAll(() => cluster.close())
 afterEach(() => void vi.restoreAllMocks())
 
-/** An application with every kind of topic. None of the user's topics has the prefix of the internal ones. */
+/**
+ * Builds an application that uses every kind of topic. Its input and output topics do not start with the application's
+ * name, so the prefix ACL for internal topics does not cover them.
+ */
 function revenue(name: string, orders = `orders.${name}`): App {
   const app = streams(name, { idle: '1h' })
   app
@@ -37,7 +40,10 @@ function revenue(name: string, orders = `orders.${name}`): App {
 const optionsOf = (name: string): Pick<RunOptions, 'onError'> => ({ onError: { deadLetter: `failed.${name}` } })
 const rowOf = (name: string): NewAcl[] => aclsFor({ ...applicationOf(revenue(name), optionsOf(name)), user: name })
 
-/** An application with its topics and its user. Its workers have no `log`. */
+/**
+ * An application under test, with its topics and its user. Its workers run without the `log` option, so they report
+ * problems as process warnings.
+ */
 class Deployment implements AsyncDisposable {
   worker: Worker | null = null
   /** The warnings of the process, and the errors of `run` and `finished`. */
@@ -177,7 +183,7 @@ it('does not mistake an unauthorized topology or offsets for missing ones', asyn
   await expect(revenue('hidden').check(connection)).rejects.toThrow('--topic hidden-topology')
   await revoke(deny)
 
-  // The next version reads another topic, and its user has lost access to the former one.
+  // Deploy a version that reads a different topic, and revoke the user's access to the old topic.
   await cluster.client.admin.createTopic({ name: 'sales.hidden' })
   const next = revenue('hidden', 'sales.hidden')
   await cluster.addApplication(applicationOf(next))

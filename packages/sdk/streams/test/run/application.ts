@@ -1,4 +1,4 @@
-// This file must not import vitest, because the random searches use it as standalone programs.
+// This file must not import vitest, because the random search scripts import it and run outside vitest.
 import type { Logger } from '@millrace/base'
 import type { ConnectionOptions } from '@millrace/client'
 import type { App, RunOptions } from '@millrace/streams'
@@ -7,7 +7,7 @@ import type { TestApplication, TestCluster } from '@millrace/testing'
 const ignore = (): void => undefined
 export const LOG: Logger = { debug: ignore, info: ignore, warn: ignore, error: ignore, child: () => LOG }
 
-/** Describes the application to the test cluster, which derives its ACLs from this. */
+/** Builds the description from which the test cluster derives an application's ACLs. */
 export function applicationOf(app: App, { onError }: Pick<RunOptions, 'onError'> = {}): TestApplication {
   const { nodes } = app.topology()
   const topicsOf = (...roles: readonly string[]): string[] =>

@@ -26,8 +26,8 @@ async function findLog(directory: string): Promise<string> {
 }
 
 /**
- * Removes writes from the first block of LevelDB's log, where each record is a checksum, a length, a type and one
- * write.
+ * Simulates lost writes by removing records from LevelDB's write-ahead log. Each record holds one write, after a header
+ * with a checksum, a length and a type. The log must fit in one block.
  */
 async function removeLogRecords(directory: string, isLost: (write: number) => boolean): Promise<void> {
   const path = await findLog(directory)

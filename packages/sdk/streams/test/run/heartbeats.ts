@@ -1,8 +1,9 @@
 import type { Worker } from '@millrace/streams'
 
 /**
- * Makes a worker notice a rebalance within 100 ms instead of 3 s. There is no option for this: the heartbeat interval
- * follows from the session timeout, which must stay long for busy machines.
+ * Shortens a worker's heartbeat interval from 3 s to 100 ms, so that it notices rebalances quickly. This patches a
+ * private field. The interval is normally derived from the session timeout, which must stay long so that tests pass on
+ * busy machines.
  */
 export function quickenHeartbeats(worker: Worker): Worker {
   const member = worker['group']['member']

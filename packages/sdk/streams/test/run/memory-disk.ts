@@ -3,7 +3,10 @@ import type { Database, Disk, KeyRange } from '../../src/run/world.ts'
 
 /** What a process needs to use a `MemoryDisk`. */
 export interface MountOptions {
-  /** Resolves when a call has reached the disk. It never resolves for a process that was killed. */
+  /**
+   * Awaited before each disk operation, to simulate latency. For a killed process it never resolves, so the operation
+   * never happens.
+   */
   readonly wait: () => Promise<void>
   /** Called after each write to a database. */
   readonly written?: (directory: string) => void
@@ -12,8 +15,9 @@ export interface MountOptions {
 const LOG = 'current.log'
 
 /**
- * An in-memory disk with a fake LevelDB. A database appends each write as a line to its log, and turns the log into an
- * immutable table when it is opened. Only logs are unsynced. Bytes are kept as Latin-1 strings.
+ * An in-memory disk with a fake LevelDB. The fake appends each write as a line to a log file, and converts that log to
+ * an immutable table file when the database is next opened. A simulated power failure affects only the logs. Bytes are
+ * kept as Latin-1 strings.
  */
 export class MemoryDisk {
   /** While this is set, each call that needs space fails. */
@@ -27,7 +31,10 @@ export class MemoryDisk {
     this.name = name
   }
 
-  /** Returns the disk as one process sees it. Disposing of it releases the locks, as the end of the process does. */
+  /**
+   * Returns a view of the disk for one simulated process. Disposing of the view releases that process's database locks,
+   * as a process exit would.
+   */
   mount(process: MountOptions): Disk & Disposable {
     const { files, locks } = this
     const call = <T>(run: () => T): Promise<T> => process.wait().then(run)
@@ -48,7 +55,10 @@ export class MemoryDisk {
     }
   }
 
-  /** Loses the unsynced writes for which `isLost` is true. They are numbered from 0 in each database. */
+  /**
+   * Simulates a power failure by dropping the unsynced writes for which `isLost` returns true. Each database's writes
+   * are numbered from 0.
+   */
   powerCut(isLost: (write: number, directory: string) => boolean): void {
     for (const [path, content] of this.files)
       if (basename(path) === LOG)

@@ -4,8 +4,8 @@ import { PROCESS } from '../../src/run/process-world.ts'
 import type { World } from '../../src/run/world.ts'
 
 /**
- * Simulates a call whose timer ticks at these intervals. Returns for how many seconds afterwards inputs are kept from
- * becoming idle.
+ * Simulates a cluster request during which the `OutageWatch` timer ticks at the given intervals. Returns the number of
+ * seconds for which the watch then prevents inputs from becoming idle.
  */
 async function heldSeconds(idleMs: number, ticksMs: readonly number[]): Promise<number> {
   let now = 0

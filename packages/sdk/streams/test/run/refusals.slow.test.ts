@@ -77,8 +77,8 @@ it('restores a time that the changelog does not take as a timestamp', async () =
     .to('out')
   const ahead = Date.now() + 2 * HOUR
   for (const [at, time] of [ahead, Date.now()].entries()) {
-    // Use the cluster's own connection: the worker must alter the changelog's settings, which the standard ACLs for
-    // streams do not allow.
+    // Connect with the test cluster's own credentials, because the worker must alter the changelog's configs. The
+    // standard ACLs for a streams application do not allow that.
     await using _ = await startWorker(cluster, app, { ...cluster.connection, stateDir: await stateFolder() })
     await cluster.send('in', [{ key: 'a', value: `${time}` }])
     expect((await cluster.records('out', { count: at + 1, ...LONG_WAIT }))[at]).toMatchObject({ timestamp: ahead })

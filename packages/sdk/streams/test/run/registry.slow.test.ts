@@ -42,7 +42,10 @@ function startAt(port: number, { client }: TestCluster): Promise<Registry> {
   return startRegistry({ topic: topicLog({ client }), log: LOG, host: '127.0.0.1', port, info })
 }
 
-/** Stands in for the registry, and fails requests with `status`. Resolves after it has rejected a few and closed. */
+/**
+ * Runs a fake registry that fails every request with `status`. After a few requests, it shuts down and the promise
+ * resolves.
+ */
 async function refuseSome(port: number, status: number): Promise<void> {
   let count = 0
   const server = createServer((_, response) => {
@@ -106,7 +109,8 @@ it.each([503, 403])(
       expect(await read(3)).toHaveLength(3)
     }
     await send(4)
-    // This worker knows no schema yet, and its state is restored from the topic.
+    // A new worker has no cached schemas and no local state, so it needs the registry and must restore its state from
+    // the changelog.
     await using worker = await startWorker(cluster, pairs(url), { ...options, stateDir: await stateFolder() })
     await refuseSome(port, status)
     const warnings = warn.mock.calls.filter(([message]) => String(message).includes(`refused with ${status}`))

@@ -12,8 +12,8 @@ interface Rate {
 const START = Date.UTC(2026, 0, 1)
 
 /**
- * 3,000 records with one key, over a megabyte in total. The latest comes first, so that no window closes while they are
- * read.
+ * 3,000 records with the same key, over a megabyte in total. Their timestamps descend, so the watermark stays put and
+ * no window closes while they are read.
  */
 const records = Array.from({ length: 3000 }, (_, at) => ({
   key: 'EUR',

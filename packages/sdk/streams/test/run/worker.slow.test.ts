@@ -354,8 +354,8 @@ it('each worker has the whole of a global table, and its changes', async () => {
 })
 
 /**
- * A format that must load one schema for reading and one for writing. Loading the write schema first fails with each of
- * `errors`.
+ * Returns a format that must load one schema for reading and another for writing. Attempts to load the write schema
+ * fail with each of `errors` in turn, and then succeed.
  */
 function schemaFormat(...errors: Error[]): Format<string> {
   const loaded = new Set<'read' | 'write'>()

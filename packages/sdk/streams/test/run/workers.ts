@@ -30,8 +30,8 @@ export function openState(path: string, fill?: FillDirectory): Promise<State> {
 }
 
 /**
- * Starts a worker with a long session timeout, because other tests may starve it of CPU. Declare it with `await using`
- * after the cluster, so that it is closed first.
+ * Starts a worker with a long session timeout, because other tests may starve the worker of CPU. Declare the worker
+ * with `await using` after the cluster, so that the worker closes first.
  */
 export async function startWorker(
   cluster: TestCluster,

@@ -93,7 +93,7 @@ it('a failing join pair does not affect the other pairs of its records', () => {
 
 it('the previous value is kept if a value mutated in place cannot be stored', () => {
   const app = streams('ids')
-  // Use a Map, because the test driver does not freeze its contents.
+  // Use a Map, which can be mutated in place because the test driver does not freeze a Map's entries.
   const format = json<[number, unknown][]>()
   const ids = {
     encode: (map: Map<number, unknown>) => format.encode([...map]),

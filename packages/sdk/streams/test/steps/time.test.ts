@@ -233,7 +233,7 @@ it('a record that the clock has emitted as unmatched is not joined later', () =>
   driver.advance('20m')
   driver.restart()
   send(driver, MINUTE, 'payments')
-  // This order has not been emitted as unmatched, so it still joins with the payment.
+  // Unlike the first order, this order has not been emitted as unmatched, so it joins with the payment.
   send(driver, 2 * MINUTE, 'orders')
   expect(driver.topic('out').readValues()).toEqual([
     [1, null],

@@ -16,7 +16,7 @@ import { START } from '../steps/events.ts'
 const MINUTE = 60_000
 const NOW = START + 100 * MINUTE
 
-/** Starts a task for the sub-topology that writes `out`, and collects the values that it writes there. */
+/** Starts a task for the sub-topology that writes to the topic `out`, and collects the values written to that topic. */
 function start(
   app: App,
   options: Partial<TaskOptions> = {},
@@ -48,7 +48,10 @@ function start(
   return { task, out }
 }
 
-/** Builds a record whose value is its event time. `at` and `written` are in minutes after `START`. */
+/**
+ * Builds a record whose value is the event time `at`, and whose timestamp is `written`. Both are in minutes after
+ * `START`.
+ */
 function record(topic: string, at: number, { written = at, key = 'a' } = {}): ConsumedRecord {
   const content = { key: Buffer.from(key), value: Buffer.from(String(at)), headers: [] }
   return { topic, partition: 0, offset: 0, timestamp: START + written * MINUTE, ...content }

@@ -6,7 +6,7 @@ import type { SourceNode } from '../../src/graph/node.ts'
 import { prepareRecord } from '../../src/task/source.ts'
 import { extendedJson, forState } from '../../src/task/state-format.ts'
 
-/** A format that has to load a schema for each value, as those of a schema registry do. */
+/** Returns a format that must load a schema for each value, like a schema registry format. */
 function loading(): Format<Date> & { readonly loaded: Set<string> } {
   const loaded = new Set<string>()
   const load = (schema: string): Promise<void> | undefined =>

@@ -7,7 +7,7 @@ import type { GracePeriodHistory, OutputRecord, TaskCommit } from '../../src/tas
 import { scanInMemory } from '../../src/task/key-scan.ts'
 import { Task } from '../../src/task/task.ts'
 
-/** A fake host for a task, which holds its database and the records that it has sent. */
+/** A fake worker that hosts one task. It holds the task's database and output records. */
 class Worker {
   readonly sent: OutputRecord[] = []
   task: Task

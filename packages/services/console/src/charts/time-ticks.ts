@@ -17,8 +17,8 @@ export interface Span {
 const SHORT_PASTS = [5, 15]
 
 /**
- * Returns the start and the caption of a chart of the last hour. A recently started console uses a shorter span, so
- * that its lines fill the chart.
+ * Returns the start time and caption for a history chart, which normally covers the last hour. If the console started
+ * recently and has less history, the span is shortened so that the lines fill the chart.
  */
 export function historyWindow(
   lines: readonly Series[],

@@ -16,8 +16,8 @@ const MAX_GROUPS = 100
 const MAX_ADDRESSES = 3
 
 /**
- * Information about connectors and stream applications that their groups do not provide. The connectors are not
- * filtered by the user's permissions.
+ * The sources of details about connectors and stream applications that group descriptions do not include. The
+ * connectors are not filtered by the user's permissions.
  */
 export interface ProgramWatches {
   readonly connect: ConnectWatch
@@ -42,7 +42,10 @@ export interface ConnectWatchDeps {
   readonly report: (findings: readonly Finding[]) => void
 }
 
-/** Tracks the state of all connectors. It polls the configured workers, or else the members of Kafka Connect groups. */
+/**
+ * Tracks the state of all connectors by polling Connect workers. If no worker URLs are configured, the workers are
+ * discovered through their Kafka Connect groups.
+ */
 export class ConnectWatch {
   clusters: readonly ConnectCluster[] = []
   /** The workers that could not be reached. */
@@ -134,8 +137,8 @@ export class ConnectWatch {
   }
 
   /**
-   * Reads the connectors from the first worker that responds, since each knows them all. Returns null for a group
-   * without workers.
+   * Reads a Connect cluster's connectors from the first worker that responds, since every worker knows all connectors.
+   * Returns null if the group has no workers.
    */
   private async readCluster(group: string | null, addresses: readonly WorkerAddress[]): Promise<ConnectCluster | null> {
     let problem: unknown = null
@@ -154,8 +157,8 @@ export class ConnectWatch {
   }
 
   /**
-   * Returns the findings for failed connectors and tasks. Unresponsive workers are skipped, but their failure times are
-   * remembered.
+   * Returns the findings for failed connectors and tasks. A Connect cluster that does not respond has no findings, but
+   * the failure times of its connectors and tasks are kept for when it responds again.
    */
   private findings(groups: readonly (string | null)[]): readonly Finding[] {
     for (const workers of this.failures.keys())

@@ -7,7 +7,10 @@ const CONCURRENCY = 8
 /** Limits how many sources are queried for their active topics. The rest show only their configured topics. */
 const MAX_SOURCES = 300
 
-/** The topics that sources write. Workers track them at run time, and report them for one connector at a time. */
+/**
+ * Caches the topics that source connectors write to. Workers track these topics at run time, but reading them takes one
+ * request per connector.
+ */
 export class SourceTopics {
   private readonly known = new Map<string, { readonly topics: readonly string[]; readonly untilMs: number }>()
 

@@ -33,7 +33,8 @@ export async function discoverWorkers(client: Client, group: string): Promise<re
 
 /**
  * Returns the host from which a worker joined its group. The console contacts only this host, so that a group member
- * cannot direct it to other machines. A loopback address stands for the coordinator's host.
+ * cannot send the console to another machine. If the worker joined from a loopback address, returns the coordinator's
+ * host.
  */
 export function workerHost({ host }: Pick<GroupMember, 'host'>, coordinator: Pick<Coordinator, 'host'>): string {
   const address = host.replace(/^\//, '').replace(/^::ffff:/, '')
@@ -52,7 +53,8 @@ export function parseWorkerUrl(metadata: Uint8Array): URL | null {
     const url = typeof text === 'string' && URL.canParse(text) ? new URL(text) : null
     return url?.protocol === 'http:' || url?.protocol === 'https:' ? url : null
   } catch (error) {
-    // Another application may use the same protocol type with its own format.
+    // Ignore metadata that cannot be parsed. Another application may use the same group protocol type with a different
+    // metadata format.
     if (error instanceof RangeError || error instanceof SyntaxError) return null
     throw error
   }

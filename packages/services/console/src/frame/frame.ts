@@ -55,8 +55,8 @@ function renderAge(snapshot: ClusterSnapshot | null): Markup | string {
 }
 
 /**
- * Renders warnings about the ACLs that the console's own user lacks, since any page may then be incomplete. The
- * overview lists them as findings.
+ * Renders warnings about ACLs that the console's own user lacks, since any page may be incomplete without those ACLs.
+ * The overview page lists the same warnings among its findings.
  */
 function missingAcls({ findings }: ClusterSnapshot): readonly Markup[] {
   return findings

@@ -9,7 +9,10 @@ export function parseRowLimit({ rows }: PageRequest['query']): number {
   return Math.min(MAX_ROWS, Math.max(ROWS, Math.floor(Number(rows)) || ROWS))
 }
 
-/** The footer of a list: how much of it is shown, and a link to more rows. `query` is that of the page. */
+/**
+ * Renders a list's footer, with the number of rows shown and a link to more rows. `query` holds the current page's URL
+ * parameters.
+ */
 export function renderFooter(
   path: string | readonly string[],
   query: PageRequest['query'],

@@ -2,7 +2,7 @@ import { ErrorCode } from '@millrace/base'
 import { AuthorizationError, findAuthorizationError, KafkaError } from '@millrace/client'
 import { grantCommand } from '@millrace/client/internal'
 
-/** The items that were read, or the reason why they could not be. */
+/** The items that were read, or the reason why the read failed. */
 export type ReadResult<T> = readonly T[] | { readonly why: string }
 
 /**
@@ -22,8 +22,8 @@ export async function tryRead<T>(reading: Promise<readonly T[] | null>, what = '
 }
 
 /**
- * Explains a denial. The suggested command also grants `describe` on the cluster, which the pages with cluster settings
- * require.
+ * Explains an authorization error, with a command that grants access. The command always includes `describe` on the
+ * cluster, because the pages that show cluster settings need it in addition to `describe-configs`.
  */
 function denied({ principal, missing }: AuthorizationError, what: string): string {
   const describe = grantCommand(principal, {

@@ -63,7 +63,8 @@ export function createConsoleServer(deps: ConsoleDeps): FastifyInstance {
   server.setNotFoundHandler(async ({ url }) => {
     throw new PageError(404, `The console has no page ${url.split('?')[0] ?? ''}.`)
   })
-  // The plugin compresses only for routes that are added after it has loaded.
+  // Add the routes after the compression plugin has loaded, because it does not compress the responses of routes that
+  // were added earlier.
   void server.register(compress, COMPRESSION).after(() => {
     answers.assets.serve(server)
     if (sessions.hasLogin) addLogin(server, { sessions, assets: answers.assets, nodeId: peers?.nodeId })
@@ -74,9 +75,10 @@ export function createConsoleServer(deps: ConsoleDeps): FastifyInstance {
 }
 
 /**
- * Protects against DNS rebinding and cross-origin requests. Forms are accepted only from the console's own origin. With
- * login enabled, any host name is allowed, such as that of a proxy, because browsers send the session cookie only to
- * the name that set it.
+ * Protects against DNS rebinding and cross-origin requests. Forms are accepted only from the console's own origin.
+ *
+ * If login is enabled, any host name is accepted, such as a proxy's. That is safe because browsers send the session
+ * cookie only to the host name for which it was set.
  */
 function protect(server: FastifyInstance, { hasLogin }: Sessions): void {
   const further = hasLogin ? ['*'] : []
@@ -131,8 +133,8 @@ class PageResponder {
   async problem(error: unknown, request: FastifyRequest, reply: FastifyReply): Promise<FastifyReply> {
     const view = errorView(error)
     if ((view.status ?? 500) >= 500) this.deps.log.warn({ error, url: request.url }, 'a console page failed')
-    // Error pages keep refreshing, since a missing or denied resource may become available. The response to a form does
-    // not, because its URL is not a page.
+    // An error page keeps refreshing, since a missing or denied resource may become available. Disable the refresh
+    // after a failed form submission, because the form's URL cannot be loaded as a page.
     return this.answer(null, request.method === 'GET' ? view : { ...view, refreshMs: Infinity }, request, reply)
   }
 

@@ -19,7 +19,7 @@ export function readSecret(request: CookieRequest): string | undefined {
   return readCookie(request)?.split('.')[0]
 }
 
-/** The node that has the session of this request; null if the cookie names none. */
+/** Returns the ID of the node that holds this request's session, or null if the cookie has no node ID. */
 export function readNodeId(request: CookieRequest): number | null {
   const id = /\.(\d{1,10})$/.exec(readCookie(request) ?? '')?.[1]
   return id === undefined ? null : Number(id)

@@ -9,7 +9,7 @@ import { clearedCookie, cookieWith, readNodeId, readSecret } from './cookies.ts'
 /** The consoles of the other nodes of a cluster. */
 export interface ConsolePeers {
   readonly nodeId: number
-  /** Resolves with a connection to the console of a node, or with null if it has none or is unreachable. */
+  /** Connects to a node's console. Resolves with null if the node runs no console or is unreachable. */
   connect(nodeId: number): Promise<Duplex | null>
 }
 
@@ -20,9 +20,9 @@ export interface ConsolePeers {
 const FORWARDED = 'millrace-forwarded'
 
 /**
- * Lets consoles run behind a load balancer without session affinity. A browser's session and jobs live on the node that
- * its cookie names, and other nodes forward its requests there. If that node is gone, the browser starts over on this
- * one.
+ * Lets consoles run behind a load balancer without session affinity. A browser's session and jobs live on one node,
+ * whose ID is in the session cookie. The other nodes forward the browser's requests to that node. If it is unreachable,
+ * the browser starts over on the node that received the request.
  */
 export function addForwarding(
   server: FastifyInstance,
@@ -31,8 +31,8 @@ export function addForwarding(
 ): void {
   const mode = hasLogin ? 'login' : 'open'
   server.addHook('onRequest', async (request, reply) => {
-    // While security is being rolled out, only some nodes require a login. Such a node must not relay pages from a node
-    // that requires none.
+    // Reject a request that was forwarded by a node with a different login mode. While security is being rolled out, a
+    // node that requires a login could otherwise serve pages from a node that does not.
     if ((request.headers[FORWARDED] ?? mode) !== mode)
       return void (await reply.header('set-cookie', clearedCookie(request)).redirect('/', 303))
     const owner = readNodeId(request)
@@ -41,8 +41,8 @@ export function addForwarding(
     if (owner === peers.nodeId || isLogin || FORWARDED in request.headers) return
     const socket = owner === null ? null : await peers.connect(owner)
     if (socket !== null) return forward(request, reply, socket, mode).finally(() => socket.destroy())
-    // Do not overwrite a cookie that has a secret. Cookies are shared across ports, so it may be a session of another
-    // cluster on this host.
+    // Do not overwrite a cookie that holds a session secret. Browsers share cookies across ports, so the session may
+    // belong to another cluster's console on this host.
     if (!hasLogin && (readSecret(request) ?? '') === '')
       reply.header('set-cookie', cookieWith({ secret: '', nodeId: peers.nodeId }, request))
   })
@@ -57,7 +57,8 @@ async function forward(
   if (raw.socket.destroyed) return void reply.hijack()
   reply.raw.once('close', () => {
     socket.destroy()
-    // Drain the request body. After an early response, it would block the connection's next request.
+    // Drain the request body. If the response was sent before the whole body was read, the unread bytes would block the
+    // next request on this connection.
     raw.unpipe().resume()
   })
   const headers = { ...raw.headers, connection: 'keep-alive', [FORWARDED]: mode }

@@ -3,8 +3,8 @@ import { randomBytes } from 'node:crypto'
 const MAX_NOTICES = 1_000
 
 /**
- * Flash messages, such as the result of a change, which the user's next page shows once. URLs carry only message IDs,
- * so a link cannot inject text into the console.
+ * Stores flash messages, such as the result of a change. Each message is shown once, on the next page that the user
+ * loads. URLs carry only message IDs, so a link cannot inject text into the console.
  */
 export class Notices {
   private readonly messages = new Map<string, string>()

@@ -31,7 +31,8 @@ const TITLES: Readonly<Record<number, string>> = {
 function describeError(error: unknown): Problem {
   if (error instanceof PageError) return error
   const { message = String(error), fix = null, statusCode } = error as Partial<Problem> & { statusCode?: number }
-  // If all items were rejected, the first error is more useful than their number.
+  // If every item of a batch call was rejected, report the first item's error, which is more useful than a count of
+  // failures.
   if (error instanceof BatchError && error.outcomes.every((outcome) => outcome instanceof Error))
     return describeError(error.cause)
   if (error instanceof BatchError) return { status: 409, message, fix }

@@ -18,8 +18,8 @@ export interface ConsoleOptions {
     report?(source: string, findings: readonly Finding[]): void
   }
   /**
-   * URLs of the Kafka Connect REST API, one per worker group, such as `http://connect-1:8083`. They can include
-   * credentials. Default: those that the workers advertise, if the console can reach them.
+   * The URLs of the Kafka Connect REST API, one per worker group, such as `http://connect-1:8083`. They can include
+   * credentials. By default, the console uses the URLs that the workers advertise, if those are reachable.
    */
   readonly connectUrls?: readonly string[]
   /** The consoles of the other nodes, if this console runs on a node. */
@@ -44,7 +44,7 @@ export interface Console {
   close(): Promise<void>
 }
 
-/** Starts a console. It responds immediately, and starts to read the cluster. */
+/** Starts a console. It serves requests immediately, and reads the cluster in the background. */
 export async function startConsole(options: ConsoleOptions): Promise<Console> {
   const { cluster, watch, log, host, port, serve, connectUrls: urls = [] } = options
   const { client } = cluster

@@ -75,8 +75,8 @@ export function visibleTo(snapshot: ClusterSnapshot, permissions: Permissions): 
 }
 
 /**
- * Restricts the history to what the user may see. A group's series covers all of its topics, so it is hidden if any of
- * them is.
+ * Restricts the history to what the user may see. A group's lag history covers all of the group's topics, so it is
+ * shown only if the user may see every one of those topics.
  */
 export function visibleHistory(history: History, { brokers, groups }: ClusterSnapshot): History {
   const isWhole = (group: string): boolean => groups.has(group) && groups.get(group)?.hasHiddenTopics !== true
@@ -90,8 +90,8 @@ export function visibleHistory(history: History, { brokers, groups }: ClusterSna
 }
 
 /**
- * Returns the Connect clusters that a user may see. Workers do not know Kafka users, so this requires Describe on their
- * group or on the cluster.
+ * Returns the Connect clusters that a user may see. Connect workers cannot authorize Kafka users, so the console
+ * requires Describe on the workers' group or on the Kafka cluster.
  */
 export function visibleWorkers(
   clusters: readonly ConnectCluster[],
@@ -146,8 +146,8 @@ function visibleGroup(whole: GroupState, permissions: Permissions, { takenMs }: 
   if (risk === null || topic === undefined || permissions.topics.has(topic)) return group
   if (risk.kind !== 'topic-missing') return { ...group, risk: null }
   if (permissions.seesCluster) return group
-  // A missing topic is never among the visible ones, but the group's users must still see the outage. Report it without
-  // the topic's name.
+  // The group subscribes to a topic that does not exist, and such a topic never counts as visible to the user. The user
+  // must still learn about the group's outage, so report it without the topic's name.
   const fix = 'See which topic it is, and how to bring it back: millrace doctor'
   return { ...group, risk: { ...risk, message: `Group ${name} ${risk.brief}.`, fix, subject: { type: 'group', name } } }
 }
@@ -175,8 +175,8 @@ function visibleRetries({ retries }: GroupState, permissions: Permissions): Grou
 }
 
 /**
- * Returns the findings that the user may see. A summary that covers hidden topics or groups is rebuilt from the visible
- * ones.
+ * Returns the findings that the user may see. If a merged finding includes hidden topics or groups, it is rebuilt from
+ * only the visible topics and groups.
  */
 function visibleFindings(whole: ClusterSnapshot, visible: Resources, { seesCluster }: Permissions): readonly Finding[] {
   const rebuilt = findingsAbout(visible)

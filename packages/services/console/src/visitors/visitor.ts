@@ -9,8 +9,8 @@ import { type Permissions, readPermissions, visibleTo, visibleWorkers } from './
 const VALID_MS = 10_000
 const WAIT_MS = 1_000
 /**
- * How much newer than the cached permissions a snapshot may be and still be shown, if the permissions cannot be
- * refreshed.
+ * Limits the use of cached permissions that cannot be refreshed. They are applied only to snapshots taken at most this
+ * long after the permissions were read.
  */
 const MAX_AGE_MS = 30_000
 
@@ -30,8 +30,8 @@ interface DatedPermissions extends Permissions {
 }
 
 /**
- * A user of the console. `client` has that user's permissions, so the cluster authorizes everything that is done with
- * it.
+ * A user of the console. `client` is authenticated as that user, so the cluster checks every request against the user's
+ * permissions.
  */
 export class Visitor {
   readonly name: string | null
@@ -75,7 +75,10 @@ export class Visitor {
     return this.name === null || (await this.currentPermissions()).seesCluster
   }
 
-  /** Keeps the client open for work that continues after logout. Returns a function that releases it. */
+  /**
+   * Keeps the user's client open for work that may continue after logout. Returns a function to call when the work is
+   * done.
+   */
   retain(): () => Promise<void> {
     this.uses++
     return async () => {
@@ -95,8 +98,8 @@ export class Visitor {
   }
 
   /**
-   * Returns permissions that are recent enough for a snapshot taken at `takenMs`. During an outage the snapshot does
-   * not advance, so it stays visible with the cached permissions.
+   * Returns permissions that are recent enough for a snapshot taken at `takenMs`. During a cluster outage no new
+   * snapshots are taken, so the cached permissions remain valid for the last snapshot.
    */
   private async permissionsAt(takenMs: number): Promise<Permissions> {
     const cached = await this.currentPermissions()
@@ -118,7 +121,8 @@ export class Visitor {
     this.permissions = before === null ? reading : Promise.race([reading.catch(kept), before.then(later)])
     const { permissions } = this
     reading.then(
-      // If the result arrives after the timeout, use it for later requests.
+      // Cache the new permissions for later requests, even if they arrive after this request has timed out and used the
+      // old permissions.
       () => {
         if (this.permissions === permissions) this.permissions = reading
       },

@@ -27,7 +27,10 @@ export function deadLetter(
   return { ...record, headers: { ...record.headers, ...Object.fromEntries(headers) } }
 }
 
-/** The dead letters of the sample shop: many of one cause within half an hour, and a few of two others. */
+/**
+ * Returns the sample shop's dead letters. Most share one cause and fall within half an hour. The remaining few have two
+ * other causes.
+ */
 export function shopLetters(nowMs: number): readonly TestRecord[] {
   const some = (count: number, endMinutes: number, failure: Failure): TestRecord[] =>
     Array.from({ length: count }, (_, at) => {

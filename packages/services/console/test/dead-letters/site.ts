@@ -15,7 +15,7 @@ export interface Shown {
   readonly text: string
 }
 
-/** A console whose snapshot is empty, so that everything on its pages comes from the cluster. */
+/** Starts a console with an empty snapshot, so that its pages must read everything directly from the cluster. */
 export function consoleOf(
   { connection }: TestCluster,
   authenticator: ConsoleAuth,

@@ -6,8 +6,8 @@ import { expect, it, onTestFinished } from 'vitest'
 import { ConnectWatch } from '../../src/connect/connect-watch.ts'
 
 /**
- * Returns a function that sets a fake worker's task states and reads the resulting findings. Null makes the worker fail
- * the request.
+ * Returns a function that sets a fake worker's task states and reads the resulting findings. Passing null instead of
+ * states makes the worker respond with an error.
  */
 async function watching(): Promise<(states: readonly string[] | null) => Promise<readonly Finding[]>> {
   let tasks: readonly string[] | null = null

@@ -17,7 +17,7 @@ beforeAll(async () => {
   cluster = await createTestCluster({ topics: { shipments: {}, 'late-shipments': {} } })
   pipeline = await startPipeline(cluster)
   const { user, connection } = await cluster.addApplication({ kind: 'console' })
-  // Without sign-in the console reads topologies as its own user.
+  // With login disabled, the console reads topologies as its own user, so that user needs access to the topology topic.
   await cluster.addApplication({ user, kind: 'consumer', topics: ['delays-topology'] })
   const client = createClient(connection)
   console = await startConsole({

@@ -1,5 +1,5 @@
-// Gives users random ACLs, and checks that no console route reveals more than the broker would tell their own client.
-// Each fact about the cluster has a marker: a string that appears in a response only if that fact is revealed.
+// Gives users random ACLs, and checks that no console route reveals more than the user could learn directly from the
+// broker. Each fact about the cluster has a marker: a string that appears in a response only if that fact is revealed.
 import { once } from 'node:events'
 import type { IncomingMessage } from 'node:http'
 import { get } from 'node:https'
@@ -17,7 +17,10 @@ import { FORM_ROUTES, PAGE_ROUTES } from './routes.ts'
 
 const FIRST = Number(process.env['MILLRACE_SEED'] ?? 1)
 const SEEDS = Array.from({ length: 6 * inject('depth') }, (_, at) => FIRST + at)
-/** There are four topics, so that their single-replica findings are merged into one. */
+/**
+ * Each topic has a single replica, which causes a finding. Four topics are enough for those findings to be merged into
+ * a summary.
+ */
 const TOPICS = ['shop-apples', 'shop-pears', 'bank-coins', 'bank-notes.dead']
 const GROUPS = ['shop-pickers', 'bank-tellers']
 const RETRY = retryTopic('bank-tellers')
@@ -128,7 +131,10 @@ async function isAllowed(request: Promise<unknown>): Promise<boolean> {
   )
 }
 
-/** Requests each fact from the broker, and maps its marker to whether the request was allowed. */
+/**
+ * Requests each fact directly from the broker. Returns a map from each fact's marker string to whether the broker
+ * allowed the request.
+ */
 async function askBroker(client: Client): Promise<ReadonlyMap<string, boolean>> {
   const read = async (topic: string): Promise<void> => {
     for await (const _ of client.consumer({ assign: [{ topic, partition: 0, from: 'earliest' }], until: 'end' })) return
@@ -178,8 +184,9 @@ function fill(text: string, topic: string, group: string): string {
 }
 
 /**
- * Returns the markers that appear in a response but not in its request. The retry topic's name contains the group's
- * name, so it is masked while searching for other markers.
+ * Returns the markers that appear in a response but not in the request. The retry topic's name contains the group's
+ * name, which would cause a false match. So the topic's name is removed from the response before searching for the
+ * other markers.
  */
 function revealed(markers: Iterable<string>, request: string, body: string): string[] {
   return [...markers].filter(
@@ -228,7 +235,7 @@ test('the crawl finds every marker for a super user', async () => {
 test.each(SEEDS)('every route shows only what the broker shows to the user (seed %i)', async (seed) => {
   const [user, draw] = [`user${seed}`, new Draw(new SeededRandom(String(seed)))]
   await admin.acls.create(randomAcls(`User:${user}`, draw))
-  // Create a topic as a barrier: the call waits for all brokers, so they all have the ACLs afterwards.
+  // Wait until all brokers have the new ACLs. Creating a topic achieves this, because that call waits for every broker.
   await admin.createTopic({ name: `barrier${seed}`, partitions: 2 })
   await using client = clientOf(user)
   const answers = await askBroker(client)
@@ -236,7 +243,7 @@ test.each(SEEDS)('every route shows only what the broker shows to the user (seed
   const denied = [...answers.keys()].filter((marker) => !allowed(marker))
   const browse = await logIn(user)
 
-  // A user who may list ACLs also learns the resource names in them, so those are not leaks.
+  // Resource names on the access page are not leaks if the user may list ACLs, because the ACLs contain the same names.
   const seesCluster = allowed('"freeBytes"')
   const isNamedByBroker = ({ url, marker }: { url: string; marker: string }): boolean =>
     seesCluster && url.startsWith('/access') && [...TOPICS, ...GROUPS].includes(marker)

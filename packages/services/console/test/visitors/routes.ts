@@ -1,4 +1,5 @@
-// The requests with which random-acls.slow.test.ts tries each route. It fills in parameters such as `:topic`.
+// The requests that random-acls.slow.test.ts sends to each console route. The test fills in path parameters such as
+// `:topic`.
 
 /** The query strings for each page. */
 export const PAGE_ROUTES: Readonly<Record<string, readonly string[]>> = {

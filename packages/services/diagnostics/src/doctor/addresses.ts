@@ -58,7 +58,7 @@ function connectionFailure({ host, port }: BrokerDescription): Promise<string | 
   })
 }
 
-/** The cluster id of the broker at this address; null if none responds. */
+/** Returns the cluster ID that the broker at this address reports, or null if no broker responds. */
 async function fetchClusterId(address: string, connection: ConnectionOptions): Promise<string | null> {
   const options = { ...connection, bootstrap: [address], clientId: 'millrace-doctor', retryTimeoutMs: TIMEOUT_MS }
   const client = createClient(options)

@@ -16,7 +16,7 @@ export interface CheckResult {
     | 'clocks'
     | 'permissions'
   /**
-   * `problem`: something does not work now. `warning`: it works, but something needs attention, or could not be
+   * `problem` means that something is failing now. `warning` means that something needs attention or could not be
    * checked.
    */
   readonly severity: 'ok' | 'warning' | 'problem'

@@ -78,7 +78,10 @@ export interface BrokerReports {
   readonly metrics?: ReadonlyMap<number, string>
 }
 
-/** Reports topics that groups or producers use, but that do not exist, and topics that a command has closed. */
+/**
+ * Reports missing topics that groups or producers are trying to use. Also reports topics that reject writes because
+ * their deletion, undelete or restore has not finished.
+ */
 export async function checkTopics(
   admin: Admin,
   { metrics, settings }: BrokerReports = {},
@@ -97,8 +100,8 @@ export async function checkTopics(
 }
 
 /**
- * Reports log directories that have failed, are stalled, reject writes or are almost full, and topics that stay on disk
- * because their uploads are behind.
+ * Reports log directories that have failed, are stalled, reject writes or are almost full. Also reports tiered topics
+ * that keep using local disk space because their uploads are behind.
  */
 export function checkDisks(
   logDirs: readonly LogDir[],

@@ -3,8 +3,8 @@ import type { Finding } from '../finding.ts'
 import type { CheckResult } from './check-result.ts'
 
 /**
- * A resource name that only a wildcard ACL covers. It need not exist, because brokers authorize a name before they look
- * it up.
+ * The resource name used to probe permissions. Only a wildcard ACL covers this name. The resource need not exist,
+ * because brokers check authorization before existence.
  */
 const PROBE = '__millrace-permission-probe'
 const LIMITS = { timeoutMs: 5_000 }
@@ -12,9 +12,9 @@ const LIMITS = { timeoutMs: 5_000 }
 type Probe = readonly [effect: string, ask: () => Promise<unknown>]
 
 /**
- * Returns an error for each ACL that is missing for a complete view of the cluster. Each permission is probed, because
- * listings silently omit unauthorized topics. Other failures are ignored, since the checks that depend on them report
- * them.
+ * Returns an error for each ACL that the user lacks for a complete view of the cluster. Each permission is probed with
+ * a request, because listings silently omit unauthorized topics. Failures other than authorization errors are ignored
+ * here, and left to the other checks to report.
  */
 export async function missingAcls(admin: Admin, { groups = false } = {}): Promise<readonly AuthorizationError[]> {
   const { brokers } = await admin.describeCluster(LIMITS)
@@ -44,8 +44,9 @@ function describeAcls({ acls }: Admin): Promise<unknown> {
 }
 
 /**
- * Probes the permission to describe groups. The probe would create the offsets topic, so it is skipped if the cluster
- * has no groups. An empty group list is conclusive only if the user may describe the cluster.
+ * Probes the permission to describe groups. The probe is skipped if the cluster has no groups, because it would create
+ * the offsets topic. A user without Describe on the cluster may not see all groups, so for such a user the probe always
+ * runs.
  */
 async function describeGroup(admin: Admin): Promise<void> {
   const mayHaveGroups =
@@ -72,7 +73,10 @@ export function aclMissing(error: Error): Finding {
   }
 }
 
-/** Splits the message of an authorization error, so that its command can be shown on a line of its own. */
+/**
+ * Splits an authorization error's message into the explanation and the suggested grant command, so that the command can
+ * be shown on a separate line.
+ */
 export function messageAndCommand({ message }: Error): { readonly message: string; readonly fix: string | null } {
   const at = message.indexOf(' Grant it with: ')
   return at === -1 ? { message, fix: null } : { message: message.slice(0, at), fix: message.slice(at + 1) }

@@ -17,21 +17,25 @@ export interface Position {
   readonly offset: number
   readonly unread: number
   /**
-   * When the group stopped making progress despite lag, in epoch milliseconds. Null if it is progressing or caught up.
+   * The time since which the group has had lag but made no progress, in epoch milliseconds. Null if the group is
+   * progressing or caught up.
    */
   readonly stillSinceMs: number | null
 }
 
 export interface GroupFacts extends Pick<GroupState, 'name' | 'members' | 'unread' | 'behindMs'> {
   /**
-   * Whether this is a share group. Its offset stays at the oldest unfinished record, even while it processes later
-   * ones.
+   * Whether this is a share group. A share group's offset stays at the oldest unfinished record, even while later
+   * records are processed.
    */
   readonly isShare?: boolean
   readonly positions: readonly Position[]
   /** The recent growth of the lag in records, negative if the group is catching up. Null if unknown. */
   readonly unreadGrowth: number | null
-  /** When the group lost its last member, or null if it has members or was never seen with any. */
+  /**
+   * The time at which the group lost its last member. Null if the group has members, or has had no members since
+   * monitoring began.
+   */
   readonly emptySinceMs: number | null
   /** How many members timed out in the last hour, by reason; null if unknown. */
   readonly timeouts: Timeouts | null
@@ -104,8 +108,8 @@ function stuckFinding(group: GroupFacts, stalled: readonly Position[], nowMs: nu
 }
 
 /**
- * Reports a share group's record that stays unfinished. This is only a warning, because a job may legitimately take
- * that long.
+ * Reports a record that a share group has left unfinished for a long time. This is only a warning, because some jobs
+ * are legitimately slow.
  */
 function unfinishedFinding(group: GroupFacts, stalled: readonly Position[], nowMs: number): Diagnosis {
   const { topic, partition, offset, stillSinceMs } = longestStalled(stalled)

@@ -5,7 +5,10 @@ import { formatNames } from '../text.ts'
 /** A group or a client ID that uses a topic which does not exist. */
 export interface MissingUse {
   readonly topic: string
-  /** How the topic is used. A `client` has written no records, so it may only be checking whether the topic exists. */
+  /**
+   * Who uses the topic. The role `client` means a client that has written no records, and so may only be checking
+   * whether the topic exists.
+   */
   readonly role: 'group' | 'producer' | 'client'
   readonly name: string
 }

@@ -11,7 +11,10 @@ export function rankFindings(findings: readonly Finding[]): readonly Finding[] {
   return findings.toSorted((a, b) => rank(a) - rank(b) || (a.dueMs ?? 0) - (b.dueMs ?? 0))
 }
 
-/** If there are more findings of one kind than this, they are merged into a summary. */
+/**
+ * The maximum number of findings of one kind that are listed individually. Above this number, they are merged into a
+ * summary.
+ */
 const MAX_OF_A_KIND = 3
 
 /** The wording of each kind's summary, which completes a sentence such as `12 topics …`. */
@@ -33,9 +36,11 @@ const TOGETHER: Readonly<Partial<Record<FindingKind, readonly [what: string, mes
 /** Returns the findings about these topics and groups, merged as in a cluster snapshot. */
 export function findingsAbout({ topics, groups }: Pick<ClusterSnapshot, 'topics' | 'groups'>): readonly Finding[] {
   const risks = [...groups.values(), ...topics.values()].flatMap(({ risk }) => risk ?? [])
-  // Skip broker findings. A topic that is filling a broker's disk has that broker's finding as its `risk`.
+  // Filter out findings about brokers. They can appear here because a topic that is filling a broker's disk has the
+  // broker's finding as its `risk`.
   const own = risks.filter(({ subject }) => subject?.type !== 'broker')
-  // Do not merge missing-topic findings. Their subjects are groups, so a summary would list the wrong names.
+  // Do not merge missing-topic findings. Their subjects are groups, so the summary would list group names instead of
+  // the missing topics.
   const { single = [], merged = [] } = Object.groupBy(own, ({ kind }) =>
     kind === 'topic-missing' ? 'single' : 'merged',
   )

@@ -14,8 +14,8 @@ export interface FailedTask {
 }
 
 /**
- * Builds the finding for a failed connector or task. Brokers know nothing about connectors, so callers pass it to
- * `ClusterWatch.report`.
+ * Builds the finding for a failed connector or task. Brokers know nothing about connectors, so the caller must add the
+ * finding with `ClusterWatch.report`.
  */
 export function taskFailed({ connector, task, error, sinceMs }: FailedTask): Finding {
   const what = task === null ? `Connector ${connector}` : `Task ${task} of connector ${connector}`

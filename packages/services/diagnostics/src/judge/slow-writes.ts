@@ -14,15 +14,18 @@ import {
 import { brokerWarning, type Finding } from '../finding.ts'
 import { clientText, percentText, quotaCommand } from '../text.ts'
 
-/** Reports that cover less time are ignored, because broker startup would dominate them. */
+/**
+ * The minimum period that an activity report must cover. Shorter reports are ignored, because broker startup would
+ * dominate their measurements.
+ */
 const MIN_SPAN_MS = 20_000
 /** The minimum number and share of slow waits or stalls for a finding. A single pause is only logged. */
 const MIN_EVENTS = 5
 const MIN_SHARE = 0.2
 const SATURATED = 0.9
 /**
- * An fsync or stall can explain a write delay of up to this multiple of its duration, because a write may wait for
- * several in a row.
+ * The number of consecutive fsyncs or event loop stalls that one write may have to wait for. An fsync or stall can
+ * therefore explain a write delay this many times as long.
  */
 const WAITS_PER_WRITE = 4
 /** The minimum rate at which a client can be blamed for a slow disk or a busy event loop. */
@@ -37,12 +40,15 @@ interface SlowLink {
 }
 
 /**
- * Finds the causes of slow writes. A broker with a slow disk or event loop also looks like a slow follower to the
- * others, so the network is blamed only for waits that remain unexplained. `activities` may lack some brokers.
+ * Finds the causes of slow writes. `activities` need not include every broker.
+ *
+ * A broker with a slow disk or event loop also makes the leaders that it follows wait. So each broker's own causes are
+ * checked first, and the network is blamed only for replication delays that remain unexplained.
  */
 export function diagnoseSlowWrites(activities: readonly BrokerActivity[]): readonly Finding[] {
   const known = activities.filter(({ spanMs }) => spanMs >= MIN_SPAN_MS)
-  // Ignore leaders whose event loop stalls, because all their followers look slow.
+  // Ignore the measurements of a leader whose event loop stalls, because the stalls make all of its followers look
+  // slow.
   let links = known.filter((activity) => !isStalling(activity)).flatMap(slowLinks)
   const findings: Finding[] = []
   for (const activity of known) {
@@ -75,8 +81,8 @@ function slowLinks({ broker, followers }: BrokerActivity): readonly SlowLink[] {
 }
 
 /**
- * Diagnoses a broker's event loop and disks from its own metrics, allowing for the fact that event loop stalls inflate
- * fsync times.
+ * Checks a broker's metrics for a slow disk or a busy event loop. Event loop stalls inflate the measured fsync times,
+ * so a stalling broker needs stronger evidence before its disk is blamed.
  */
 function ownCauses(activity: BrokerActivity, waiting: readonly SlowLink[]): readonly Finding[] {
   const { eventLoop, fsyncs, phases, spanMs } = activity
@@ -107,14 +113,17 @@ function likelyCause(
   if (hasStalled || delaysOwnWrites || peakUtilization >= SATURATED) return busyEventLoop(activity, waiting)[0]
   const isSuspect = ({ count, slow, meanMs }: Waits): boolean =>
     explains(meanMs) || slow >= Math.max(MIN_EVENTS, (MIN_SHARE / WAITS_PER_WRITE) * count)
-  // A leader measures the wait only after its own fsync, so blame the follower's disk only if it is clearly slower than
-  // the leader's.
+  // A leader starts timing its wait for a follower after its own fsync has finished. An equally slow follower disk
+  // would add no wait, so blame that disk only if it is clearly slower than the leader's disk.
   const leaders = all.filter((other) => waiting.some(({ leader }) => leader === other.broker))
   const usual = leaders.flatMap((leader) => leader.fsyncs)
   return fsyncs.some((own) => isSuspect(own) && standsOut(own, usual)) ? slowDisk(activity, waiting) : undefined
 }
 
-/** Whether `own` has over twice the mean duration of the `usual` waits, or over twice their share of slow waits. */
+/**
+ * Whether the `own` waits are clearly worse than the `usual` waits: either their mean duration or their fraction of
+ * slow waits is more than twice as high.
+ */
 function standsOut(own: Waits, usual: readonly Waits[]): boolean {
   const total = sum(usual.map(({ count }) => count)) || 1
   const usualMs = sum(usual.map(({ count, meanMs }) => count * meanMs)) / total
@@ -139,7 +148,10 @@ function slowDisk(activity: BrokerActivity, waiting: readonly SlowLink[]): Findi
   })
 }
 
-/** Finds a client that causes at least half of the clients' disk traffic. Reads of recent records need no disk. */
+/**
+ * Finds a client that causes at least half of all client disk traffic. Reads of recent records do not count, because
+ * they are served from memory.
+ */
 function heaviestDiskUser({ traffic, spanMs }: BrokerActivity): { clause: string; fix: string } | null {
   const total = sum(traffic.map(({ bytesIn, fileBytesOut }) => bytesIn + fileBytesOut))
   const directions = [
@@ -218,8 +230,8 @@ function slowReplication(broker: number, links: readonly SlowLink[], activity?: 
 }
 
 /**
- * Suggests a quota for a client. If its client ID is empty, the quota applies to its user, because quotas cannot name
- * an empty ID.
+ * Suggests a quota for a client. Quotas cannot match an empty client ID, so for such a client the suggested quota
+ * applies to the whole user.
  */
 function limitText(client: ClientName, setting: string): string {
   const whom = client.clientId === '' ? `all clients of user ${client.user} together` : 'it'

@@ -61,7 +61,8 @@ function checkOffline({ name, partitions }: TopicFacts, { running }: BrokerSet):
 }
 
 function checkUnderMinIsr({ name, partitions, minInSync }: TopicFacts, { running }: BrokerSet): Finding | null {
-  // A partition with fewer replicas than `min.insync.replicas` needs all of them in sync.
+  // If a partition has fewer replicas than `min.insync.replicas`, it accepts writes as long as all of its replicas are
+  // in sync.
   const neededOf = ({ replicas }: PartitionFacts): number => Math.min(minInSync ?? 0, replicas.length)
   const refusing = partitions.filter((partition) => partition.isr.length < neededOf(partition))
   const [first] = refusing
@@ -116,8 +117,8 @@ function checkSingleReplica({ name, partitions }: TopicFacts, { count }: BrokerS
 }
 
 /**
- * Reports replicas that share a rack, but only if a reassignment would improve that. With too few racks, sharing is
- * unavoidable.
+ * Reports partitions that have several replicas in one rack, but only if a reassignment could spread them better. With
+ * too few racks, sharing a rack is unavoidable.
  */
 function checkRackSpread({ name, partitions }: TopicFacts, { planner }: BrokerSet): Finding | null {
   if (planner === undefined) return null

@@ -2,7 +2,10 @@ import { METADATA_LEVEL_FEATURE } from '@millrace/base'
 import type { Feature } from '@millrace/client'
 import type { Finding } from '../finding.ts'
 
-/** A finding if the broker that reported these features supports a newer metadata level than its cluster uses. */
+/**
+ * Returns a finding if an upgrade is not finalized: the broker that reported `features` supports a newer metadata level
+ * than the cluster uses.
+ */
 export function diagnoseUpgrade(features: readonly Feature[]): Finding | null {
   const feature = features.find(({ name }) => name === METADATA_LEVEL_FEATURE)
   const newest = feature?.supported?.max ?? 0

@@ -7,8 +7,8 @@ import { diagnoseUpgrade } from '../judge/upgrade.ts'
 
 const MINUTE_MS = 60_000
 /**
- * The timeout of a refresh's first request. Brokers serve it from memory, so a timeout means that the cluster is
- * unreachable.
+ * The timeout for the first request of a refresh. Brokers serve that request from memory, so a timeout means that the
+ * cluster is unreachable.
  */
 const FIRST_CALL_MS = 5_000
 

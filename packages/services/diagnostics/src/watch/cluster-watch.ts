@@ -23,8 +23,8 @@ const FIRST_REFRESHES = 5
 
 export interface ClusterWatchOptions {
   /**
-   * A client that may describe the cluster, its topics, groups and configs. Anything denied is listed in the snapshot's
-   * `gaps`. The watch does not close the client.
+   * A client that is authorized to describe the cluster, topics, groups and configs. Data that the client may not read
+   * is listed in the snapshot's `gaps`. `ClusterWatch` does not close the client.
    */
   readonly client: Client
   /** The nodes' HTTP endpoints, or null for clusters that have none, such as Apache Kafka. */
@@ -86,8 +86,8 @@ export class ClusterWatch implements ClusterView {
   }
 
   /**
-   * Signals that a page is being viewed. An idle watch is refreshed once a minute, or less often if the cluster is
-   * large.
+   * Signals that a page is being viewed, which keeps refreshes frequent. Without viewers, the snapshot is refreshed
+   * only once a minute, or even less often in a large cluster.
    */
   markViewed(): void {
     const wasUnseen = !this.isViewed
@@ -108,8 +108,8 @@ export class ClusterWatch implements ClusterView {
   }
 
   /**
-   * Returns the pause before the next refresh. To limit the load, it is at least one second per thousand partitions, or
-   * ten while no page is being viewed.
+   * Returns the pause before the next refresh. To limit the load, the pause grows with the cluster: one second per
+   * thousand partitions while a page is being viewed, and ten seconds per thousand otherwise.
    */
   private pauseMs(tookMs: number, everyMs: number): number {
     let sizeMs = 0

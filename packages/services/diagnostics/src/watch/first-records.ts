@@ -14,10 +14,11 @@ interface LagCheck {
 }
 
 /**
- * Finds each group's first unread record. A caught-up group can appear to lag if only transaction markers or aborted
- * records follow its offset, and only a fetch can tell.
+ * Finds each group's first unread record by fetching from the group's offset. This detects groups that only appear to
+ * lag, because nothing but transaction markers or aborted records follow their offset.
  *
- * Without Read permission, this queries the group coordinator instead, if it is a Millrace node.
+ * If the client lacks Read permission, the group's coordinator is queried instead. Only Millrace nodes support that
+ * query.
  */
 export async function findFirstRecords(
   { admin, limits, slices, world }: RefreshContext,
@@ -40,8 +41,8 @@ export async function findFirstRecords(
     .map(async (tracker) => [tracker, await fetchReportedLag(tracker, nodes)] as const)
   const reported = new Map(await Promise.all(answers))
   for (const [at, { tracker, position }] of asked.entries()) {
-    // The limit on coordinator queries was reached before this group. Leave it unchecked, so that the next refresh
-    // handles it early.
+    // This group's coordinator was not queried, because the query limit was reached. Do not mark the position as
+    // checked, so that it has priority in the next refresh.
     if (denied.has(tracker) && !reported.has(tracker)) continue
     const { offset, state } = found[at] as FirstRecord
     tracker.recordFirstUnread(

@@ -11,8 +11,8 @@ const TREND_MS = 5 * MINUTE_MS
 /** The maximum number of transaction markers expected at the end of a partition. */
 const MAX_MARKERS = 5
 /**
- * The delay before the first unread record is looked up again, for each outcome of the last lookup. Even a found record
- * is rechecked, because compaction may remove it.
+ * How long to wait before looking up a group's first unread record again, depending on the outcome of the last lookup.
+ * Even a successful lookup is repeated, because compaction may remove the record.
  */
 const RECHECK_MS = { open: 0, denied: MINUTE_MS, found: 10 * MINUTE_MS }
 /**
@@ -28,8 +28,8 @@ export interface TrackedPosition extends Position {
   readonly isTiered: boolean
   readonly end: number
   /**
-   * The committed offset. `offset` is higher if transaction markers or aborted records follow, since consumers skip
-   * them.
+   * The committed offset. If it points to transaction markers or aborted records, `offset` is higher, because consumers
+   * skip those.
    */
   readonly committed: number
   /** Whether the committed offset is unchanged since the previous refresh. */
@@ -76,7 +76,10 @@ export class GroupTracker {
     return this.listing.type === 'share'
   }
 
-  /** The number of members, or null if the client cannot describe this group and it is not Empty. */
+  /**
+   * The number of members, or null if unknown. A group in the Empty state has 0 members, even if the client cannot
+   * describe it.
+   */
   get members(): number | null {
     return this.membership?.members ?? (this.listing.state === 'Empty' ? 0 : null)
   }
@@ -180,7 +183,10 @@ export class GroupTracker {
     }
   }
 
-  /** Returns a group total, or null if it does not cover all partitions. */
+  /**
+   * Returns `value`, a total over the group's partitions. Returns null if the total is incomplete because some end
+   * offsets are unknown.
+   */
   private ofAll(value: number | null): number | null {
     return this.withoutEnd.size === 0 ? value : null
   }
@@ -191,11 +197,11 @@ export class GroupTracker {
     if (end === null) return null
     const { topicId } = tracker.metadata
     const last = this.lastPositions.get(partitionKey(committed))
-    // Discard the last position if the log was truncated, since its offsets may now hold different records.
+    // Discard the previous position if the log was truncated, because the same offsets may now hold different records.
     const before = last?.topicId === topicId && last.committed === committed.offset && last.end <= end ? last : null
     const offset = before?.offset ?? committed.offset
-    // Deleted records are not lag. Clamp at 0, because the committed offset was read after the end offset and may
-    // exceed it.
+    // Records below the log start offset do not count as lag. The lag is clamped at 0, because the committed offset was
+    // read later than the end offset and can therefore be higher.
     const left = Math.max(0, end - Math.max(offset, tracker.starts[partition] ?? 0))
     // Prefer the lag that a share group reports, because it may have finished records beyond its start offset.
     const unread = 'lag' in committed ? Math.min(left, committed.lag ?? left) : left

@@ -14,8 +14,8 @@ const MINUTE_MS = 60_000
 /** The number of groups per chunk, small enough to process in a few milliseconds. */
 const GROUPS = 50
 /**
- * The ages at which offsets are looked up by timestamp, to estimate the age of records written before the watch
- * started.
+ * The record ages for which offsets are looked up by timestamp. The results are used to estimate the age of records
+ * that were written before monitoring began.
  */
 const AGES_MS = [10_080, 4_320, 1_440, 720, 360, 180, 60, 20, 5, 1].map((minutes) => minutes * MINUTE_MS)
 const MAX_AGES = 1_000
@@ -33,8 +33,8 @@ export class GroupsReader {
   private readonly memberships = new PeriodicTask(MINUTE_MS)
   private readonly nodes: NodeEndpoints | null
   /**
-   * The number of age lookups per refresh. It shrinks after a failure, because lookups in remote storage can make the
-   * call time out.
+   * The maximum number of partitions per refresh whose offsets are looked up by timestamp. The limit shrinks after a
+   * failure, because many lookups in remote storage can make the request time out.
    */
   private maxAges = MAX_AGES
 
@@ -63,8 +63,8 @@ export class GroupsReader {
   }
 
   /**
-   * Finds groups that subscribe to missing topics. Candidates are described again, because cached memberships can be a
-   * minute old.
+   * Finds groups that subscribe to missing topics. The cached subscriptions can be a minute old, so each suspected
+   * group is described again to confirm.
    */
   private readWaiting({ admin, limits }: RefreshContext, listed: Topics): Promise<readonly MissingUse[]> {
     const suspects = [...this.trackers].filter(([, { membership }]) =>
@@ -146,8 +146,8 @@ export class GroupsReader {
   }
 
   /**
-   * Extends offset histories to before the watch started, by looking up offsets by timestamp. This gives the age of
-   * older lag.
+   * Extends the offset histories back to before monitoring began, by looking up offsets by timestamp. This gives the
+   * time lag of groups whose first unread record is older than the first sample.
    */
   private async readAges(context: RefreshContext, topics: Topics): Promise<void> {
     const { slices, world } = context
@@ -186,8 +186,9 @@ async function endsAt(
   const topicPartitions = partitions.map(({ topic, partition }) => ({ topic, partition }))
   const found = await admin.partitionOffsets(topicPartitions, { timestamp }, limits)
   if (!found.includes(null)) return found
-  // A null offset means either that there is no later record or that there is no leader. So fetch the end offset, which
-  // proves that there is a leader, and use it only if a second lookup still returns null.
+  // A timestamp lookup returns null both if there is no later record and if the partition has no leader. To tell the
+  // cases apart, fetch the end offset, which requires a leader. Then repeat the lookup, and use the end offset only if
+  // the result is still null.
   const ends = await admin.partitionOffsets(topicPartitions, 'latest', limits)
   const again = await admin.partitionOffsets(topicPartitions, { timestamp }, limits)
   return found.map((offset, at) => offset ?? again[at] ?? ends[at] ?? null)

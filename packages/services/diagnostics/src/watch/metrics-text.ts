@@ -1,6 +1,6 @@
 import { detachedText } from '@millrace/base'
 
-/** A sample in Prometheus's text format, with the values of its labels in their order. */
+/** A sample parsed from the Prometheus text format. `labels` holds the label values in their order of appearance. */
 export interface Sample {
   readonly labels: readonly string[]
   readonly value: number

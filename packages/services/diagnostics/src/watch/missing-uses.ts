@@ -6,7 +6,10 @@ import { parseSamples } from './metrics-text.ts'
 import { partialResults } from './refresh-context.ts'
 
 const GROUPS_PER_REQUEST = 50
-/** The client IDs of Millrace's own tools. They are ignored, because they look up any name that a user types. */
+/**
+ * Matches the client IDs of Millrace's own tools. Their requests for missing topics are ignored, because the tools look
+ * up any topic name that a user types.
+ */
 const TOOL = /^(?:(?:test-cluster-)?console|millrace-(?:cli|apply|migrate|migration))$/
 
 /** Whether a topic's absence is a problem. Internal and companion topics are created on demand. */
@@ -20,8 +23,8 @@ export function neededTopics({ members }: GroupDescription): readonly string[] {
 }
 
 /**
- * Finds these groups' subscriptions to missing topics. Offsets cannot show them, because deleting a topic deletes its
- * offsets.
+ * Finds the missing topics that these groups subscribe to. This reads the subscriptions rather than the committed
+ * offsets, because deleting a topic also deletes its committed offsets.
  */
 export async function findWaitingGroups(
   admin: Admin,
@@ -54,8 +57,8 @@ function isUnknownTopic(outcome: unknown): boolean {
 }
 
 /**
- * Collects the clients that keep requesting missing topics. It combines all nodes, because a client may request
- * metadata from one and write to another.
+ * Collects the clients that keep requesting missing topics. The metrics of all nodes are combined, because a client may
+ * request metadata from one node and write to another.
  */
 export class WaitingClients {
   private readonly lookups: (readonly string[])[] = []

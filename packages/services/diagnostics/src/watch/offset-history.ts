@@ -12,8 +12,8 @@ const MAX_SAMPLES = 60
  */
 export class OffsetHistory {
   /**
-   * The sampled offsets and times, both ascending. An idle period appears as the same offset twice, with its first and
-   * last time.
+   * The sampled end offsets and their times, both in ascending order. An idle period is stored as two samples with the
+   * same offset: one at the start of the period and one at the end.
    */
   private offsets: number[] = []
   private times: number[] = []
@@ -59,8 +59,8 @@ export class OffsetHistory {
   }
 
   /**
-   * The approximate time at which this offset was written; an upper bound if it is older than the first sample. Null if
-   * it is not written yet.
+   * Estimates when the record at `offset` was written. For a record older than the first sample, returns that sample's
+   * time as an upper bound. Returns null if the record has not been written yet.
    */
   writtenAt(offset: number): number | null {
     const after = this.offsets.findIndex((end) => end > offset)
@@ -72,7 +72,8 @@ export class OffsetHistory {
   }
 
   /**
-   * Whether the new sample can replace the last one. A sample in the middle of a rise or an idle period is redundant.
+   * Whether the new sample makes the last sample redundant. That is the case if the last sample lies in the middle of
+   * an idle period, or in the middle of a period of growth shorter than `everyMs`.
    */
   private replacesLast({ offset, timeMs }: OffsetSample): boolean {
     const last = this.offsets.length - 1
@@ -83,8 +84,8 @@ export class OffsetHistory {
   }
 
   /**
-   * Removes the sample whose neighbors are closest together relative to its age. Older samples become sparser, so the
-   * history can span days.
+   * Removes one sample, choosing the sample whose removal leaves the smallest time gap relative to the sample's age.
+   * Older samples thus become sparser, which lets the history span days.
    */
   private downsample(): void {
     const now = this.timeAt(this.times.length - 1)

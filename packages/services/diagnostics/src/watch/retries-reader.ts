@@ -47,8 +47,8 @@ export interface NodeRetries {
 }
 
 /**
- * Fills in the last error messages from the retry topics, because nodes do not report them. A message stays null if the
- * read is denied or takes over three seconds.
+ * Fills in each group's last error message by reading its retry topic, because the nodes do not report error messages.
+ * A message stays null if the read is denied or takes over three seconds.
  */
 export async function withErrorMessages(
   client: Client,

@@ -165,16 +165,17 @@ async function groupStates(
   return { states, findings }
 }
 
-/** Replaces a topic's or group's `risk` with the same finding, now including its start time. */
+/** Updates the `risk` of the finding's topic or group, so that the risk also has the finding's start time. */
 function attachFinding(finding: Finding, topics: Map<string, TopicState>, groups: Map<string, GroupState>): void {
   const { kind, subject } = finding
   const [topic, group] = [topics.get(subject?.name ?? ''), groups.get(subject?.name ?? '')]
-  // Compare the kinds, because the topic's risk may instead be that it is filling a disk.
+  // Replace the topic's risk only if it is the same kind of finding. The risk could be an unrelated finding about a
+  // disk that the topic is filling.
   if (subject?.type === 'topic' && topic?.risk?.kind === kind) topics.set(topic.name, { ...topic, risk: finding })
   if (subject?.type === 'group' && group !== undefined) groups.set(group.name, { ...group, risk: finding })
 }
 
-/** The topic that grows most on the disks of a broker; null if none does, as far as known. */
+/** Returns the topic that is growing fastest on a broker's disks, or null if no topic is known to be growing. */
 function fastestGrowingTopic(broker: number, trackers: Iterable<TopicTracker>): TopicGrowth | null {
   let fastest: TopicGrowth | null = null
   for (const { growthPerHour, metadata } of trackers) {
@@ -186,7 +187,9 @@ function fastestGrowingTopic(broker: number, trackers: Iterable<TopicTracker>): 
   return fastest
 }
 
-/** Sets a disk finding as the risk of the topic that is filling the disk, unless that topic has a worse one. */
+/**
+ * Sets a disk finding as the `risk` of the topic that is filling the disk, unless that topic already has a worse risk.
+ */
 function attachDiskRisk(topics: Map<string, TopicState>, name: string, finding: Finding): void {
   const topic = topics.get(name)
   if (topic === undefined) return

@@ -11,7 +11,7 @@ const MINUTE_MS = 60_000
 export interface TopicSizes {
   /** The total size of all replicas. */
   readonly total: number
-  /** The size of each partition's largest replica, since the others may still be catching up. */
+  /** The size of each partition. The largest replica is used, because smaller replicas may still be catching up. */
   readonly partitions: ReadonlyMap<number, number>
   /** The remote log of each partition, if the topic uses tiered storage. */
   readonly remote?: ReadonlyMap<number, RemoteLog>
@@ -110,7 +110,8 @@ export class TopicTracker {
   }
 
   /**
-   * Bytes per second that producers write: as the nodes count them, or estimated from the size of the records on disk.
+   * The topic's produce rate in bytes per second. It comes from the nodes' counters if available, and is otherwise
+   * estimated from the size of the records on disk.
    */
   get writtenPerSecond(): number | null {
     return this.rates?.written ?? this.records?.written ?? null

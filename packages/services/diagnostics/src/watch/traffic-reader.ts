@@ -103,7 +103,8 @@ export class TrafficReader {
     this.waiting = waiting
     const why = 'The nodes run a version that reports traffic only per broker.'
     gaps.set('Bytes written to and read from each topic', reportsTopics ? null : why)
-    // Skip incomplete readings. A missing node would look like a drop in traffic, and its return like a burst.
+    // Skip this reading if any node is missing from it. The missing counters would look like a drop in traffic,
+    // followed by a burst when the node returns.
     if (!isComplete) return
     this.resetIfNodesChanged(trackers)
     if (reportsTopics)
@@ -150,8 +151,8 @@ function brokerTraffic(text: string): Traffic {
 }
 
 /**
- * Adds a node's per-topic traffic to `topics`, and returns whether it reports any. An idle node looks like an older
- * version without these metrics, which makes no difference.
+ * Adds a node's per-topic traffic to `topics`, and returns whether the node reports per-topic metrics. The result is
+ * false both for an older node without these metrics and for an idle node. The two cases need not be distinguished.
  */
 function addTopics(topics: Map<string, { written: number; read: number }>, text: string): boolean {
   const add = (way: 'written' | 'read', name: string): void => {

@@ -20,8 +20,8 @@ const steady = (all: readonly string[]): readonly string[] =>
   all.filter((line) => !/space left|will be full/.test(line)).map((line) => line.replace(/has .* left/, ''))
 
 /**
- * Returns the doctor's findings once the console reports the same `count` findings. `metrics` is broker 1's response at
- * `/metrics`.
+ * Waits until the doctor and the console report the same `count` findings, and returns them. `metrics` is the text that
+ * broker 1 serves at `/metrics`.
  */
 async function agreedOn({ client }: TestCluster, count: number, metrics = ''): Promise<readonly string[]> {
   const { admin } = client

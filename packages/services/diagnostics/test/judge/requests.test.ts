@@ -93,7 +93,8 @@ it(`names the one faulty broker of a random cluster with its cause, and none of 
     faulty[field] = 90 + draw.rate(0, 2_000)
     faulty.writes = draw.pick([0, 3, 60])
     expect(diagnose(machines), `round ${round}`).toEqual([`${kind} ${faulty.id}`])
-    // An older node reports no activity, but the leaders that it follows still identify it as slow.
+    // Omit the faulty node's report, as if it ran an older release. The leaders' reports must still identify it as a
+    // slow follower.
     expect(diagnose(machines.filter((machine) => machine !== faulty)), `round ${round}`).toEqual([
       `slow-follower ${faulty.id}`,
     ])

@@ -3,8 +3,8 @@ import type { ClientWorld } from '@millrace/client/internal'
 /** The bytes copied per round, which is roughly the most that a client request has to queue behind. */
 const ROUND_BYTES = 1024 * 1024
 /**
- * Mirroring pauses for this multiple of a round's duration. The pause is long because several nodes write to the same
- * followers, and most client requests should miss all their rounds.
+ * The pause after each round of backlog writes, as a multiple of the round's duration. Several nodes write to the same
+ * followers, so the pause must be long for most client requests to arrive while no node is writing.
  */
 const BACKOFF_FACTOR = 5
 const POLL_MS = 2
@@ -27,8 +27,8 @@ export class BacklogThrottle {
   }
 
   /**
-   * Returns null if a partition may copy its backlog now. Otherwise returns a shared pause, after which the caller must
-   * check again.
+   * Returns null if a partition may copy its backlog now. Otherwise returns a promise for the end of the current pause.
+   * The caller must await it, and then call `wait` again.
    */
   wait(): Promise<void> | null {
     return this.pause
@@ -58,8 +58,8 @@ export class BacklogThrottle {
 const OUTAGE_MS = 5_000
 
 /**
- * Distinguishes a mirror's backlog from newly produced records. Only the backlog is throttled, or the mirror of a busy
- * topic would never catch up.
+ * Distinguishes a mirror's backlog from newly produced records. Only the backlog is throttled. If new records were
+ * throttled too, the mirror of a busy topic would never catch up.
  */
 export class Backlog {
   /** Whether the partition is currently copying its backlog. */
@@ -69,8 +69,9 @@ export class Backlog {
   private last: { readonly sourceEnd: number; readonly atMs: number } | null = null
 
   /**
-   * Called when copying fails. Only failures count as an outage, because with many throttled partitions an ordinary
-   * wait can last just as long.
+   * Called when copying fails. If the last response is at least `OUTAGE_MS` old, the records produced since then count
+   * as backlog. A long delay without a failure is not an outage, because a partition can wait that long behind other
+   * throttled partitions.
    */
   failed(atMs: number): void {
     if (this.last !== null && atMs - this.last.atMs >= OUTAGE_MS) this.last = null

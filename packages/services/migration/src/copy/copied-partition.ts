@@ -24,7 +24,9 @@ export interface CopiedPartition extends TopicPartition {
   readonly isCompacted: boolean
   /** For how long compaction keeps tombstones. */
   readonly deleteRetentionMs: number
-  /** The wall-clock time of the last append, even if it was under another leader or before a restart. */
+  /**
+   * The wall-clock time of the log's last append, which may have happened under an earlier leader or before a restart.
+   */
   readonly writtenMs: number
   /** The batch with this offset; null if it cannot be read. */
   batchAt(offset: number): Promise<Uint8Array | null>
@@ -46,8 +48,8 @@ export interface CopyStatus extends TopicPartition {
   readonly endOffset: number
   readonly sourceEnd: number | null
   /**
-   * The time since the mirror was last caught up, capped at how long this node has led it. Records written to the
-   * source since then may be missing.
+   * The time since the mirror was last caught up, or since this node became leader if that is more recent. Records
+   * written to the source during this time may be missing from the mirror.
    */
   readonly behindMs: number
   /** The reason why copying has stopped or is currently failing, or null. */

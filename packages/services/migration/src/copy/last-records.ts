@@ -17,10 +17,10 @@ type Read = (offset: number) => Promise<Pick<StoredBatches, 'bytes'> | null>
 const FIRST_STEP = 64
 
 /**
- * Compares the mirror with the last records that the source still has in a range. Returns their offset if they differ,
- * or null.
+ * Finds the source's last remaining records in a range, and compares them with the mirror. Returns their offset if they
+ * differ, or null otherwise.
  *
- * Checking the last records is enough, because a source that has lost records differs from that point on.
+ * Checking the last records is enough. If the source has lost records, the two logs differ at all later offsets too.
  */
 export async function differingOffset(
   local: Pick<CopiedPartition, 'batchAt'>,

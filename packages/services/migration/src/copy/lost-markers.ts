@@ -25,17 +25,19 @@ interface Source {
 }
 
 /**
- * Aborts a mirror's open transactions whose markers the source may have removed. Otherwise `read_committed` consumers
- * would stall, or the producer's next marker would decide the outcome.
+ * Aborts transactions that are open in the mirror because the source may have removed their markers before they were
+ * copied. Such a transaction would stall `read_committed` consumers, or be decided by the marker of its producer's next
+ * transaction.
  *
- * A source removes a marker only after all records of its transaction are gone. So if `hasRecords` finds none, an abort
- * shows consumers the same as the source does. This holds even if the transaction continues after the gap, because its
- * later records have their own marker.
+ * The source removes a marker only after all of the transaction's records are gone, which `hasRecords` checks. The
+ * abort hides the same records in the mirror, so consumers see the same data in both clusters. This is safe even if the
+ * transaction is in fact still running, because its later records will be followed by its real marker.
  */
 export class LostMarkers {
   private readonly local: Log
   /**
-   * The log end when this leader took over. Below it, an earlier leader or release may have skipped a removed marker.
+   * The log end offset at the time that this node became leader. Below this offset, an earlier leader or release may
+   * have written a gap where the source had removed a transaction marker.
    */
   private readonly inheritedEnd: number
   /** The first offsets of the transactions that are still waiting for a gap with room for their abort marker. */
@@ -47,8 +49,8 @@ export class LostMarkers {
   }
 
   /**
-   * Returns the batches with abort markers inserted into their gaps. Throws `CopyStopped` if a producer writes again
-   * before its transaction can be aborted.
+   * Returns the batches with an abort marker for each transaction that has lost its marker. The abort markers use free
+   * offsets in gap batches. Throws `CopyStopped` if a producer's next batch comes before any free offset.
    */
   async restore(batches: readonly Uint8Array[], source: Source): Promise<readonly Uint8Array[]> {
     const open = this.local.openTransactions()
@@ -68,20 +70,24 @@ export class LostMarkers {
       lost.push({ transaction, before, isCommit: marker === 'commit' })
     }
     const { whole, unended } = withAborts(batches, lost)
-    // No abort is needed if the source has deleted the transaction's records, since they are deleted here too, or if
-    // its real marker is still to come.
+    // Two kinds of transactions need no abort marker. If the source has deleted a transaction's records, the mirror
+    // deletes them too. If the source cannot have removed the real marker yet, that marker will still be copied.
     const kept = unended.filter(
       ({ transaction }) => lastOffsetOf(transaction) >= source.logStart && !source.keepsMarker(transaction),
     )
     const overtaken = kept.find(({ before }) => before < batches.length)
     if (overtaken !== undefined) throw new CopyStopped(noGapText(overtaken.transaction))
     const earlier = open.map(({ txnStartOffset }) => txnStartOffset).filter((first) => this.waiting.includes(first))
-    // Keep earlier transactions listed while they are open, because writing these batches may fail.
+    // Keep a transaction in `waiting` for as long as it is open in the log. Even if these batches contain its abort
+    // marker, writing them may fail.
     this.waiting = [...new Set([...earlier, ...kept.map(({ transaction }) => transaction.txnStartOffset)])]
     return whole
   }
 
-  /** Whether the inherited log has a gap after the transaction's last batch, where its marker may have been. */
+  /**
+   * Whether an earlier leader may have skipped the transaction's marker. That is possible if it wrote a gap after the
+   * transaction's last batch.
+   */
   private async mayBePassed(transaction: OpenTransaction): Promise<boolean> {
     for (let offset = Math.max(lastOffsetOf(transaction) + 1, this.local.logStart); offset < this.inheritedEnd;) {
       const batch = await this.local.batchAt(offset)
@@ -106,15 +112,16 @@ interface Lost {
   /** The index of the producer's next batch. */
   readonly before: number
   /**
-   * Whether the producer's next batch is a commit marker. If so, the abort marker can replace it, because the source no
-   * longer has any record that it would commit.
+   * Whether the producer's next batch is a commit marker. Such a marker can be replaced with the abort marker, because
+   * the source no longer has any of the transaction's records.
    */
   readonly isCommit: boolean
 }
 
 /**
- * Inserts abort markers into the gaps. If a gap cannot hold them all, transactions without a commit marker to replace
- * come first. Ties go to the producer that writes again soonest.
+ * Inserts abort markers into the gap batches. If a gap has too few offsets, transactions that are followed by a commit
+ * marker have the lowest priority, because their abort marker can replace the commit marker instead. Among equals, the
+ * producer whose next batch comes first has priority.
  */
 function withAborts(
   batches: readonly Uint8Array[],

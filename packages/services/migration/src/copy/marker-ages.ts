@@ -10,19 +10,19 @@ interface FetchInfo {
 }
 
 /**
- * Determines which transaction markers are too recent to have been compacted away. Apache Kafka keeps a marker for
- * `delete.retention.ms` after removing the last record of its transaction.
+ * Determines which transaction markers are too recent to have been compacted away at the source. Apache Kafka keeps a
+ * marker for `delete.retention.ms` after removing the transaction's last record.
  *
- * Millrace may remove commit markers sooner. That is harmless, because it does not do so for abort markers or a
- * producer's last marker.
+ * A Millrace source may remove commit markers sooner. That is harmless, because abort markers and each producer's last
+ * marker are never removed early.
  */
 export class MarkerAges {
   private readonly local: Log
   private readonly clock: ClientWorld
   private last: FetchInfo | null = null
   /**
-   * The fetch that first returned each open transaction, keyed by its first offset. Null if an earlier leader copied
-   * it.
+   * Maps the first offset of each open transaction to the fetch that first returned the transaction. The value is null
+   * if an earlier leader copied the transaction.
    */
   private readings = new Map<number, FetchInfo | null>()
 
@@ -32,8 +32,8 @@ export class MarkerAges {
   }
 
   /**
-   * Must be called for each response before its batches are written, so that any new open transaction is known to come
-   * from the previous response.
+   * Records a fetch response. Call this before writing the response's batches, because transactions that have opened in
+   * the log since the last call are attributed to the previous response.
    */
   onResponse(reading: FetchInfo): void {
     const { readings, last } = this
@@ -45,7 +45,8 @@ export class MarkerAges {
   /** Whether the source replica that responded last cannot have removed this transaction's marker yet. */
   isKept({ txnStartOffset, lastTimestamp }: OpenTransaction): boolean {
     const { deleteRetentionMs, writtenMs } = this.local
-    // Trust the record's timestamp as its age only if it was not in the future when the record was copied.
+    // Derive the transaction's age from its last timestamp, unless that timestamp is unreliable because it was in the
+    // future when the record was copied.
     if (lastTimestamp <= writtenMs && this.clock.wallMs() - lastTimestamp < deleteRetentionMs) return true
     const reading = this.readings.get(txnStartOffset) ?? null
     if (reading === null || reading.leaderEpoch !== this.last?.leaderEpoch) return false

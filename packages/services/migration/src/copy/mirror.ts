@@ -13,8 +13,8 @@ export interface MirrorDeps {
   readonly clock: ClientWorld
   readonly log: Logger
   /**
-   * Returns the mirror partitions that this node leads. Each keeps its object identity for as long as that leadership
-   * lasts.
+   * Returns the mirror partitions that this node leads. Each call returns the same object for a partition, for as long
+   * as the node remains its leader.
    */
   readonly partitions: () => Iterable<CopiedPartition>
   /** Returns the current read limit for all mirror partitions together, which may be infinite. */
@@ -89,8 +89,8 @@ export class Mirror {
     void copy.run().then(() => {
       const { state, endOffset, problem } = copy.status
       if (state !== 'stopped' || !this.copies.has(local)) return
-      // Check for a promotion before logging an error. Clients write to a promoted topic, so it is expected to outgrow
-      // its source.
+      // Do not log an error if the topic has just been promoted. Clients write to a promoted topic, so it is normal for
+      // the local log to be longer than the source's.
       this.poll()
       if (this.copies.has(local))
         log.error({ topic, partition, endOffset, problem }, `the copy of ${topic}-${partition} has stopped: ${problem}`)

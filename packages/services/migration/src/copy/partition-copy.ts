@@ -36,13 +36,16 @@ export interface CopyDeps {
 
 const PAUSE = { first: 100, max: 5_000 }
 const BUSY_MS = 20
-/** The time after which the source counts as unresponsive. Even without new records, it responds twice a second. */
+/**
+ * How long the source may be silent before it counts as unresponsive. A healthy source responds twice a second, even
+ * without new records.
+ */
 const SILENT_MS = 5_000
 /** The maximum of unreplicated data before copying waits for the followers. */
 const MAX_UNCOMMITTED_BYTES = 32 * 1024 * 1024
 /**
- * After this many empty responses below the high watermark, the remaining batches are assumed to have been compacted
- * away.
+ * After this many empty responses to fetches below the source's high watermark, the remaining batches are assumed to
+ * have been compacted away.
  */
 const MAX_EMPTY_RESPONSES = 3
 const FEW_REPLICAS = 'too few replicas here have the copied records: check for brokers that are down'
@@ -73,8 +76,8 @@ export class PartitionCopy {
   private sourceEnd: number | null = null
   private caughtUpMs: number
   /**
-   * When the mirror was last known to be caught up. Unlike `caughtUpMs`, it is also inferred from the log, so it covers
-   * the time before this node became leader.
+   * The time at which the mirror was last known to be caught up. Unlike `caughtUpMs`, this starts at the time of the
+   * log's last append, so it can be earlier than this node's leadership.
    */
   private knownCaughtUpMs: number
   private uncommitted = { bytes: 0, end: 0 }
@@ -131,10 +134,10 @@ export class PartitionCopy {
   private async step(): Promise<void> {
     const { local, deps } = this
     const requestedMs = deps.clock.now()
-    // Reuse the validation response. Its remaining batches are known to continue the mirror, whatever happens at the
-    // source later.
+    // Validation fetches from the source, so copy the new batches in that same response. They are known to continue the
+    // mirror's log, whereas the source could change before another fetch.
     const validation = this.isValidated ? null : await this.validateEnd()
-    // Skip offsets that the source has deleted. Its first batch then shows how large the gap is.
+    // Do not fetch offsets that the source has deleted. The first batch in the response then shows where the gap ends.
     const from = validation === null ? Math.max(local.endOffset, this.sourceStart) : local.endOffset
     const response = validation ?? (await this.read(from))
     const respondedMs = deps.clock.now()
@@ -142,8 +145,8 @@ export class PartitionCopy {
     await new Promise<void>((resolve) => void deps.clock.afterReading(resolve))
     if (response === null || this.isOver) return
     const { endOffset } = local
-    // Validate again if a new source leader still has offsets that were skipped because the previous leader had deleted
-    // them.
+    // The fetch skipped offsets that the source had deleted. If a new source leader still has those offsets, discard
+    // the response and validate again.
     if (from > endOffset && response.logStart < from) return void (this.isValidated = false)
     const { batches, sourceEpoch, nextEpoch } = takeBatches(response.bytes, {
       endOffset,
@@ -158,8 +161,8 @@ export class PartitionCopy {
     await this.write(whole)
     if (batches.length > 0) this.lastTaken = { endOffset: to, sourceEpoch }
     this.losses.recordDeleted(endOffset, Math.min(response.logStart, local.endOffset))
-    // The validation response has no new batches if one large batch filled it. In that case, accept the leader epoch
-    // that triggered the validation.
+    // The validation response may have had room only for one large batch that was already copied. In that case, no new
+    // batch supplies the source's leader epoch, so accept the epoch that triggered the validation.
     this.sourceEpoch = (batches.length === 0 ? this.nextEpoch : null) ?? sourceEpoch
     this.nextEpoch = nextEpoch
     if (nextEpoch !== null || response.highWatermark < endOffset) this.isValidated = false
@@ -196,8 +199,8 @@ export class PartitionCopy {
   }
 
   /**
-   * Checks that the source still has the mirror's last batch. The source may have lost it in an election, or may now be
-   * a different cluster.
+   * Checks that the source still has the mirror's last batch. The source may have lost the batch in a leader election,
+   * or may have been replaced by a different cluster.
    */
   private async validateEnd(): Promise<StoredBatches | null> {
     const { local } = this
@@ -210,7 +213,8 @@ export class PartitionCopy {
         throw otherRecordsAt(local.endOffset - 1)
       if (response.highWatermark < local.endOffset) await this.checkRange()
     }
-    // If compaction has removed this batch at the source, it cannot validate the mirror, so compare earlier records.
+    // If compaction has removed the mirror's last batch from the source, the comparison above proves nothing. Compare
+    // earlier records instead.
     if (
       copied !== null &&
       local.isCompacted &&
@@ -226,8 +230,8 @@ export class PartitionCopy {
   }
 
   /**
-   * Returns the mirror's last batch, or an earlier one if the last only fills a gap. Returns null if there are no
-   * records.
+   * Returns a batch with records from the end of the mirror, searching backwards past batches that only fill gaps.
+   * Returns null if no records are found.
    */
   private async lateRecords(): Promise<Uint8Array | null> {
     const { local } = this
@@ -240,8 +244,8 @@ export class PartitionCopy {
   }
 
   /**
-   * Fetches the source's batches from an offset that was already copied. Returns null if it has been deleted, or no
-   * batch follows.
+   * Fetches the source's batches starting at an offset that was already copied. Returns null if the source has deleted
+   * that offset, or has no batch at or after it.
    */
   private async batchesFrom(offset: number): Promise<StoredBatches | null> {
     while (!this.isOver) {
@@ -267,8 +271,8 @@ export class PartitionCopy {
       !isControl(batch, 0)
     for (let offset = transaction.txnStartOffset; offset < endOffset;) {
       const response = await this.batchesFrom(offset)
-      // Responses from different leaders cannot be combined: one replica may have the records and their marker where
-      // another has a gap.
+      // Fail if the source leader changes during the scan. Replicas compact independently, so one replica may still
+      // have the transaction's records and marker where another has a gap.
       if (response !== null && response.leaderEpoch !== leaderEpoch) throw new Error('the source leader changed')
       const batches = response === null ? [] : wholeBatches(response.bytes)
       if (batches.some(isOfIt)) return true
@@ -324,23 +328,23 @@ export class PartitionCopy {
   }
 
   /**
-   * Returns gap batches for the source's last offsets if they were deleted or compacted away. Otherwise the mirror
-   * would lag forever.
+   * Returns gap batches up to the source's high watermark if all the remaining records were deleted or compacted away.
+   * Without these batches, the mirror would never reach the source's end offset.
    */
   private async holeAtEnd(response: StoredBatches): Promise<readonly Uint8Array[]> {
     const { endOffset } = this.local
     const { bytes, logStart, highWatermark } = response
     if (bytes.length > 0 || highWatermark <= endOffset) return []
-    // Never fill only up to the source's log start offset: if the source still has records, that offset may be in the
-    // middle of a batch.
+    // Fill the gap all the way to the high watermark, or not at all. The source's log start offset is not a safe place
+    // to stop, because it may lie in the middle of a batch.
     const isHole = logStart >= highWatermark || (await this.hasNothingFrom(endOffset, response))
     return isHole ? gaps(endOffset, highWatermark) : []
   }
 
   /**
-   * Decides whether an empty response means that compaction has removed all records from `offset` on. A slow source
-   * also returns empty responses. So this requires several of them with the same high watermark, and no known record in
-   * that range.
+   * Decides whether an empty response means that compaction has removed all records from `offset` on. One response is
+   * not proof, because a slow source also returns empty responses. The source must return several empty responses with
+   * the same high watermark, and must not report a record at or after `offset`.
    */
   private async hasNothingFrom(offset: number, { wasFirst, highWatermark }: StoredBatches): Promise<boolean> {
     if (!this.local.isCompacted) return false
@@ -371,17 +375,18 @@ export class PartitionCopy {
   }
 
   /**
-   * Handles a fetch of an offset that the source does not have. Records deleted from its start are skipped, but a
-   * shorter log means that the source has lost records.
+   * Handles a failed fetch. If the offset is below the source's log start offset, copying skips the deleted records. If
+   * the source's log ends before the mirror's, the source has lost records and copying stops.
    */
   private async onOffsetOutOfRange(error: unknown): Promise<null> {
     if (!(error instanceof KafkaError)) throw error
-    // Retry, because a broker that has just started may not know its topics yet. This is safe, since a different topic
-    // with the same name is never read.
+    // Throw a retriable error, because a source broker that has just started may not know its topics yet. Retrying is
+    // safe: the fetch uses the topic ID, so it never reads a different topic with the same name.
     if (error.code === ErrorCode.UNKNOWN_TOPIC_ID)
       throw new Error(`the source does not know topic ${this.local.source.topic}: ${UNKNOWN_TOPIC}`, { cause: error })
     if (error.code !== ErrorCode.OFFSET_OUT_OF_RANGE) throw error
-    // Validate again, because a truncated source may have grown back before it reports its end.
+    // The range check alone can miss a truncation, because the source's log may have grown again by then. So also
+    // compare the last records again.
     this.isValidated = false
     await this.checkRange()
     return null

@@ -4,13 +4,16 @@ import type { ClientWorld } from '@millrace/client/internal'
 const MAX_PAUSE_MS = 500
 
 /**
- * Limits the bytes that all mirror partitions of a node read. A response's size is not known in advance, so it counts
- * as a debt that later requests wait out.
+ * Limits the combined rate at which a node's mirror partitions read from the source. A response's size is not known in
+ * advance, so it is charged afterwards as a debt. Later requests wait until the debt is paid off.
  */
 export class RateLimiter {
   private readonly clock: ClientWorld
   private readonly bytesPerSecond: () => number
-  /** The bytes read beyond the limit. It is negative when there is unused allowance, of at most one second's worth. */
+  /**
+   * The number of bytes read in excess of the rate limit. A negative value is unused allowance, which is capped at one
+   * second of traffic.
+   */
   private debtBytes = 0
   private refilledMs: number
   private pause: Promise<void> | null = null
@@ -27,8 +30,8 @@ export class RateLimiter {
   }
 
   /**
-   * Returns null if a partition may read now. Otherwise returns a shared pause, after which the caller must check
-   * again.
+   * Returns null if a partition may read now. Otherwise returns a promise for the end of the current pause. The caller
+   * must await it, and then call `wait` again.
    */
   wait(): Promise<void> | null {
     if (this.pause !== null) return this.pause
@@ -44,7 +47,10 @@ export class RateLimiter {
     return this.pause
   }
 
-  /** Reduces the debt for the elapsed time, and returns how long until it is paid off. */
+  /**
+   * Reduces `debtBytes` by the bytes that the rate limit has allowed since the last call. Returns the milliseconds
+   * until the debt reaches zero.
+   */
   private refill(): number {
     const rate = this.bytesPerSecond()
     const nowMs = this.clock.now()

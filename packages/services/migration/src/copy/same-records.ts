@@ -21,8 +21,8 @@ const LARGEST_BYTES = 256 * 1024 * 1024
 /**
  * Whether a copied batch agrees with the source's batches (`bytes`) at the same offsets.
  *
- * Replicas compact independently, so either side may lack some of the other's records. But compaction changes neither
- * batch boundaries nor the records that remain.
+ * Replicas compact independently, so a record that only one side has is ignored. The batch boundaries and the records
+ * that both sides have must match, because compaction does not change those.
  */
 export function hasSameRecords(copied: Uint8Array, bytes: Uint8Array): boolean {
   const [first, last] = [baseOffset(copied, 0), lastOffset(copied, 0)]
@@ -38,8 +38,9 @@ export function hasSameRecords(copied: Uint8Array, bytes: Uint8Array): boolean {
 }
 
 /**
- * Whether the source has rewritten copied offsets, as shown by records with a later leader epoch than the mirror's last
- * batch. This detects a loss even where the mirror has only gaps.
+ * Whether the source has written new records at offsets that were already copied. Such records have a higher leader
+ * epoch than the last batch that was copied. This check works even where the mirror has only gaps, and so no records to
+ * compare.
  */
 export function isRewritten(bytes: Uint8Array, { endOffset, sourceEpoch }: CopiedEnd): boolean {
   return wholeBatches(bytes).some(

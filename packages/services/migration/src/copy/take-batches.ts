@@ -28,8 +28,8 @@ export interface TakenBatches {
   readonly batches: readonly Uint8Array[]
   readonly sourceEpoch: number | null
   /**
-   * The leader epoch of the next batch, if it is a new epoch. The mirror must be validated before that batch is copied,
-   * because the election may have truncated the source's log.
+   * The leader epoch of the source's next batch if the epoch changes there, or else null. The mirror must be validated
+   * before that batch is copied, because the leader election may have truncated the source's log.
    */
   readonly nextEpoch: number | null
 }
@@ -60,8 +60,8 @@ export function takeBatches(bytes: Uint8Array, { endOffset, sourceEpoch }: Copie
       continue
     }
     checkCrc(batch)
-    // Compaction leaves empty batches, which may overlap the end of the mirror. They are replaced with gaps, because an
-    // emptied abort marker would be read as a commit.
+    // Compaction leaves empty batches, which are allowed to overlap the end of the mirror. Replace them with gap
+    // batches, because an abort marker whose record was removed would be read as a commit marker.
     const isEmpty = recordCount(batch, 0) === 0
     if (base < end && !isEmpty)
       throw new CopyStopped(`the source has other records: a batch from ${base} to ${nextOffset(batch, 0) - 1}`)
@@ -91,8 +91,9 @@ export function copiedId(id: number): number {
 }
 
 /**
- * Rewrites a batch's producer ID in place: transactional batches move to a reserved ID range, and others lose their ID.
- * Otherwise it could collide with a local producer's, whose first records would be dropped as duplicates.
+ * Rewrites a batch's producer ID in place. A transactional batch gets an ID in a reserved range, and any other batch
+ * has its ID removed. The original ID could collide with a local producer's ID, and that producer's first records would
+ * then be dropped as duplicates.
  */
 function withCopiedProducer(batch: Uint8Array): Uint8Array {
   const id = producerId(batch, 0)

@@ -14,9 +14,15 @@ export interface SeenAccess {
 }
 
 interface SeenAcls {
-  /** The source's ACLs, plus those that it has revoked but that could not be removed here yet. */
+  /**
+   * The source's ACLs. An ACL that the source has revoked stays in this list until it has been removed from the target
+   * cluster too.
+   */
   readonly theirs: readonly Acl[]
-  /** This cluster's ACLs, plus those that were revoked here but still exist at the source. */
+  /**
+   * The target cluster's ACLs. An ACL that was revoked at the target stays in this list while the source still has it,
+   * so that it is not copied again.
+   */
   readonly held: readonly Acl[]
 }
 
@@ -44,23 +50,23 @@ export interface CopiedAccess extends SeenAccess {
 export interface AccessProblem {
   readonly message: string
   /**
-   * True if applications would be denied access here, or a permission is missing. Unsupported quotas do not block a
-   * promotion.
+   * Whether the problem prevents a promotion. It does if the target cluster would deny applications access, or if the
+   * migration lacks a permission. Unsupported quotas do not block a promotion.
    */
   readonly blocksPromotion: boolean
 }
 
 /**
- * Copies ACLs and quotas, and returns the `before` argument for the next poll. A rejected change does not block the
- * others.
+ * Copies ACLs and quotas from the source cluster, and returns the `before` argument for the next poll. A rejected
+ * change does not block the other changes.
  *
- * The rules let two sites mirror each other:
+ * These rules allow two clusters to mirror each other:
  * - The first poll copies everything.
- * - Later, an entry is copied only after two consecutive polls have seen it. By then its site of origin has seen it
- *   too, and will not mistake the copy for a change.
- * - An entry that was removed at the source since the last poll is removed at once. Other entries that exist only here
- *   are kept.
- * - Local changes and revocations are kept, because the source may hold only a stale copy.
+ * - Later, an entry is copied only after two consecutive polls have seen it. By then the source's own poll has seen the
+ *   entry too, so the source will not mistake the copy for a new change.
+ * - An entry that the source has removed since the last poll is removed at once. Any other entry that exists only at
+ *   the target is kept.
+ * - Changes and revocations made at the target are kept, because the source's entry may be a stale copy.
  */
 export async function copyAccess(clusters: AccessClusters, before: SeenAccess = {}): Promise<CopiedAccess> {
   const { source, target, confirmSource } = clusters
@@ -105,8 +111,8 @@ interface AccessClusters {
   readonly source: Client
   readonly target: Client
   /**
-   * Called after the source was read and before anything is changed here. Rejects if another cluster may have
-   * responded.
+   * Called after reading the source and before changing the target. Rejects if the responses may have come from a
+   * cluster other than the expected source.
    */
   readonly confirmSource?: () => Promise<void>
 }
@@ -149,8 +155,8 @@ async function syncQuotas(
   for (const [key, now] of pairQuotas(wanted, own)) {
     const last = before?.get(key) ?? { theirs: null, own: null, isWaiting: false }
     const isChanged = now.theirs !== last.theirs
-    // Keep a value that was changed here since the last poll, unless that change only copied the source's value, as
-    // another node may have done.
+    // Do not overwrite a quota that was changed at the target since the last poll. A change to the source's pending
+    // value does not count, because another node may simply have copied that value first.
     const isUntouched = now.own === last.own || (last.isWaiting && now.own === last.theirs)
     const isNews = (isChanged || last.isWaiting) && isUntouched
     const isWaiting = now.theirs !== now.own && (before === undefined ? isChanged : isNews)

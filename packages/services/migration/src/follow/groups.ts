@@ -16,13 +16,17 @@ import { type Clusters, outcomes } from '../clusters.ts'
 export const GROUPS_WITH_OFFSETS = ['classic', 'consumer', 'streams']
 const CHUNK_SIZE = 20
 /**
- * Limits the passes of the final copy, because a group that still reads at the source has new offsets on every pass.
+ * The maximum number of passes for the final copy of group offsets. A group that is still consuming at the source has
+ * new offsets on every pass, so the copy would otherwise never end.
  */
 const LAST_PASSES = 3
 const TOO_EARLY =
   'its consumers started here before its offsets were copied: stop them, delete its offsets here, and wait until it is ready'
 
-/** Kafka stores the commits of old consumers without `group.id` under the empty id, which this cluster rejects. */
+/**
+ * The notice about the group with the empty ID. Kafka uses that ID for the commits of old consumers without a
+ * `group.id`. Millrace rejects an empty group ID, so those offsets cannot be copied.
+ */
 export const UNNAMED_GROUP = {
   problem: 'The offsets of the group with the empty id are not copied.',
   fix: 'If its consumers still run, give them a group.id, and set its offsets here: millrace group reset-offsets.',
@@ -45,8 +49,8 @@ export async function skippedGroupsNote({ admin }: Client): Promise<string | nul
 
 export interface CopiedGroups {
   /**
-   * The groups that read mirror topics. Each now has the source's offsets (capped at the end of the mirror), or has
-   * committed its own here.
+   * The groups that read mirrored topics. At the target, each group now has either the source's offsets (capped at the
+   * end of the mirror) or offsets that it committed itself.
    */
   readonly copied: readonly string[]
   /** Groups that could not be read or written, each with the reason. */
@@ -70,8 +74,8 @@ export class TargetOffsets {
   }
 
   /**
-   * Whether this partition's offset is still copied from the source. Copying stops for a partition once a client
-   * commits its offset here, and for a whole topic once the group consumes it here.
+   * Whether the group's offset for this partition is still copied from the source. Copying stops once a client commits
+   * an offset for the partition at the target, or once the group consumes the topic at the target.
    */
   follows(topicPartition: PartitionId): boolean {
     const offset = this.get(topicPartition)
@@ -93,8 +97,8 @@ export async function readTargetOffsets(
   { admin }: Client,
   ids: readonly string[],
 ): Promise<readonly (TargetOffsets | Error)[]> {
-  // Read the offsets before listing the groups, so that a group that gains its first member in between is not taken for
-  // one without members.
+  // Read the offsets first, and list the groups second. If a group gains its first member between the two requests, the
+  // listing then shows that member.
   const found = await outcomes(admin.groups.markedOffsets(ids))
   const listings = new Map((await admin.groups.list()).map((listing) => [listing.groupId, listing]))
   return ids.map((id, at) => {
@@ -112,8 +116,8 @@ export async function copyOffsets(clusters: Clusters, isRenewal = false): Promis
 }
 
 /**
- * Copies the offsets for the last time before a promotion. It repeats until nothing changes, because a node may
- * concurrently write older offsets that nothing would correct later.
+ * Copies the group offsets for the last time before a promotion. The copy is repeated until nothing changes, because a
+ * node's periodic copy may concurrently write older offsets, which would not be corrected after the promotion.
  */
 export async function copyLastOffsets(clusters: Clusters): Promise<CopiedGroups> {
   for (let pass = 1; ; pass++) {
@@ -127,7 +131,8 @@ async function copyOnce(
   isRenewal: boolean,
 ): Promise<{ readonly groups: CopiedGroups; readonly hasWritten: boolean }> {
   const ids = (await copyableGroups(source)).map(({ groupId }) => groupId)
-  // Read the target first, so that an offset is only ever replaced by one that was read from the source later.
+  // Read the target before the source, so that the source offsets are always at least as recent as the target offsets
+  // that they replace.
   const present = await readTargetOffsets(target, ids)
   const wanted = await outcomes(source.admin.groups.offsetsOfAll(ids))
   const offsets = wanted.map((all) =>
@@ -166,7 +171,10 @@ async function copyOnce(
   return { groups: { copied, failed }, hasWritten: changes.length > 0 }
 }
 
-/** The share groups that read one of these topics, or whose offsets cannot be read. Their progress is never copied. */
+/**
+ * Returns the share groups that read any of these topics. A group whose offsets cannot be read is included too. The
+ * progress of share groups is never copied.
+ */
 export async function findShareGroups({ admin }: Client, topics: readonly string[]): Promise<readonly string[]> {
   const names = new Set(topics)
   const ids = (await admin.groups.list({ types: ['share'] })).map(({ groupId }) => groupId)
@@ -179,8 +187,8 @@ export async function findShareGroups({ admin }: Client, topics: readonly string
 }
 
 /**
- * Returns a problem if a group coordinator is unavailable, because listings silently omit its groups. This is
- * detectable only if the user may describe the offsets topic.
+ * Reports a problem if a group coordinator is unavailable, because group listings silently omit that coordinator's
+ * groups. The check works only if the user may describe the offsets topic.
  */
 export async function unlistedGroups({ admin }: Client, where: 'here' | 'at the source'): Promise<readonly string[]> {
   const topic = await admin.describeTopic(OFFSETS_TOPIC).catch((error: unknown) => {
@@ -223,7 +231,8 @@ function nextCopy(
   present: MarkedOffset | undefined,
 ): OffsetCopy[] {
   if (end === undefined) return []
-  // Cap the offset at the end of the mirror. Beyond it, a consumer would reset its offset or skip records.
+  // Cap the offset at the mirror's end offset. With a higher offset, a consumer would reset its position or skip
+  // records.
   const offset = Math.min(wanted.offset, end)
   return [{ ...wanted, offset, copies: (present?.copies ?? 0) + 1 }]
 }

@@ -71,7 +71,8 @@ export class MetadataSync {
     if (isFullSync && copies !== null)
       await this.attempt('settings', async () => copySettings(await this.clusters(copies)))
     if (isFullSync) await this.syncAccess()
-    // Subtract the poll's duration from the pause, because an operator who moves a group is waiting for the next poll.
+    // Subtract this poll's duration from the pause, so that a slow poll does not delay the next poll. An operator who
+    // is moving a group may be waiting for its offsets.
     if (!this.isStopped) this.timer = this.schedulePoll(Math.max(SHORTEST_PAUSE_MS, GROUPS_MS - (clock.now() - began)))
   }
 
@@ -86,8 +87,8 @@ export class MetadataSync {
   }
 
   /**
-   * Copies ACLs and quotas. Every node does this, because only a node that saw an ACL earlier can detect its
-   * revocation, and any single node might be restarting then.
+   * Copies ACLs and quotas. A revocation can be detected only by a node that remembers the ACL from an earlier poll. A
+   * restart loses that memory, so every node runs this copy instead of just one.
    */
   private syncAccess(): Promise<void> {
     return this.attempt('ACLs and quotas', async () => {
@@ -98,7 +99,8 @@ export class MetadataSync {
           throw new Error(`migration.source.config now reaches cluster ${clusterId}, from which no topic is copied`)
         if ((await readClusterId(source)) !== clusterId) throw new Error('the source was replaced while it was read')
       }
-      // Discard a previous poll of a different cluster, or its ACLs would look revoked.
+      // Ignore the previous poll if it read a different cluster. Otherwise that cluster's ACLs would appear to have
+      // been revoked.
       const before = this.seen?.clusterId === clusterId ? this.seen.access : undefined
       const { problems, ...access } = await copyAccess({ source, target, confirmSource }, before)
       this.seen = { clusterId, access }
@@ -106,7 +108,10 @@ export class MetadataSync {
     })
   }
 
-  /** Whether any mirror topic comes from this cluster. Mirrors without a stored cluster ID are matched by topic ID. */
+  /**
+   * Whether any mirror topic has the cluster `clusterId` as its source. Mirrors without a stored cluster ID are matched
+   * by topic ID.
+   */
   private async hasCopiesFrom(clusterId: string): Promise<boolean> {
     const copies = copiesFrom(clusterId, this.deps.copies())
     if ([...copies.values()].some((copy) => copy.clusterId !== null)) return true
@@ -119,8 +124,8 @@ export class MetadataSync {
   }
 
   /**
-   * Runs one part of a poll, so that its failure does not block the others. A problem is logged when it appears or
-   * changes.
+   * Runs one part of a poll and catches its errors, so that the other parts still run. A problem is logged only when it
+   * first appears or changes.
    */
   private async attempt(what: string, run: () => Promise<readonly string[]>): Promise<void> {
     const [problem] = await run().catch((error: Error) => [`${what} cannot be copied: ${error.message}`])
@@ -137,8 +142,8 @@ function copiesFrom(clusterId: string, copies: ReadonlyMap<string, CopyOrigin>):
 }
 
 /**
- * Groups mirror topics by the name of their source topic. A recreated source topic is omitted, because its offsets and
- * retention do not apply to the mirror.
+ * Groups the mirror topics by the name of their source topic. A mirror is omitted if its source topic was recreated,
+ * because the new topic's offsets and retention do not apply to the mirror.
  */
 export async function stillAtSource(
   source: Client,

@@ -14,8 +14,8 @@ interface Listings {
 }
 
 /**
- * Creates missing mirrors of schedule and retry topics, and returns the failures. The source creates these topics on
- * first use, possibly long after the migration began, and a failover would otherwise lose their records.
+ * Creates the missing mirrors of schedule and retry topics, and returns the failures. The source creates these topics
+ * on first use, possibly long after the migration began. Without a mirror, their records would be lost in a failover.
  */
 export async function copyNewTopics(clusters: Clusters, { theirs, own }: Listings): Promise<readonly string[]> {
   const { source, topics } = clusters

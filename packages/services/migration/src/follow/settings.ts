@@ -82,7 +82,8 @@ export function settingChanges(
   const own = new Map(present.flatMap((entry) => (isOfTopic(entry) ? [[entry.name, entry.value] as const] : [])))
   return Object.fromEntries([
     ...[...given].filter(([name, value]) => known.has(name) && own.get(name) !== value),
-    // Keep delete protection, which a mirror may have even if its source does not. Apache Kafka has no such setting.
+    // Remove the overrides that the source lacks, except delete protection. A mirror may be protected even if its
+    // source is not, since Apache Kafka has no such setting.
     ...[...own.keys()]
       .filter((name) => !given.has(name) && name !== DELETE_PROTECTION)
       .map((name) => [name, null] as const),

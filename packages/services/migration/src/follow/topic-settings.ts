@@ -12,8 +12,8 @@ export interface Translated {
 }
 
 /**
- * Matches the settings that are never copied: the mirror settings, the scheduler switch for a cutover, and replication
- * throttles, which name brokers.
+ * Matches the topic settings that are never copied: the `mirror.*` settings, `scheduler.enable` (which is switched
+ * during a cutover) and the replication throttles (which contain the source's broker IDs).
  */
 const OWN = /^mirror\.|^scheduler\.enable$|\.replication\.throttled\.replicas$/
 /** Tiered storage settings, which have no effect because a mirror topic cannot be tiered. */
@@ -23,16 +23,16 @@ const DIFFERENCE = 'message.timestamp.difference.max.ms'
 const DIRECTIONS = ['message.timestamp.before.max.ms', 'message.timestamp.after.max.ms']
 const NO_LIMIT = '9223372036854775807'
 /**
- * The minimum segment size here. Smaller values from Kafka before 4.0 are raised to it, because the 1 GB default would
- * delay compaction and retention.
+ * The smallest `segment.bytes` that Millrace accepts. Kafka before 4.0 allows smaller values, which are raised to this
+ * minimum. Falling back to the 1 GB default instead would delay compaction and retention.
  */
 const SMALLEST_SEGMENT = 1024 * 1024
 
 /**
- * Turns every effective setting of the source topic into an override on the mirror, including defaults.
+ * Turns every effective setting of the source topic into an override on the mirror.
  *
- * The two clusters' defaults can differ and change. A value's reported origin is also unreliable: Kafka calls a
- * retention set by `log.retention.hours` a default.
+ * Default values are copied too, because the two clusters' defaults can differ or change. Besides, Kafka does not
+ * reliably report which values are defaults: it reports a retention set with `log.retention.hours` as a default.
  */
 export function translate(entries: readonly ConfigEntry[]): Translated {
   const settings = new Map<string, string>()
@@ -43,8 +43,8 @@ export function translate(entries: readonly ConfigEntry[]): Translated {
     const key = TOPIC_KEYS.get(name)
     if (key?.effect !== 'yes' || TIERING.test(name)) {
       if (source !== 'default' && value !== key?.default) ignored.push(name)
-      // Keep an explicit override even if it has no effect here, because topic management tools expect to find what
-      // they set.
+      // Copy an explicit override even if Millrace ignores the setting, because topic management tools expect to read
+      // back the values that they set.
       if (key !== undefined && source === 'topic' && isAccepted(name, value)) settings.set(name, value)
     } else if (isAccepted(name, value)) settings.set(name, value)
     else if (name === 'segment.bytes' && parseInteger(value) < SMALLEST_SEGMENT) {
@@ -61,8 +61,8 @@ export function isOfTopic({ name, value, source }: ConfigEntry): boolean {
 }
 
 /**
- * Replaces the old timestamp limit with the two newer settings. As in Kafka, it applies to each direction that has no
- * limit of its own.
+ * Replaces `message.timestamp.difference.max.ms` with the newer `before` and `after` limits. As in Kafka, the old value
+ * is used for each of the newer limits that is not set.
  */
 function withTimestampLimits(entries: readonly ConfigEntry[]): readonly ConfigEntry[] {
   const old = entries.find(({ name }) => name === DIFFERENCE)

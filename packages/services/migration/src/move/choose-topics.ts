@@ -25,14 +25,15 @@ export interface ChosenTopics extends Chosen<TopicWithSettings> {
  */
 const OF_BROKERS = /^__(consumer_offsets|transaction_state|share_group_state|cluster_metadata|remote_log_metadata)$/
 /**
- * Prefixes that vendors use for cluster state. They can still be selected explicitly, because MSK Connect and ksqlDB
- * use them for application state.
+ * Matches the topic prefixes that vendors reserve for cluster state. Such topics are skipped by default. They can be
+ * selected explicitly, because MSK Connect and ksqlDB use the same prefixes for application state.
  */
 const RESERVED = /^(__|_confluent)/
 
 /**
- * Returns the source topics that match the patterns, with their settings and their related schedule and retry topics.
- * Like a hidden file in a shell, a reserved name matches only a pattern with the same prefix.
+ * Returns the source topics that match the patterns, with their settings and their related schedule and retry topics. A
+ * topic with a reserved prefix such as `__` matches only a pattern that spells out the prefix, like a dotfile in a
+ * shell.
  */
 export async function chooseTopics(source: Client, patterns: readonly string[]): Promise<ChosenTopics> {
   const all = (await source.admin.listTopics()).filter((topic) => isCopyable(topic) && !OF_BROKERS.test(topic.name))

@@ -13,8 +13,8 @@ export interface NewRecords extends MovedPartition {
 }
 
 /**
- * The base of the producer IDs for a failback. It is above the IDs that clusters allocate, and below those of mirrored
- * transactions.
+ * The start of the producer ID range for records that a failback copies back to the source. The range lies above the
+ * IDs that clusters allocate, and below the IDs of mirrored transactions.
  */
 const RETURNING_IDS = 2 ** 51
 const SEQUENCES = 2 ** 31

@@ -11,8 +11,8 @@ export interface MovedPartition {
 }
 
 /**
- * A partition's end offsets at the source and here. Each is null if there is no leader, or if the mirror lacks the
- * partition.
+ * A partition's end offsets in the source and target clusters. An offset is null if the partition has no leader in that
+ * cluster, or does not exist in the mirror yet.
  */
 export interface PartitionEnds extends MovedPartition {
   readonly source: number | null
@@ -27,7 +27,10 @@ export interface Ends {
   readonly orphans: ReadonlyMap<MovedTopic, string>
 }
 
-/** Reads the end offsets of all partitions on both sides, including partitions that the source has added since. */
+/**
+ * Reads the end offsets of all partitions in both clusters, including new source partitions that the mirror does not
+ * have yet.
+ */
 export async function readEnds(source: Client, target: Client, topics: readonly MovedTopic[]): Promise<Ends> {
   const originOf = await findOrigins(source, topics)
   const orphans = new Map<MovedTopic, string>()
@@ -44,7 +47,8 @@ export async function readEnds(source: Client, target: Client, topics: readonly 
       isOnlyHere: partition >= length,
     }))
   })
-  // Read the mirror first. In the other order, it could appear to be ahead of a source that is being written to.
+  // Read the mirror's offsets first. If the source were read first, records that are written and mirrored in between
+  // would make the mirror appear to be ahead.
   const own = await target.admin.partitionOffsets(topicPartitions.map(targetPartition), 'latest')
   const there = await source.admin.partitionOffsets(topicPartitions.map(sourcePartition), 'latest')
   const ends = topicPartitions.map((moved, at) => ({
@@ -69,8 +73,8 @@ export async function findOrigins(
 }
 
 /**
- * Checks by ID that a source topic is the one that was mirrored. Kafka topics have no IDs while
- * `inter.broker.protocol.version` is below 2.8.
+ * Checks by topic ID that the source topic is the same topic that was mirrored. The check is skipped if no ID was
+ * stored, because Kafka topics have no IDs while `inter.broker.protocol.version` is below 2.8.
  */
 function verifyIdentity(topic: MovedTopic, found: TopicMetadata | undefined): TopicMetadata | string {
   const { source, sourceId } = topic

@@ -24,8 +24,8 @@ export interface FailbackOptions {
   /** Called with the number of records each time some are copied back. */
   readonly onRecords?: (records: number) => void
   /**
-   * For how long promoted topics must stay unchanged, so that a producer that still writes here is noticed. Default 3
-   * s.
+   * How long the promoted topics must receive no records. This detects producers that are still writing to the target
+   * cluster. Default: 3 seconds.
    */
   readonly quietMs?: number
   /** Replaces the default timer. */
@@ -37,11 +37,11 @@ const SHARE_GROUP =
   'the progress of a share group is not copied: set its start offsets at the source, then delete it here'
 
 /**
- * Reverses a migration by copying the records written since the promotion, and the migrated groups' offsets, back to
- * the source. No producer may write to the source meanwhile.
+ * Reverses a migration. The records written since the promotion and the migrated groups' offsets are copied back to the
+ * source. No producer may write to the source during the copy.
  *
- * It is safe to rerun, even after producers have moved back, as long as the source has this cluster's last record.
- * `topics` must include the related topics; see `withRelated`.
+ * The call can safely be repeated, even after producers have moved back, as long as the source has the target's last
+ * record. `topics` must include the related topics; see `withRelated`.
  */
 export async function failBack(
   { source, target }: { readonly source: Client; readonly target: Client },
@@ -71,7 +71,10 @@ export async function failBack(
   return { records: back.records, groups: back.groups, reading: back.reading, problems: back.problems }
 }
 
-/** Rethrows a denial as requiring READ on the group, because the offsets are read only in order to change them. */
+/**
+ * Rethrows an error from fetching a group's offsets. An authorization error is changed to ask for READ on the group,
+ * because the failback goes on to alter the offsets, which requires READ.
+ */
 function needingRead(error: unknown): never {
   throw error instanceof AuthorizationError ? error.needing('read') : error
 }
@@ -152,8 +155,8 @@ class Failback implements FailbackResult {
   }
 
   /**
-   * Whether the record at `offset`, written after the promotion, is known to have been copied back. The caller's
-   * comparison cannot show this if one side no longer has the record.
+   * Whether the record at `offset`, which was written after the promotion, is known to have been copied back to the
+   * source. This also handles a record that one cluster has removed, for which a direct comparison proves nothing.
    */
   private async wasCopiedBack(moved: MovedPartition, offset: number): Promise<boolean> {
     const { readers } = this.deps
@@ -166,7 +169,10 @@ class Failback implements FailbackResult {
     return (ours !== null && ours !== 'deleted') || theirs.producerId === returningId(moved)
   }
 
-  /** Reports producers that are still writing here. Moving them to the source now would strand their last records. */
+  /**
+   * Reports producers that are still writing to the target cluster. If they moved back to the source now, their latest
+   * records would be left behind at the target.
+   */
   async findProducers(before: readonly PartitionEnds[]): Promise<void> {
     const now = await this.deps.target.admin.partitionOffsets(before.map(targetPartition), 'latest')
     for (const [at, ends] of before.entries()) {
@@ -215,8 +221,8 @@ class Failback implements FailbackResult {
         commit.offset,
       ]),
     )
-    // Skip offsets that were merely mirrored from the source, whose own offset is more recent even if it is lower. Copy
-    // them back only if they have expired at the source.
+    // Do not copy back offsets that were only mirrored from the source. The source's current offset is more recent,
+    // even if it is lower. The exception is an offset that has expired at the source.
     const own = all.filter(
       (commit) => !here.follows(commit) || !there.has(`${names.get(commit.topic)}/${commit.partition}`),
     )
@@ -228,7 +234,8 @@ class Failback implements FailbackResult {
       if (common === undefined) left.push(topicPartition)
       else if (wanted > common && !this.stuck.has(topicPartition)) beyond.push(topicPartition)
       const topic = names.get(name) ?? name
-      // Cap the offset where the two logs stop agreeing, or the group would skip different records at the source.
+      // Cap the offset at the end of the range in which the two logs are known to match. Beyond that range the source
+      // may have different records, which the group would skip.
       const offset = Math.min(wanted, common ?? -1)
       // Never move an offset back, because the group may have advanced at the source since an earlier failback.
       return offset > (there.get(`${topic}/${partition}`) ?? -1) ? [{ topic, partition, offset, metadata }] : []

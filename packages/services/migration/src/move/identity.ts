@@ -2,15 +2,18 @@ import { ErrorCode, MillraceError } from '@millrace/base'
 import { type Client, KafkaError } from '@millrace/client'
 import { type MovedTopic, toValueMap } from './moved-topics.ts'
 
-/** The first version with DescribeCluster and with topic ids. All other requests that a migration needs are older. */
+/**
+ * The oldest supported source version. Kafka 2.8 added DescribeCluster and topic IDs, and already has every other API
+ * that a migration needs.
+ */
 const OLDEST_KAFKA = '2.8'
 
 /** The settings of each running broker, by its id. */
 export type BrokerSettings = ReadonlyMap<number, ReadonlyMap<string, string>>
 
 /**
- * The setting in which brokers with `migration.source.config` report the source's cluster ID. It has no value until the
- * source responds.
+ * The broker setting that reports the ID of the source cluster configured in `migration.source.config`. The setting has
+ * no value until the source has responded.
  */
 export const SOURCE_OF_BROKER = 'migration.source.cluster.id'
 export const SAME_CLUSTER = 'Point --from and migration.source.config at the same cluster.'
@@ -37,8 +40,8 @@ export function isUnsupported(error: unknown): boolean {
 }
 
 /**
- * Returns an error message if a mirror topic comes from a different cluster. Returns null if the IDs match, or if none
- * was stored.
+ * Returns an error message if a mirror topic's source is not the cluster `clusterId`. Returns null if the cluster
+ * matches, or if the mirror has no stored cluster ID.
  */
 export function otherCluster({ sourceClusterId }: MovedTopic, clusterId: string): string | null {
   if (sourceClusterId === null || sourceClusterId === clusterId) return null

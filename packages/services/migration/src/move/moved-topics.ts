@@ -15,8 +15,8 @@ export interface MovedTopic {
   readonly partitions: number
   readonly isPromoted: boolean
   /**
-   * For each partition, the offset below which all records came from the source. Null before the promotion, or if it
-   * was not stored.
+   * Each partition's end offset at the time of the promotion. All records below it came from the source. An entry is
+   * null if the topic is not promoted, or if the offset was not stored.
    */
   readonly promotedAt: readonly (number | null)[]
   readonly isCompacted: boolean
@@ -34,8 +34,8 @@ const CHUNK_SIZE = 500
 const MAX_VALUE_LENGTH = 0x7fff
 
 /**
- * Whether a topic can be mirrored. Schedule and retry topics can, even though Millrace lists them as internal, because
- * they hold application records.
+ * Whether a topic can be mirrored. Internal topics are excluded, except for schedule and retry topics, which hold
+ * application records.
  */
 export function isCopyable({ name, internal }: TopicMetadata): boolean {
   return !internal || isDeliveryTopic(name)
@@ -64,8 +64,8 @@ export async function movedTopics(client: Client): Promise<readonly MovedTopic[]
 }
 
 /**
- * Formats the value of `mirror.promoted.offsets`. It is left empty if it would be too long, which takes thousands of
- * partitions.
+ * Formats the value of `mirror.promoted.offsets`. Returns an empty string if the value would exceed the length limit,
+ * which happens only with thousands of partitions.
  */
 export function offsetsText(offsets: readonly (number | null)[]): string {
   const text = offsets.join(',')

@@ -30,8 +30,8 @@ export const QUIET_MS = 3_000
 /** After this many empty responses, the last batches are assumed to have been compacted away. */
 const EMPTY_READS = 5
 /**
- * The limit on empty responses for an uncompacted topic, whose batches can only be delayed, as by remote storage. Each
- * response takes half a second.
+ * How many empty responses to accept for an uncompacted topic before failing. Each takes half a second. Without
+ * compaction, an empty response can only mean a delay, for example by remote storage.
  */
 const LATE_READS = 60
 /** Enough retries to outlast a leader election after a broker failure. */
@@ -61,8 +61,8 @@ export class PartitionReaders implements Disposable {
   }
 
   /**
-   * Whether both sides have the same record just before `end`, if both still have it. One record suffices, because
-   * diverged logs never converge.
+   * Whether the two clusters have the same record just before `end`. Also true if either cluster has deleted that
+   * record. Comparing one record is enough, because logs that have diverged never match again.
    */
   async agreeBefore(moved: MovedPartition, end: number): Promise<boolean> {
     if (end === 0) return true
@@ -154,7 +154,8 @@ export function storedRecords(batch: Uint8Array): readonly StoredRecord[] {
 }
 
 export function isSameRecord(theirs: StoredRecord, ours: StoredRecord, { isPromoted }: MovedTopic): boolean {
-  // Ignore timestamps if the source uses log append time, because it assigns new ones to records that are copied back.
+  // Ignore timestamps if the source uses log append time, because the source then assigns new timestamps to records
+  // that are copied back.
   const hasOwnTime = isPromoted && theirs.hasBrokerTime
   return (
     theirs.offset === ours.offset &&

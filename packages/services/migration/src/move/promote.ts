@@ -32,7 +32,8 @@ export interface PromoteOptions {
   /** Promotes even if ACLs or quotas cannot be copied. The result's `note` then says why. */
   readonly ignoresAclErrors?: boolean
   /**
-   * For how long the source must stay unchanged, so that a producer that still writes there is noticed. Default 3 s.
+   * How long the source topics must receive no records. This detects producers that are still writing to the source.
+   * Default: 3 seconds.
    */
   readonly quietMs?: number
   /** Replaces the default timer. */
@@ -62,8 +63,8 @@ export async function promote(source: Client, target: Client, options: PromoteOp
   const topics = all.filter(({ isPromoted }) => !isPromoted)
   const done = topics.length === 0 ? NOTHING : await promoteCopies({ source, target, topics }, options)
   if (done.problems.length > 0 || options.isDryRun === true) return done
-  // The source has no open transaction by now. The mirror can still have one, if the source removed its records and
-  // marker before the marker was copied.
+  // Abort the transactions that are still open in the mirror. They have all ended at the source, but the source may
+  // have removed a transaction's records and marker before the marker was copied.
   return abortCopiedTransactions(target, all).then(
     () => done,
     ({ message }: Error) => {
@@ -86,9 +87,11 @@ async function promoteCopies(move: Move, options: PromoteOptions): Promise<Promo
   const names = new Map<string, string[]>()
   for (const { source: name, name: copy } of topics) names.set(name, [...(names.get(name) ?? []), copy])
   const clusters = { source, target, topics: names }
-  // Check this before the quiet period, which gives a scheduler that was just stopped time to end its transaction.
+  // Check the source's schedulers before waiting for `quietMs`, so that a scheduler that was just stopped can end its
+  // transaction during the wait.
   const schedulers = await checkSourceSchedulers(source, topics)
-  // Copy new partitions now instead of waiting for the brokers' next poll, because producers are stopped meanwhile.
+  // Copy new partitions now instead of waiting for the brokers' next poll. Producers are stopped during a promotion, so
+  // waiting would extend their downtime.
   const [refused] = await Promise.all([isDryRun ? tryRest(move) : copyRest(clusters), wait(quietMs)])
   const problems = [
     ...schedulers.problems,
@@ -102,8 +105,8 @@ async function promoteCopies(move: Move, options: PromoteOptions): Promise<Promo
     const { blocking, note } = classifyProblems(await checkAccess(clusters), ignoresAclErrors)
     return { ...NOTHING, problems: [...problems, ...blocking], note: joinNotes(skipped, note) }
   }
-  // Copy ACLs only after the checks above, because ACLs from a wrong source would stay here forever. The checks detect
-  // a wrong source unless its topics are empty.
+  // Copy the ACLs only after the checks above have passed. ACLs copied from the wrong source cluster would never be
+  // removed, and the checks detect a wrong cluster unless its topics are empty.
   const { blocking, note } = classifyProblems((await copyAccess(clusters)).problems, ignoresAclErrors)
   if (blocking.length > 0) return { ...NOTHING, problems: blocking, note }
   const { copied, failed } = await copyLastOffsets(clusters)
@@ -117,8 +120,8 @@ async function promoteCopies(move: Move, options: PromoteOptions): Promise<Promo
 }
 
 /**
- * Splits the problems with ACLs and quotas into those that block the promotion and a note about the rest. They cannot
- * be left for later, because copying ends with the last promotion.
+ * Splits the ACL and quota problems into a list that blocks the promotion and a note about the rest. The problems will
+ * not resolve themselves later, because ACLs and quotas are no longer copied once the last topic is promoted.
  */
 function classifyProblems(
   problems: readonly AccessProblem[],
@@ -131,13 +134,13 @@ function classifyProblems(
 }
 
 /**
- * Copies settings and partition counts, and returns what was rejected. With the wrong settings, a topic might delete
- * records that the source kept.
+ * Copies topic settings, partition counts and group offsets, and returns the problems with rejected settings. Those
+ * problems matter because a topic with the wrong settings might delete records that the source would keep.
  */
 async function copyRest(clusters: Clusters): Promise<readonly string[]> {
   const problems = await copySettings(clusters)
-  // Renew the offsets to fence a broker that is about to write stale ones. Afterwards, only offsets read since this
-  // command began can be written.
+  // Rewrite all group offsets, even unchanged ones, to fence any broker that is about to write stale offsets from an
+  // earlier poll. After this, only offsets that were read from the source since this command began can be written.
   await copyOffsets(clusters, true)
   return problems
 }
@@ -163,8 +166,8 @@ export async function promoteWithoutSource(target: Client, names: readonly strin
   const topicPartitions = partitionsOf((await selectTopics(target, names)).filter(({ isPromoted }) => !isPromoted))
   // Use the log end offset, because records above the high watermark came from the source too.
   const offsets = await target.admin.partitionOffsets(topicPartitions.map(targetPartition), 'log-end')
-  // Select the topics again. If another command has promoted one meanwhile, its end offsets may already include client
-  // records.
+  // Select the topics again, to exclude any topic that another command has promoted in the meantime. The end offsets
+  // just read for such a topic may already include records written by clients.
   const topics = await selectTopics(target, names)
   const copied = topics.filter(({ isPromoted }) => !isPromoted)
   await markPromoted(
@@ -177,8 +180,8 @@ export async function promoteWithoutSource(target: Client, names: readonly strin
 }
 
 /**
- * Aborts the open mirrored transactions, but not those of local clients. Topics promoted earlier are included, in case
- * that call was interrupted.
+ * Aborts the open transactions that were mirrored from the source. Transactions of local clients are not affected.
+ * `topics` includes topics that are already promoted, in case their promotion was interrupted before this step.
  */
 async function abortCopiedTransactions({ admin }: Client, topics: readonly MovedTopic[]): Promise<void> {
   const open = await admin.transactions.openIn(partitionsOf(topics).map(targetPartition))
@@ -187,8 +190,8 @@ async function abortCopiedTransactions({ admin }: Client, topics: readonly Moved
 }
 
 /**
- * Selects the topics to promote, with their related topics. Retry topics are determined from the source if it is
- * available, because only it knows its share groups.
+ * Selects the topics to promote, with their related topics. If the source is available, its groups determine the retry
+ * topics, because share groups are not copied to the target.
  */
 async function selectTopics(target: Client, names: readonly string[], source?: Client): Promise<readonly MovedTopic[]> {
   const all = await movedTopics(target)
@@ -198,7 +201,8 @@ async function selectTopics(target: Client, names: readonly string[], source?: C
 }
 
 /**
- * Marks topics as promoted, and stores their end offsets in the same change, so that a crash cannot separate the two.
+ * Marks topics as promoted. Their end offsets are stored in the same config change, so that a crash cannot leave a
+ * topic promoted without its offsets.
  */
 async function markPromoted(
   { admin }: Client,
@@ -242,7 +246,8 @@ async function findBlockers({ source, target, topics }: Move, first: Ends, wait:
       return [
         `${movedPartitionName(now)}: the source has other records than the copy: delete the copy, and start again`,
       ]
-    // Wait until the source's deletions are mirrored. After the promotion, those records would stay here forever.
+    // Block the promotion until records that the source has deleted are deleted from the mirror too. After the
+    // promotion, deletions are no longer mirrored.
     const hasDeleted = (ownStarts[at] ?? 0) < (starts[at] ?? 0)
     return hasDeleted
       ? [`${movedPartitionName(now)}: records that the source has deleted are still here; try again in a second`]
@@ -251,8 +256,8 @@ async function findBlockers({ source, target, topics }: Move, first: Ends, wait:
 }
 
 /**
- * Reports partitions that changed between two polls, or are missing records. Open transactions are checked only if
- * `stable` is given.
+ * Reports partitions whose source end offset changed between two polls, or whose mirror is missing records. If `stable`
+ * provides the source's last stable offsets, open transactions are reported too.
  */
 function endProblems(before: Ends, after: Ends, stable: readonly (number | null)[] = []): readonly string[] {
   const seen = new Map(before.ends.map((one) => [movedPartitionName(one), one.source]))

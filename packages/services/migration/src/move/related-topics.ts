@@ -5,8 +5,8 @@ import { outcomes } from '../clusters.ts'
 import { copyableGroups, findShareGroups } from '../follow/groups.ts'
 
 /**
- * Returns the name of a topic's mirror. Retry topics are not prefixed, because they are named after groups, which keep
- * their names.
+ * Returns the name of a topic's mirror, which starts with `prefix`. A retry topic gets no prefix, because it is named
+ * after its group, and groups are not renamed.
  */
 export function copyName(name: string, prefix: string): string {
   const parent = ownerOf(name)
@@ -15,7 +15,8 @@ export function copyName(name: string, prefix: string): string {
 }
 
 /**
- * The retry topics among `names` whose groups read one of `topics` in this cluster, or whose offsets cannot be read.
+ * Returns the retry topics among `names` whose group reads any of `topics` in the cluster of `client`. A group whose
+ * offsets cannot be fetched is assumed to read those topics.
  */
 export async function findRetryTopics(
   client: Client,
@@ -41,8 +42,8 @@ interface Named {
 }
 
 /**
- * Returns the chosen topics, plus those in `all` that must migrate with them. The groups of `client`'s cluster
- * determine the retry topics, and `nameThere` returns a topic's name in that cluster.
+ * Returns the chosen topics, plus the topics in `all` that must migrate with them. Retry topics are found through the
+ * groups in the cluster that `client` connects to. `nameThere` maps a topic to its name in that cluster.
  */
 export async function withRelated<T extends Named>(
   client: Client,
@@ -63,8 +64,8 @@ export interface TopicPair {
 }
 
 /**
- * Returns the topics in `names` whose parent topic is in `topics`, a map from each parent to its counterparts in the
- * other cluster.
+ * Finds the companion topics in `names` whose parent topic is a key of `topics`, and pairs each with its name in the
+ * other cluster. `topics` maps each parent topic to its names in the other cluster.
  */
 export function childTopics(
   names: readonly string[],
@@ -75,7 +76,10 @@ export function childTopics(
   )
 }
 
-/** Returns the companion topics in this cluster of the given topics, and of the groups that read them. */
+/**
+ * Finds the topics in the cluster of `client` that belong with the given topics: their companion topics, and the retry
+ * topics of the groups that read them.
+ */
 export async function relatedPairs(
   client: Client,
   topics: ReadonlyMap<string, readonly string[]>,

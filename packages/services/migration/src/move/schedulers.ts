@@ -1,5 +1,6 @@
-// A scheduled record must be delivered by exactly one cluster. Nodes never deliver while a topic or its schedule is a
-// mirror. These checks ensure that one cluster has stopped delivering before the other starts.
+// A scheduled record must be delivered by exactly one cluster, so these checks ensure that one cluster has stopped
+// delivering before the other starts. Nodes never deliver scheduled records while the topic or its schedule topic is a
+// mirror.
 import { isRetryTopic, ownerOf, scheduleTarget } from '@millrace/base'
 import { type Client, retryTopic } from '@millrace/client'
 import { parseBoolean } from '@millrace/settings'
@@ -12,8 +13,8 @@ const ENABLE = 'scheduler.enable'
 /** The consumer group of `millrace scheduler`. Describing it does not reveal which topics its members serve. */
 const SCHEDULER_GROUP = 'millrace-scheduler'
 /**
- * The most records to read from a schedule. A longer one is assumed to have waiting records, because producers are
- * stopped during this check.
+ * The maximum number of records to read when checking a schedule topic for waiting records. Producers are stopped
+ * during the check, so it must be quick. A longer schedule is assumed to have waiting records.
  */
 const MAX_READ_RECORDS = 200_000
 
@@ -54,8 +55,8 @@ async function findRetryingGroups({ admin }: Client, topics: readonly MovedTopic
 }
 
 /**
- * Finds pending retries that a topic prefix would break. A retry stores its topic's source name, which the group would
- * not recognize here.
+ * Finds pending retries that would break because the mirrors have a name prefix. A retry record stores its original
+ * topic's unprefixed name, which the group would not recognize in the target cluster.
  */
 async function findRenamedRetries(source: Client, topics: readonly MovedTopic[]): Promise<readonly string[]> {
   if (topics.every((topic) => topic.name === topic.source)) return []
@@ -150,16 +151,16 @@ export async function failbackAdvice(
 }
 
 /**
- * What delivers a topic's scheduled records: Millrace's nodes, or a `millrace scheduler` process. Apache Kafka reveals
- * such a process only while it is connected.
+ * What delivers a topic's scheduled records: Millrace's nodes, or a separate `millrace scheduler` process. On Apache
+ * Kafka, such a process can be detected only while it is connected.
  */
 type SchedulerState = 'nodes' | 'process' | 'stopped' | 'unknown'
 
 async function schedulerState({ admin }: Client, schedule: string): Promise<SchedulerState> {
   const setting = toValueMap(await admin.topicConfigs(scheduleTarget(schedule) as string)).get(ENABLE)
   if (setting !== undefined) return parseBoolean(setting) ? 'nodes' : 'stopped'
-  // Millrace omits the setting unless it is overridden. Detect a Millrace cluster by its marking of schedule topics as
-  // internal.
+  // Millrace reports the setting only if it is overridden, so this may still be a Millrace cluster whose nodes deliver
+  // by default. Only Millrace marks schedule topics as internal.
   if ((await admin.describeTopic(schedule)).internal) return 'nodes'
   const groups = await admin.groups.list()
   return groups.some((group) => group.groupId === SCHEDULER_GROUP && hasMembers(group)) ? 'process' : 'unknown'

@@ -12,7 +12,7 @@ export interface CopyEnds {
    * their leader fails.
    */
   readonly logEnds: readonly (number | null)[]
-  /** The last stable offsets, present only if a transaction is open. A promotion would abort it. */
+  /** The last stable offsets. They are present only if there is an open transaction, which a promotion would abort. */
   readonly stableEnds?: readonly (number | null)[]
   /** Whether every partition has a leader, and its high watermark has reached its log end. */
   readonly isSettled: boolean

@@ -31,8 +31,8 @@ export interface StartResult {
 /** The size of the producer ID range reserved for each cluster, far more than it will ever allocate. */
 const IDS_OF_A_CLUSTER = 2 ** 40
 /**
- * The first producer ID assumed for a source that does not report it. Each migration adds one range, so this is safe
- * for up to 32 earlier migrations.
+ * The start of the source's producer ID range, if the source does not report it. Each migration moves the start up by
+ * one range, so this assumption is safe if the source has been through at most 32 migrations.
  */
 const DEFAULT_FIRST_ID = 32 * IDS_OF_A_CLUSTER
 const TAKEN =
@@ -62,8 +62,8 @@ export async function startMove(
   if (missing.length > 0) await raiseProducerIds(source, target)
   const failures = await createWithParents(target, { all, missing }, clusterId)
   const created = new Set(missing.map(({ name }) => name).filter((name) => !failures.has(name)))
-  // List the mirrors only after creating them. A concurrent command, or a request whose response was lost, may have
-  // created some.
+  // List the mirrors after the create requests rather than before. A creation can fail because the mirror was just
+  // created by a concurrent command, or by an earlier attempt whose response was lost.
   const copies = new Map((await movedTopics(target)).map((mirror) => [mirror.name, mirror]))
   const known: string[] = []
   const refused = unknown.map((topic) => ({ topic, problem: denied.get(topic) ?? UNKNOWN }))
@@ -77,8 +77,8 @@ export async function startMove(
 
 export function isCopyOf(copy: MovedTopic | undefined, topic: TopicWithSettings, clusterId: string): boolean {
   if (copy?.source !== topic.name || otherCluster(copy, clusterId) !== null) return false
-  // A mirror without a source ID still matches: source topics receive IDs only when `inter.broker.protocol.version` is
-  // raised to 2.8.
+  // Also accept a mirror that has no source topic ID. It may have been created before the source's
+  // `inter.broker.protocol.version` was raised to 2.8, which gives topics their IDs.
   return copy.sourceId === topic.topicId || copy.sourceId === ZERO_UUID
 }
 
@@ -89,8 +89,8 @@ export interface NewCopy {
 }
 
 /**
- * Creates the missing mirrors. A schedule topic is mirrored only if its target is, so that its records cannot be
- * delivered to an unrelated topic with that name.
+ * Creates the missing mirrors. A schedule topic is mirrored only if the topic that it delivers to is mirrored too.
+ * Otherwise its records could be delivered to an unrelated local topic with the same name.
  */
 async function createWithParents(
   target: Client,
@@ -162,8 +162,8 @@ export function maxReplicas(topics: readonly TopicWithSettings[]): number {
 }
 
 /**
- * Makes this cluster's producer IDs start above the source's range, because a producer that moves here without a
- * restart keeps its ID.
+ * Makes the target cluster allocate producer IDs above the source's range. A producer that moves to the target without
+ * restarting keeps its ID, which must not collide with a newly allocated ID.
  */
 async function raiseProducerIds(source: Client, target: Client): Promise<void> {
   // Fall back to a default for the source, because managed services hide their broker settings.

@@ -34,10 +34,13 @@ export interface MigrationState {
   readonly problems: readonly string[]
 }
 
-/** A mirror topic. `missing` and `problems` are present only if it was compared with the source. */
+/** A mirror topic. `missing` and `problems` are present only if the topic has been compared with its source. */
 type Topic = Pick<MovedTopic, 'name' | 'source' | 'partitions' | 'isPromoted'> & Partial<TopicProgress>
 
-/** Combines what the nodes return at `/migration`: null for no response, and `{}` from a node that is starting. */
+/**
+ * Builds the migration state from the nodes' `/migration` responses. An entry of `answers` is null if the node did not
+ * respond, or `{}` if the node is still starting.
+ */
 export function migrationState(
   topics: readonly Topic[],
   answers: readonly (Partial<NodeCopies> | null)[],
@@ -55,8 +58,8 @@ export function migrationState(
 }
 
 /**
- * Keeps one report per partition, stopped partitions first. After a leader change, the former leader briefly reports it
- * too, so the highest end offset wins.
+ * Keeps one report per partition, and sorts stopped partitions first. Just after a leader change, both the old and the
+ * new leader report a partition. The report with the higher end offset is kept.
  */
 function latestReports(reported: readonly CopyStatus[]): readonly CopyStatus[] {
   const latest = new Map(

@@ -12,7 +12,7 @@ export interface TopicProgress extends MovedTopic {
   readonly problems: readonly string[]
 }
 
-/** Compares the ends of all copied topics with those at the source. */
+/** Compares the end offsets of all mirror topics with the end offsets of their source topics. */
 export async function moveProgress(source: Client | null, target: Client): Promise<readonly TopicProgress[]> {
   const moved = await movedTopics(target)
   const copied = moved.filter(({ isPromoted }) => !isPromoted)
@@ -44,12 +44,13 @@ function countMissing(ends: readonly PartitionEnds[] | undefined): number | null
 export interface GroupProgress {
   readonly group: string
   /**
+   * How far the group has migrated:
    * - `at the source`: the group has members at the source.
-   * - `copying`: it has no members there, but not all of its offsets are here yet.
-   * - `ready`: it would resume here exactly where it stopped.
-   * - `moved`: it reads or has committed offsets here.
-   * - `further at the source`: its offsets are no longer copied, and it has since advanced at the source.
-   * - `set back at the source`: its offsets are no longer copied, and it has since been rewound at the source.
+   * - `copying`: it has no members at the source, but some offsets have not been copied yet.
+   * - `ready`: it would resume at the target exactly where it stopped.
+   * - `moved`: it consumes or has committed offsets at the target.
+   * - `further at the source`: it has advanced at the source since the copying of its offsets ended.
+   * - `set back at the source`: it has been rewound at the source since the copying of its offsets ended.
    * - `unknown`: its offsets cannot be read.
    */
   readonly state:

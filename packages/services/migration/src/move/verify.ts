@@ -74,7 +74,10 @@ interface ComparisonDeps {
   readonly onRecords: (records: number) => void
 }
 
-/** The comparison of one partition. Its steps return what differs, or null. */
+/**
+ * Compares one mirror partition with its source. Each step returns a description of the difference that it found, or
+ * null.
+ */
 class Comparison {
   private readonly deps: ComparisonDeps
   private start = 0
@@ -106,7 +109,8 @@ class Comparison {
       await readers.sleep(POLL_MS)
       own = await target.admin.offsets(topic.name, partition)
     }
-    // Read the source last, because its start and end offsets always advance before the mirror's.
+    // Read the source's offsets after the mirror's. The mirror only follows the source, so in this order a correct
+    // mirror can never appear to be ahead.
     const theirs = await source.admin.offsets(topic.source, partition)
     this.start = theirs.earliest
     if (own.latest < this.end) return `${this.end - own.latest} records are missing at the end`
@@ -117,8 +121,8 @@ class Comparison {
   }
 
   /**
-   * Compares whole batches where possible, and otherwise single records, since records that were copied back are
-   * batched differently.
+   * Compares whole batches where possible, and falls back to comparing individual records. The fallback is needed
+   * because a failback batches the records differently when it copies them to the source.
    */
   private async compareRecords(): Promise<string | null> {
     const { readers, moved } = this.deps
@@ -142,8 +146,8 @@ class Comparison {
   }
 
   /**
-   * Compares only the last value of each key, because each side compacts independently and then drops aborted records
-   * and old tombstones.
+   * Compares a compacted partition by the last value of each key. The two clusters compact independently, so they may
+   * differ in older values, aborted records and old tombstones.
    */
   private async compareKeys(): Promise<string | null> {
     const { source, target, moved } = this.deps
@@ -161,8 +165,9 @@ class Comparison {
     const differing = new Set([...theirs].flatMap(([key, value]) => (ours.get(key) === value ? [] : [key])))
     for (const key of ours.keys()) if (!theirs.has(key)) differing.add(key)
     if (differing.size === 0) return null
-    // Tolerate an older or missing value on a side that has a newer value beyond the compared range. Compaction may
-    // have removed the compared value there, even during the read. Any other difference is real.
+    // A key may have been written again after the compared range. Compaction can then remove the key's compared value
+    // from that cluster, even during this read. So ignore an older or missing value if the same cluster has a newer
+    // record for the key.
     const isOlder = (one: typeof ours, other: typeof ours, key: string): boolean =>
       Number.parseInt(one.get(key) ?? '-1', 10) < Number.parseInt(other.get(key) ?? '-1', 10)
     for await (const record of readCommitted(source, sourcePartition(moved), this.end))
@@ -175,8 +180,8 @@ class Comparison {
   }
 
   /**
-   * Returns the offset of the last record that a producer wrote to the source after the promotion. A comparison by key
-   * could mistake it for a record that was compacted away here.
+   * Returns the offset of the last record that a producer wrote to the source after the promotion, or null. This needs
+   * a separate check, because the comparison by key could assume that the target had compacted the record away.
    */
   private async strayAtSource(): Promise<number | null> {
     const { readers, moved } = this.deps
@@ -186,15 +191,15 @@ class Comparison {
       if (!isControl(batch, 0) && producerId(batch, 0) !== returningId(moved)) last = batch
     const theirs = last === null ? undefined : storedRecords(last).at(-1)
     if (theirs === undefined || theirs.offset < promotedAt) return null
-    // The record may have been mirrored anyway, because a promotion without the source reads the end offsets before
-    // copying stops.
+    // The record may have been mirrored even though it is above the promotion offset. `promoteWithoutSource` reads that
+    // offset before copying has stopped.
     const ours = await readers.own(moved).recordAt(theirs.offset)
     return ours !== null && ours !== 'deleted' && isSameRecord(theirs, ours, moved.topic) ? null : theirs.offset
   }
 
   /**
-   * Returns the start of an open transaction that hides compared records in the mirror. Its marker may lie beyond the
-   * compared range, and not have been copied yet.
+   * Returns the first offset of a transaction that is still open in the mirror within the compared range, or null.
+   * Polls for a while first, because the transaction's marker may lie beyond that range and not have been copied yet.
    */
   private async openHere(): Promise<number | null> {
     const { target, readers, moved } = this.deps

@@ -41,8 +41,8 @@ const PLUGINS = [
 const MSK_HOST = /\.kafka(-serverless)?\.[a-z0-9-]+\.amazonaws\.com(\.cn)?$/
 const IAM = /AWS_MSK_IAM|software\.amazon\.msk\.auth\.iam|\bCLIENT_IAM/i
 /**
- * The client IDs whose quotas can apply to the migration. Brokers and commands use the last two, unless their
- * configuration files set another.
+ * The client IDs of the quotas that can apply to the migration. By default, brokers connect as `millrace-migration` and
+ * commands as `millrace-migrate`. Quotas without a specific client ID can apply too.
  */
 const OWN_CLIENT_IDS: readonly unknown[] = [undefined, null, 'millrace-migration', 'millrace-migrate']
 
@@ -75,8 +75,8 @@ function checkAcls({ acls, here, prefix }: Compared): readonly PlanNote[] {
 }
 
 /**
- * Compares who has access without an ACL. Apache Kafka reveals whether its authorizer settings are set, but not their
- * values.
+ * Compares how the two clusters treat clients that have no ACL. The result can be uncertain, because Apache Kafka
+ * reveals only whether its authorizer settings are set, not their values.
  */
 function checkDefaultAccess({ acls, settings, hosts, here }: Compared): readonly PlanNote[] {
   if (!hasAuthorizer(here)) return []

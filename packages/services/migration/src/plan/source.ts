@@ -29,8 +29,8 @@ export interface SourceView {
 }
 
 /**
- * An API that the migration needs from the source, the first Kafka version that has it, and the consequence of its
- * absence.
+ * An API that the migration needs from the source. The entry also gives the first Kafka version with that API, and what
+ * happens if the source lacks it.
  */
 type RequiredApi = readonly [api: string, since: string, note: typeof attentionNote, consequence: string]
 
@@ -71,8 +71,8 @@ export async function inspectSource(source: Client): Promise<SourceView> {
 }
 
 /**
- * Reports groups whose offsets the user may not read, so that it is unknown whether they use the mirrored topics.
- * Describe on the cluster lists all groups, but does not cover their offsets.
+ * Reports groups whose offsets the user may not read, because there is no way to tell whether those groups use the
+ * mirrored topics. Describe on the cluster is enough to list all groups, but not to read their offsets.
  */
 export async function closedGroups({ admin }: Client, { groups }: SourceView): Promise<readonly PlanNote[]> {
   const ids = (groups ?? [])

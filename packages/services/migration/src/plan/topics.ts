@@ -11,7 +11,8 @@ import { isCopyOf, type StartOptions } from '../move/start.ts'
 import { noteForNames, attentionNote, blockingNote, type PlanNote } from './notes.ts'
 
 /**
- * The fetch size for sampling: one default producer batch with its header. It is kept small to spare large clusters.
+ * The fetch size for sampling records: one default-sized producer batch plus its header. A small size limits the load
+ * on large clusters.
  */
 const USUAL_BATCH_BYTES = 20_000
 /** How many empty responses to tolerate. Each takes half a second. */
@@ -78,8 +79,8 @@ export async function takenNames(
 }
 
 /**
- * Reports the schedule and retry topics of the migration. Those that the user may not describe are not listed, so they
- * are found through the source's ACLs.
+ * Reports the schedule and retry topics that belong to the migration. The topic listing omits topics that the user may
+ * not describe, so their names are taken from the source's ACLs.
  */
 export async function checkDelayedDelivery(
   source: Client,
@@ -148,8 +149,8 @@ export async function oldFormats(source: Client, topics: readonly TopicWithSetti
 }
 
 /**
- * Reads the record format at a position. Empty responses are retried, since the response may have been full, or the
- * source may be downloading remote records.
+ * Detects the record format at a position. A fetch that returns no records is retried, because other partitions may
+ * have filled the response, or the source may still be downloading remote records.
  */
 async function formatAt(reader: BatchReader, position: BatchPosition, mayBeEmptied: boolean): Promise<Format> {
   for (let empty = 0; empty < MAX_EMPTY_READS;) {

@@ -45,8 +45,8 @@ interface DumpFile {
 }
 
 /**
- * Reads what `kafka-dump-log --cluster-metadata-decoder` has printed, whatever the order of its files. Throws if a part
- * of the log is missing. Also reads what `kafka-configs --zookeeper` has printed.
+ * Reads users from the output of `kafka-dump-log --cluster-metadata-decoder` or `kafka-configs --zookeeper`. The dumped
+ * log files may appear in any order. Throws if part of the metadata log is missing.
  */
 export async function readDump(file: string): Promise<DumpedUsers> {
   try {

@@ -162,7 +162,10 @@ async function toPlan(
   return { clusterId, changes, extra, warnings: [...more, ...warnings] }
 }
 
-/** Adds the number of affected records to a risk. The risk is still reported if they cannot be counted. */
+/**
+ * Adds the number of affected records to a risk. If the records cannot be counted, the risk is reported with an unknown
+ * count.
+ */
 async function measureRisk(target: Target, { type, message, count }: StepRisk): Promise<Risk> {
   if (count === undefined) return { type, message }
   const records = await count(target).catch(() => null)

@@ -7,8 +7,8 @@ import type { PlannedChange, ResourceKind, Risk } from './types.ts'
 export const HIDDEN = '[hidden]'
 
 /**
- * The order in which changes are applied. Dependencies come first, and an interrupted run never gives a user more
- * access than the old or the new state does.
+ * The order in which changes are applied. A resource is created before anything that depends on it. The order also
+ * ensures that an interrupted run leaves no user with more access than in the old or the new state.
  */
 export const PHASES = [
   'create topics',
@@ -22,12 +22,14 @@ export const PHASES = [
   'set quotas',
   'set compatibility',
   'register schemas',
-  // Allow the applying user first: with allow.everyone.if.no.acl.found, a resource's first ACL shuts out everyone else.
+  // Create the allow ACLs of the user who is applying the file first. With `allow.everyone.if.no.acl.found`, the first
+  // ACL on a resource denies access to all other users, which could lock this user out.
   'allow self',
   'deny',
   'allow',
   'set passwords',
-  // Delete connectors first: they could recreate a deleted topic, or hold resources that their replacements need.
+  // Delete connectors before configuring new connectors or deleting topics. An old connector could hold resources that
+  // its replacement needs, or recreate a deleted topic.
   'delete connectors',
   'configure connectors',
   'delete schemas',
@@ -79,15 +81,16 @@ export interface Planning {
   readonly updateSecrets: boolean
   readonly rotatePasswords: readonly string[]
   /**
-   * Whether to rewrite the file's literal values for settings that the cluster hides. Hidden values never count as a
-   * difference.
+   * Whether to rewrite settings that have a literal value in the file, but whose current value the cluster hides. Such
+   * settings cannot be compared, so they never count as a difference.
    */
   readonly rewriteHidden: boolean
   readonly problems: Problems
   add<Item>(step: Step<Item>): void
   /**
-   * Reports an existing resource as extra if the file owns it but does not list it. Ownership is decided by the names
-   * in `owners`, which default to `name`.
+   * Registers a resource that exists in the cluster. If the resource is under a prefix that the file owns but is not
+   * listed in the file, the plan reports it as extra. The prefixes are matched against `owners`, which defaults to
+   * `name`.
    */
   found(name: string, owners?: readonly string[]): void
   /** Reports the fields of an owned resource that exist in the cluster but are not `listed` in the file. */
@@ -109,8 +112,8 @@ export interface Exporting {
 export interface Resource<State = unknown> {
   readonly kind: ResourceKind
   /**
-   * Reads the current state. Rejects if the user may not see a resource in the file, so that it is not mistaken for
-   * missing.
+   * Reads the cluster's current state. Rejects if the user is not authorized to see a resource that the file lists,
+   * because that resource would otherwise appear to be missing.
    */
   read(target: Target, file: ClusterFile): Promise<State>
   /** Plans the steps from `state` to the file. Performs no I/O. */

@@ -4,7 +4,10 @@ import type { RegistryConnection } from '@millrace/registry'
 /** A kind of resource. `acls` includes the ACLs of applications. */
 export type ResourceKind = 'topics' | 'groups' | 'users' | 'quotas' | 'acls' | 'schemas' | 'connectors'
 
-/** The kinds of harm that a change may cause only if the caller explicitly allows them. */
+/**
+ * The kinds of risk that a change can have. A risky change is applied only if the caller explicitly allows that kind of
+ * risk.
+ */
 export type RiskType = 'data-loss' | 'routing' | 'lockout'
 
 /** A line of a cluster file, counted from 1. */
@@ -76,7 +79,10 @@ export interface TargetOptions {
 export interface PlanOptions extends TargetOptions {
   /** Whether to rewrite existing secrets, which cannot be read back and compared. */
   readonly updateSecrets?: boolean | undefined
-  /** The users whose passwords are rewritten. The file must declare them. Other secrets need not be available. */
+  /**
+   * The users whose passwords are rewritten. Each user must be declared in the file. The rotation needs only these
+   * users' passwords, not the file's other secrets.
+   */
   readonly rotatePasswords?: readonly string[] | undefined
   /**
    * Fits the file to a small cluster: caps replicas at the broker count, and skips unsupported features with a warning.

@@ -1,9 +1,9 @@
-// The comparison rules shared by SQL and the search. This directory imports no other package, because the SQLite
-// process loads it at every start.
+// The comparison rules shared by SQL queries and topic searches. This directory must not import other packages, because
+// it is loaded every time the SQLite process starts.
 import { heldNumber, hexKey, numberKey } from './numbers.ts'
 import { parseTime, timeKey } from './times.ts'
 
-/** A value in a condition. `true` and `false` are 1 and 0; objects and lists are their JSON. */
+/** A value in a condition. Booleans are represented as 1 and 0, and objects and lists as JSON text. */
 export type Scalar = number | bigint | string
 
 export type Operator = '=' | '!=' | '<' | '<=' | '>' | '>='
@@ -37,11 +37,12 @@ export type OnWarning = (
 
 /**
  * Returns a predicate that applies `operator` by these rules:
- * - Times are compared as instants, and numbers at full precision, even if they are text. But two texts that spell a
- *   number differently, such as the versions "1.10" and "1.1", are not equal.
- * - Against a number, numeric text counts as its number, and a time as epoch milliseconds. Other text is neither less,
- *   equal nor greater.
- * - All other text is compared by code points.
+ * - Strings that hold times are compared as instants.
+ * - Numbers and numeric strings are compared at full precision. However, two strings that spell the same number
+ *   differently, such as the versions "1.10" and "1.1", are not equal.
+ * - When a string is compared with a number, a time counts as epoch milliseconds. Any other non-numeric string is
+ *   neither less than, equal to nor greater than the number.
+ * - All other strings are compared by code points.
  */
 export function comparison(operator: Operator, onWarning: OnWarning = () => {}): (a: Scalar, b: Scalar) => boolean {
   const holds = HOLDS[operator]
@@ -70,15 +71,16 @@ interface CompareContext {
 }
 
 function compareNumbers(a: number | bigint, b: number | bigint): number {
-  // Compare a large double by its shortest decimal form, whose last digits differ from its exact binary value.
+  // When comparing a large double with a bigint, use the double's shortest decimal form, as it would be printed. Its
+  // exact binary value can differ in the last digits.
   if (typeof a !== typeof b && Math.abs(Number(a)) > Number.MAX_SAFE_INTEGER)
     return compareKeys(numberKey(a) as string, numberKey(b) as string)
   return a < b ? -1 : Number(a > b)
 }
 
 /**
- * Smaller timestamps are probably in seconds: this value is after the year 5000 in seconds, but before 1974 in
- * milliseconds.
+ * A timestamp below this value is probably in seconds rather than milliseconds. As seconds, the value is after the year
+ * 5000, but as milliseconds it is before 1974.
  */
 const MAX_SECONDS = 1e11
 
@@ -97,7 +99,10 @@ function compareTextToNumber(text: string, number: number | bigint, { onWarning,
   return key === null ? Number.NaN : compareKeys(key, numberKey(number) as string)
 }
 
-/** The `numberKey` that a value has when it is compared with a number; null for non-numeric text. */
+/**
+ * Returns the `numberKey` to use when `value` is compared with a number. "true" and "false" count as 1 and 0, and a
+ * time as epoch milliseconds. Returns null for other non-numeric text.
+ */
 export function keyBesideNumber(value: Scalar): string | null {
   if (typeof value !== 'string') return numberKey(value)
   if (value === 'true' || value === 'false') return numberKey(Number(value === 'true'))
@@ -126,8 +131,9 @@ function compareTexts(a: string, b: string, { onWarning, isEquality }: CompareCo
 }
 
 /**
- * Returns the `numberKey` of numeric text. A non-canonical spelling such as "1.10" is appended, so that it differs from
- * "1.1". Nothing is appended for a number that is text only because of its length.
+ * Returns the `numberKey` of numeric text. If the spelling is not canonical, the text is appended to the key, so that
+ * "1.10" and "1.1" get different keys. A number that is kept as text only because it is too long for SQLite counts as
+ * canonical.
  */
 function spelledKey(text: string): string | null {
   const key = numberKey(text)
@@ -191,7 +197,8 @@ function foldCase(text: string): string {
 }
 
 /**
- * In a pattern with an escape character, % and _ can be literals, so Unicode noncharacters stand in for the wildcards.
+ * The Unicode noncharacters that represent the `like` wildcards after escapes have been removed from a pattern. Any %
+ * or _ that remains in the pattern is then a literal.
  */
 const WILDCARDS: Readonly<Record<string, string>> = { '%': '\uffff', _: '\ufffe' }
 

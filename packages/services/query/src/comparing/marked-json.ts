@@ -1,8 +1,9 @@
-// The JSON passed to SQLite quotes numbers differently from the displayed JSON. Decimals are unquoted, so that SQL
-// treats them as numbers. Long numbers are quoted, so that SQLite does not round them.
+// Numbers are quoted differently in the JSON that SQLite receives than in the JSON shown to users. Decimals lose their
+// quotes, so that SQL treats them as numbers. Long numbers get quotes, so that SQLite does not round them.
 //
-// Both changes are marked, so that results can show the original record. A decimal is marked with white space. A long
-// number has its first character escaped, which survives when SQLite extracts part of a value.
+// Both changes are marked, so that they can be undone in the query result. A decimal is marked with a special sequence
+// of white space. A long number is marked by writing its first character as a Unicode escape, which SQLite preserves
+// when it extracts part of a value.
 import { heldNumber } from './numbers.ts'
 
 const MARK = '\r\t\r'
@@ -14,7 +15,10 @@ const MARKED_DECIMAL = new RegExp(`${MARK}(${NUMBER})`, 'g')
 const MARKED_NUMBER = new RegExp(String.raw`${ESCAPED}[\d.eE+-]+"`, 'g')
 const MARKED_FIELD = new RegExp(String.raw`"([^"]{1,200})"\s*:[\s[]*?(?:${MARK}|${ESCAPED})`, 'g')
 
-/** Unquotes and marks a decimal. A decimal that SQLite would round stays quoted, with two marks that cancel out. */
+/**
+ * Writes a decimal as an unquoted JSON number with a mark. If SQLite would round the decimal, it stays quoted and gets
+ * a double mark, which `stripMarks` simply removes.
+ */
 export function markedDecimal(text: string): string {
   return typeof heldNumber(text) === 'string' ? `${MARK}${MARK}"${text}"` : MARK + text
 }

@@ -1,7 +1,10 @@
 /** Matches numeric text. Excludes forms such as 01e5, which are more often hexadecimal bytes. */
 const NUMBER = /^(?!\d+e\d)(-?)(\d+)(?:\.(\d+))?(?:[eE]([+-]?\d{1,4}))?$/
 const MAX_CHARACTERS = 10_000
-/** Added to the position of the decimal point, so that it always has five digits. */
+/**
+ * The bias added to the decimal point's position in a `numberKey`. The biased position always has five digits, so it
+ * sorts correctly as text.
+ */
 const POINT_BIAS = 50_000
 
 /**
@@ -27,8 +30,9 @@ export function numberKey(value: string | number | bigint): string | null {
 }
 
 /**
- * Returns a sort key for hexadecimal text. Hex without letters sorts as a number, so hex with letters must sort among
- * the numbers for binary keys to keep their order.
+ * Returns a sort key for hexadecimal text, such as a binary record key. Hex text that happens to have only digits is
+ * sorted as a number. To keep binary keys in order, hex text with letters must therefore be sorted among the numbers
+ * too.
  */
 export function hexKey(text: string): string | null {
   if (text.length > MAX_CHARACTERS || text.length % 2 === 1 || !/^\d[\da-f]+$/.test(text)) return null
@@ -37,8 +41,8 @@ export function hexKey(text: string): string | null {
 }
 
 /**
- * Converts numeric text to a 64-bit integer or a double if SQLite can hold it without loss. Otherwise returns the text,
- * which is compared at full precision.
+ * Converts numeric text to a 64-bit integer or a double, if that loses no digits. Otherwise returns the text unchanged,
+ * so that it can still be compared at full precision.
  */
 export function heldNumber(text: string): number | bigint | string {
   const number = Number(text)

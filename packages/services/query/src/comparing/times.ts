@@ -12,9 +12,9 @@ const TIME =
   /^(\d{4}-(?:0[1-9]|1[0-2])-(?:0[1-9]|[12]\d|3[01]))(?:[ Tt]([01]\d|2[0-3])(?::([0-5]\d)(?::([0-5]\d)(?:\.(\d{1,12}))?)?)? ?(?:[Zz]|UTC|([+-])([01]\d)(?::?([0-5]\d))?)?)?$/
 
 /**
- * Converts an SQLite or ISO 8601 time to a key that sorts chronologically: the `sqlTime` format plus any further
- * digits. The zone defaults to UTC, and the time of day to midnight. Returns null for other text, and for invalid dates
- * such as 2026-02-30.
+ * Converts an SQLite or ISO 8601 time to a key that sorts chronologically. The key has the `sqlTime` format, followed
+ * by any sub-millisecond digits. The zone defaults to UTC, and the time of day to midnight. Returns null for other
+ * text, and for invalid dates such as 2026-02-30.
  */
 export function timeKey(text: string): string | null {
   const match = text[4] === '-' ? TIME.exec(text) : null
@@ -30,8 +30,8 @@ export function timeKey(text: string): string | null {
 }
 
 /**
- * Parses a time that `timeKey` accepts into epoch milliseconds, or returns NaN. Any fraction of a millisecond counts as
- * 0.5.
+ * Converts a time in any format that `timeKey` accepts to epoch milliseconds, or returns NaN. Sub-millisecond digits
+ * add 0.5, which places the time between the two adjacent milliseconds.
  */
 export function parseTime(text: string): number {
   const key = timeKey(text)

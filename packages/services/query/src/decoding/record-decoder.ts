@@ -14,7 +14,7 @@ export type RecordPart = 'key' | 'value'
 export interface PartValue {
   /** The decoded value. Null if `form` is `none`, or if the data encodes a null. */
   readonly value: RecordValue
-  /** How the part was decoded. `none` means that it is absent or could not be decoded. */
+  /** How the key or value was decoded. `none` means that it is absent or could not be decoded. */
   readonly form: 'schema' | 'json' | 'text' | 'bytes' | 'none'
   /** Why decoding failed, or null. An undecodable key keeps its raw bytes, so that different keys stay distinct. */
   readonly error: string | null
@@ -27,7 +27,10 @@ export interface DecodedPart {
   readonly decoder: DecoderName
   /** A sentence that explains why this decoder was chosen. */
   readonly why: string
-  /** The schema's ID. Null if the part was written without a registry, or identifies its schema by GUID. */
+  /**
+   * The schema ID of the key or value. Null if the data was written without a registry, or identifies its schema by
+   * GUID.
+   */
   readonly schemaId: number | null
   /** JSON, or plain text with the decoders `text` and `hex`; null for a value that could not be decoded. */
   readonly text: string | null
@@ -49,8 +52,8 @@ export interface DecoderOptions {
   /** Whether keys and values with the Avro schema `bytes` have a length prefix, as earlier releases wrote them. */
   readonly bytesWithLength?: boolean | undefined
   /**
-   * What to do if the registry denies access to a schema: `throw` (the default), or `report` the error on each affected
-   * record, for lists that show every record.
+   * What to do if the registry denies access to a schema. `throw` (the default) fails the call. `report` attaches the
+   * error to each affected record instead, which suits lists that show every record.
    */
   readonly onForbidden?: 'throw' | 'report'
 }
@@ -150,7 +153,8 @@ export class RecordDecoder {
   }
 
   /**
-   * Decodes the key and value of each record. If the registry is unavailable, the parts that need it carry the error.
+   * Decodes the key and value of each record. If the registry is unavailable, the call still succeeds, and each key or
+   * value that needs a schema has its `error` set.
    */
   async decodeAll(records: readonly ConsumedRecord[]): Promise<readonly DecodedRecord[]> {
     await this.prepare(records)?.catch(() => {})
@@ -188,8 +192,8 @@ function toText({ value, form, error, source }: PartValue): Pick<DecodedPart, 't
 }
 
 /**
- * The value of a part as it is displayed: parsed JSON with all digits of its numbers, or text. Undefined for a value
- * that could not be decoded.
+ * Returns a decoded key or value for display, as either text or parsed JSON. Numbers keep all their digits. Returns
+ * undefined if decoding failed.
  */
 export function displayValue({ decoder, text }: DecodedPart): RecordValue | undefined {
   if (text === null) return undefined

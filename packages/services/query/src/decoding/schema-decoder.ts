@@ -5,7 +5,7 @@ import { type SchemaKey, schemaKeyOf } from '@millrace/registry/internal'
 
 /** A key or value, as decoded with a schema. */
 export type SchemaResult = {
-  /** The id or the GUID of the schema; null if the record names none. */
+  /** The schema's ID or GUID, or null if the record does not refer to a schema. */
   readonly schema: SchemaKey | null
   /** The schema's type, or null if the schema is unknown. */
   readonly type: SchemaType | null
@@ -17,16 +17,16 @@ type SchemaLookup =
   | { readonly missing: string; readonly isUnknown: boolean; readonly denial?: RegistryError }
 
 /**
- * After this many unknown schema IDs, lookups stop for similar records. Binary data can appear to have a different
- * schema ID in every record.
+ * The number of unknown schema IDs after which lookups stop for a topic's records of the same kind (see
+ * `missingOfSimilar`). Plain binary data can appear to have a different schema ID in every record.
  */
 const MAX_MISSING = 200
 /** How long a failed lookup is cached. The schema may be imported later, or access to it granted. */
 const REFETCH_MS = 60_000
 
 /**
- * The byte lengths of a 64-bit integer and a UUID. Such values look as if they carry a schema ID when their first byte
- * is zero, as for all integers from 2^24 to 2^56.
+ * The byte lengths of a 64-bit integer and a UUID. If such a value starts with a zero byte, it can be mistaken for data
+ * with a schema ID. This affects all integers from 2^24 to 2^56.
  */
 const BINARY_LENGTHS: readonly number[] = [8, 16]
 
@@ -53,7 +53,10 @@ export class SchemaDecoder {
   private readonly lookups = new Map<string, SchemaLookup>()
   /** The time of the last lookup of each missing schema. */
   private readonly missing = new Map<string, number>()
-  /** The keys of `missing`, grouped by the kind of record that referenced them. */
+  /**
+   * The cache keys of the missing schemas, grouped by the topic and binary length of the records that referred to them.
+   * See `missingOfSimilar`.
+   */
   private readonly missingByKind = new Map<string, Set<string>>()
   /** Why the last request to the registry failed. */
   private failure: string | null = null
@@ -71,8 +74,8 @@ export class SchemaDecoder {
   }
 
   /**
-   * Loads the schemas that are not cached, or returns undefined if all are. Rejects only if the registry is unavailable
-   * or denies access.
+   * Loads the records' schemas that are not cached yet. Returns undefined if there is nothing to load. Rejects only if
+   * the registry is unavailable or denies access.
    */
   prepare(records: readonly ConsumedRecord[]): Promise<void> | undefined {
     const { registry, part } = this.options
@@ -89,8 +92,8 @@ export class SchemaDecoder {
   }
 
   /**
-   * Rejects if access to a record's schema was denied. Binary keys are exempt, because they can match another topic's
-   * schema ID by chance.
+   * Rejects if access to a record's schema was denied. Keys that may be plain binary data are exempt, because their
+   * first bytes can match another topic's schema ID by chance.
    */
   private rejectDenied(records: readonly ConsumedRecord[]): Promise<never> | undefined {
     const { part, onForbidden } = this.options
@@ -112,8 +115,9 @@ export class SchemaDecoder {
   }
 
   /**
-   * Returns the missing schemas of records with the same topic and binary length. Counting these separately keeps
-   * binary keys from using up the lookups of other keys.
+   * Returns the missing schemas for records of the same topic and length class: 8 bytes, 16 bytes or any other length.
+   * Each class has its own `MAX_MISSING` limit, so that false schema IDs in binary keys cannot stop the lookups for
+   * other keys.
    */
   private missingOfSimilar(record: ConsumedRecord): Set<string> {
     const kind = `${BINARY_LENGTHS.indexOf(record[this.options.part]?.length ?? 0)} ${record.topic}`
@@ -159,8 +163,9 @@ export class SchemaDecoder {
   }
 
   /**
-   * Whether a key's apparent schema is registered only for values. A binary key such as 20,000,000 appears to use
-   * schema 1, which could decode it by chance. Returns false if the registry denies access.
+   * Whether the schema that a key appears to use is registered only for values, which suggests that the key is plain
+   * binary data. For example, the 64-bit integer 20,000,000 looks like data with schema ID 1, and that schema might
+   * happen to decode it. Returns false if the registry denies access.
    */
   private async isOnlyForValues({ admin }: SchemaRegistry, key: SchemaKey, subject: string): Promise<boolean> {
     if (this.options.part !== 'key' || typeof key !== 'number') return false
@@ -171,7 +176,10 @@ export class SchemaDecoder {
     return versions.length > 0 && versions.every((version) => version.subject.endsWith('-value'))
   }
 
-  /** Decodes a key or value. Returns null if it has no schema and no schema type is forced. */
+  /**
+   * Decodes a key or value with its schema. Returns null if the data has no schema, unless the caller has requested a
+   * specific schema type.
+   */
   decode(record: ConsumedRecord): SchemaResult | null {
     const { part, type } = this.options
     const bytes = record[part]
@@ -181,8 +189,8 @@ export class SchemaDecoder {
     if (key === null) return type === null ? null : { schema: null, type, error: this.withoutSchema }
     const answer = this.lookups.get(cacheKey(key, record)) ?? this.notFetched(key, record)
     const mayBeBinary = type === null && BINARY_LENGTHS.includes(bytes.length) && schemaKeyOf(bytes, { part }) === key
-    // A key that cannot be decoded is probably plain binary data. A value is more likely corrupt, so it counts as
-    // binary only if the registry has no such schema.
+    // If data of this length cannot be decoded with its apparent schema, a key is probably plain binary data. A value
+    // is more likely to be corrupt, so treat a value as binary only if the registry does not know the schema ID.
     const isBinaryKey = mayBeBinary && part === 'key'
     if ('missing' in answer) {
       const isBinary = answer.isUnknown

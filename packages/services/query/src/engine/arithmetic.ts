@@ -66,7 +66,10 @@ export function toInteger(value: SqlValue): bigint | null {
   throw new Error(`${String(value)} is out of range for a 64-bit integer. To approximate it, cast it to real.`)
 }
 
-/** Rounds the decimal digits half away from zero, so 1.005 becomes 1.01 although its double is slightly less. */
+/**
+ * Rounds half away from zero, based on the number's decimal form. So 1.005 rounds to 1.01, even though the nearest
+ * double is slightly below 1.005.
+ */
 export function roundDecimal(value: SqlValue, digits: SqlValue): SqlNumber | null {
   const [number, scale] = [toNumber(value), toInteger(digits)]
   if (number === null || scale === null) return null

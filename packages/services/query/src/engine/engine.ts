@@ -54,7 +54,8 @@ export class Engine implements AsyncDisposable {
     return new Promise((resolve, reject) => {
       if (this.failure !== null) return reject(this.failure)
       this.waiting.push({ resolve, reject })
-      // Ignore send errors. If the process has exited or failed to start, its events report the cause.
+      // Ignore send errors. They mean that the child process has exited or failed to start, and its event handlers
+      // report the actual cause.
       if (this.child.pid !== undefined) this.child.send({ name, ...payload }, () => {})
     })
   }

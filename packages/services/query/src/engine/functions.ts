@@ -146,8 +146,8 @@ function addOperators(add: AddFunction, onWarning: OnWarning): void {
 }
 
 /**
- * Converts a value to a number, and warns if it is rounded. JSON often holds long IDs and amounts as strings, and
- * rounding can make them collide.
+ * Converts a value to a number, and warns if that loses digits. JSON often holds long IDs and amounts as strings, and
+ * rounding can make different values equal.
  */
 function toNumberWithNote(value: SqlValue, onWarning: OnWarning): SqlValue {
   const number = toNumber(value)
@@ -184,7 +184,10 @@ function toTimeArgument(value: SqlValue, onWarning: OnWarning): SqlValue {
   return utc === null ? value : `${utc}Z`
 }
 
-/** Converts a field's JSON to text as PostgreSQL's `->>` does: `true` and `1.50`, where SQLite returns 1 and 1.5. */
+/**
+ * Converts a JSON field to text in the same way as PostgreSQL's `->>`. For example, `true` and `1.50` keep their
+ * spelling, whereas SQLite would return 1 and 1.5.
+ */
 function fieldText(json: SqlValue): string | null {
   if (typeof json !== 'string' || json === 'null') return null
   return json.startsWith('"') ? (JSON.parse(json) as string) : stripMarks(json)
@@ -228,8 +231,9 @@ function orderWithBytes(a: Scalar | Uint8Array, b: Scalar | Uint8Array): number 
 }
 
 /**
- * Returns a second key for `in`, which matches only text against a number. One key is not enough: the number 9.5 equals
- * both "9.50" and "9.500", but those texts differ from each other.
+ * Returns an additional key for evaluating `in`. Two such keys match only if one side is text and the other side is an
+ * equal number. The sort key alone cannot express this, because equality is not transitive: 9.5 equals both "9.50" and
+ * "9.500", but those two strings are not equal.
  */
 function crossKey(value: Scalar, isLeft: boolean): string {
   const key = keyBesideNumber(value)
@@ -240,8 +244,8 @@ function crossKey(value: Scalar, isLeft: boolean): string {
 const SEPARATOR = '\u0001'
 
 /**
- * Prefixes a value with its sort key. SQLite's built-in `min` and `max` then pick the right value, and the other
- * columns of its row.
+ * Prefixes a value with its sort key, so that SQLite's built-in `min` and `max` follow our ordering. The built-in
+ * functions also make SQLite take the other result columns from the row with the minimum or maximum.
  */
 function withSortKey(value: Scalar): string {
   const key = sortKey(value)

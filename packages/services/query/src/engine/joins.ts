@@ -7,9 +7,9 @@ import { joinKeySql } from './rewriting/terms.ts'
 type Index = readonly string[]
 
 /**
- * Rewrites a statement so that its joins use indexes instead of comparing all pairs of records. Where SQLite would
- * build an automatic index, the topics get an index on the join keys. Subqueries cannot be indexed this way, so such
- * joins are not rewritten.
+ * Rewrites a statement so that its joins use indexes instead of comparing all pairs of records. Wherever SQLite would
+ * build an automatic index, an index on the normalized join keys is created on the topic tables. A subquery cannot have
+ * such an index, so a join with a subquery keeps SQLite's own comparison.
  */
 export function rewriteWithIndexes(
   db: DatabaseSync,

@@ -20,14 +20,17 @@ export type TopicRow = readonly (string | number | null)[]
 /** Maps the declared name of a field to the other names under which it appears in the decoded records. */
 export type ShownNames = ReadonlyMap<string, ReadonlySet<string>>
 
-/** The requests to the SQLite process. It responds to each, in order. */
+/** The requests that the SQLite process accepts. It sends one response per request, in request order. */
 export interface Requests {
   /** Compiles a statement without running it. */
   check: { readonly ask: { readonly sql: string }; readonly answer: CheckResult }
   /** Creates the table of a topic. */
   create: { readonly ask: { readonly topic: string }; readonly answer: null }
   insert: { readonly ask: { readonly topic: string; readonly rows: readonly TopicRow[] }; readonly answer: null }
-  /** Starts a statement that was checked. Its result ends before a row that is larger than `maxRowBytes`. */
+  /**
+   * Starts a statement that has passed the `check` request. The result is cut off before the first row that is larger
+   * than `maxRowBytes`.
+   */
   run: {
     readonly ask: { readonly sql: string; readonly maxRowBytes?: number; readonly names?: ShownNames }
     readonly answer: { readonly columns: readonly string[] }

@@ -57,8 +57,8 @@ export function serve(): void {
 }
 
 /**
- * Starts a watchdog that kills this process if it uses too much memory or its parent exits. The main thread cannot
- * check while a statement runs.
+ * Starts a watchdog thread that kills this process if memory use exceeds the limit or the parent process exits. A
+ * separate thread is needed because a running statement blocks the main thread.
  */
 function watch(maxMemoryBytes: number): void {
   const code = `
@@ -72,8 +72,8 @@ function watch(maxMemoryBytes: number): void {
 }
 
 /**
- * Makes the OOM killer choose this process over the node. A statement can exhaust a container's memory between two
- * watchdog checks.
+ * Makes the kernel's OOM killer choose this process rather than the Millrace node. The memory watchdog is not enough,
+ * because a statement can exhaust a container's memory between two checks.
  */
 function raiseOomScore(): void {
   try {
@@ -95,7 +95,8 @@ class Program {
   private spellings: Spellings | null = null
   private notes: ResultNote[] = []
   /**
-   * The kinds of warning already reported. Each kind gets a note, so that a harmless warning cannot hide a serious one.
+   * The kinds of warning that have been reported. The result gets one note per kind rather than just the first warning,
+   * so that a harmless warning cannot hide a serious one.
    */
   private readonly warnedKinds = new Set<string>()
 
@@ -213,7 +214,10 @@ class Program {
     }
   }
 
-  /** Starts the statement and returns its column names, which the view makes unique. */
+  /**
+   * Starts the statement and returns its column names. The statement runs as a view, so SQLite makes duplicate column
+   * names unique.
+   */
   private run(sql: string, names: ShownNames): readonly string[] {
     this.rows?.return?.()
     this.notes = []

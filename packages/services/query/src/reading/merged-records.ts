@@ -10,8 +10,8 @@ interface MergeOptions {
   readonly maxBytes?: number | undefined
   readonly signal?: AbortSignal | undefined
   /**
-   * Decides what stays in memory until reading ends: the whole record, or only its position and timestamp. May throw to
-   * abort.
+   * Returns the form in which a record stays in memory until reading ends: either the whole record, or only its
+   * position and timestamp. The function may throw to abort the read.
    */
   readonly keep?: ((record: ConsumedRecord) => ConsumedRecord) | undefined
 }
@@ -26,18 +26,19 @@ export interface MergedRecords {
 }
 
 /**
- * Up to this multiple of the result's size is kept in memory. Beyond that only positions are kept, and the selected
- * records are fetched again.
+ * The memory limit for candidate records, as a multiple of the result's size limit. Beyond this limit only the records'
+ * positions are kept, and the selected records are fetched again at the end.
  */
 const KEPT_RESULTS = 3
 /**
- * After this many bytes from partitions that already have enough records, reading continues without those partitions.
+ * The limit on bytes fetched from partitions that have already supplied enough records. Once it is reached, reading
+ * continues without those partitions.
  */
 const MAX_WASTED_BYTES = 4e6
 
 /**
- * Reads the newest or oldest records across partitions. Fetches little extra, even where compaction and transactions
- * leave gaps.
+ * Reads the newest or oldest records across partitions. It fetches few records beyond those that it returns, even if
+ * compaction and transactions have left gaps in the offsets.
  */
 export async function readMerged(
   client: Client,
@@ -63,7 +64,8 @@ export async function readMerged(
     taken = withinBytes(all.slice(0, count), maxBytes)
     const counts = Map.groupBy(taken, ({ record }) => record.partition)
     for (const reader of partitions) reader.taken = counts.get(reader.range.partition)?.length ?? 0
-    // Keep reading partitions whose records were all selected, because their next records may belong to the result too.
+    // If all records read from a partition so far made it into the result, its next records might too, so keep reading
+    // that partition.
     open = partitions.filter((reader) => !reader.isAtEnd && reader.taken === reader.records.length)
     if (taken.reduce((sum, { bytes }) => sum + bytes, 0) >= maxBytes)
       open = open.filter((reader) => reader.records.at(-1) !== taken.at(-1))
@@ -134,8 +136,9 @@ interface Timed {
 }
 
 /**
- * Merges partitions by timestamp, newest or oldest first. Each input list must start at that side, and keeps its order
- * even where its timestamps are out of order.
+ * Merges the records of several partitions by timestamp. `side` selects newest first or oldest first, and each input
+ * list must already run in that direction. The records of one partition keep their order, even if their timestamps are
+ * out of order.
  */
 export function mergeOrder<T extends Timed>(partitions: readonly (readonly T[])[], side: Side): readonly T[] {
   const sign = side === 'newest' ? -1 : 1

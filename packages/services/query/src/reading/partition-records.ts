@@ -21,10 +21,11 @@ const GROWTH = 4
 const SPARE_RECORDS = 1_000
 
 /**
- * Collects the newest or oldest records of one partition. It reads windows of offsets, which grow to get across gaps.
+ * Collects the newest or oldest records of one partition by reading one window of offsets at a time. The window grows
+ * if offset gaps leave it with too few records.
  *
- * A window that exceeds the budget is cut short, which leaves only its oldest records. If the newest are wanted, these
- * are discarded and a smaller window is tried.
+ * Reading stops early if a window exceeds the record or byte budget, so only the window's oldest records are read. If
+ * the caller wants the newest records, that partial result is discarded and a smaller window is tried.
  */
 export class PartitionRecords {
   readonly range: OffsetRange
@@ -43,8 +44,8 @@ export class PartitionRecords {
   /** The offset of the first record in this window that did not fit the budget. */
   private refused: number | null = null
   /**
-   * The offset at which an earlier window exceeded the budget. Later windows extend at most halfway to it, so that they
-   * do not overflow again.
+   * The offset at which an earlier window exceeded the budget. To avoid another overflow, a later window covers at most
+   * half the distance to this offset.
    */
   private crowded = Number.POSITIVE_INFINITY
 

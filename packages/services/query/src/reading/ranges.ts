@@ -81,16 +81,16 @@ async function listOffsets(
   if ('offset' in position) return ranges.map(() => position.offset)
   const found = await admin.partitionOffsets(ranges, { timestamp: position.timestamp })
   if (!found.includes(null)) return found
-  // A null offset means either that no record is that recent, or that there is no leader. Confirm the leader, then look
-  // up again.
+  // A timestamp lookup returns null both if there is no later record and if the partition has no leader. To tell the
+  // cases apart, check for a leader with another request, and then repeat the lookup.
   const led = await admin.partitionOffsets(ranges, 'earliest')
   const again = await admin.partitionOffsets(ranges, { timestamp: position.timestamp })
   return ranges.map(({ end }, at) => found[at] ?? again[at] ?? (led[at] === null ? null : end))
 }
 
 /**
- * Throws if the topic was recreated. Requests identify it by name, so offsets and records could come from different
- * topics.
+ * Throws if the topic was recreated during the read. Requests identify a topic by name, so the offsets could have come
+ * from the old topic and the records from the new topic.
  */
 export async function checkSameTopic({ admin }: Client, topic: string, topicId: string): Promise<void> {
   if ((await admin.describeTopic(topic)).topicId === topicId) return
@@ -99,7 +99,7 @@ export async function checkSameTopic({ admin }: Client, topic: string, topicId: 
   })
 }
 
-/** Counts the offsets in the ranges, which is an upper bound on their records. */
+/** Counts the offsets in the ranges. This is an upper bound on the number of records. */
 export function countOffsets(ranges: readonly OffsetRange[]): number {
   return ranges.reduce((sum, { start, end }) => sum + end - start, 0)
 }

@@ -27,7 +27,8 @@ export interface PageRequest {
   readonly partitions?: readonly number[] | undefined
   readonly count: number
   /**
-   * The page ends with the record that reaches this many bytes. Default 8 MB, or less in a process with little memory.
+   * The page's size limit in bytes. The record that reaches the limit is the last one included. Default: 8 MB, or less
+   * in a process with little memory.
    */
   readonly maxBytes?: number | undefined
   readonly signal?: AbortSignal | undefined
@@ -99,7 +100,10 @@ function resolvePosition(topicId: string, at: PageRequest['at']): PageRequest['a
   return isOld ? 'oldest' : at
 }
 
-/** Carries over the positions of leaderless partitions, so that they resume there once they have a leader. */
+/**
+ * Returns the page positions for leaderless partitions. Each keeps its position from the request, so that reading
+ * resumes at that offset once the partition has a leader.
+ */
 function leaderlessOffsets(partitions: readonly number[], at: PageRequest['at']): Offsets {
   const given = typeof at === 'string' || 'timeMs' in at ? {} : 'after' in at ? at.after : at.before
   const otherwise = at === 'oldest' || (typeof at === 'object' && 'after' in at) ? 0 : UNKNOWN
@@ -146,7 +150,10 @@ async function readAt(
   }
 }
 
-/** Splits each range in two at its partition's offset. A range without an offset is split at its start or end. */
+/**
+ * Splits each range in two at the offset given for its partition. If no offset is given, `otherwise` selects whether to
+ * split at the range's start or end.
+ */
 function splitAt(
   ranges: readonly OffsetRange[],
   offsets: Offsets,

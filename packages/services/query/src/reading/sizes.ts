@@ -28,8 +28,8 @@ export function copyRecord(record: ConsumedRecord): ConsumedRecord {
 
 const PIECE_RECORDS = 2_000
 /**
- * A chunk gets only a fraction of the memory budget, because it is held as bytes, text and a message while the next
- * chunk is read.
+ * How many chunks fit in the memory budget. A chunk must be much smaller than the budget, because it exists in three
+ * forms (bytes, text and a message) while the next chunk is being read.
  */
 const PIECES_IN_BUDGET = 8
 

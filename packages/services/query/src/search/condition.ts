@@ -8,12 +8,16 @@ import { type Token, tokenize } from '../tokens.ts'
 import { parsePath } from './field-path.ts'
 
 /**
- * Whether a condition is true of a record; null if it is unknown, as in SQL. Only records for which it is true match.
+ * The result of evaluating a condition for a record. Null means unknown, as in SQL. A record matches only if the result
+ * is true.
  */
 type Verdict = boolean | null
 type Condition = (record: RecordView) => Verdict
 
-/** Reads a value from a record; undefined if the record cannot have it. */
+/**
+ * Reads an operand's value from a record. Returns undefined if the operand does not apply to the record, such as a
+ * field of a value that has no fields.
+ */
 type Read = (record: RecordView, form?: 'text') => Scalar | null | undefined
 
 interface Operand {
@@ -40,7 +44,7 @@ export const FILTER_COLUMNS = ['key', 'value', 'partition', 'offset', 'time', 'h
 
 /** Limits the length of a condition, which bounds the parser's recursion. */
 const MAX_TOKENS = 1_000
-/** Limits the length of a `like` pattern. Matching time grows with it, and blocks the event loop. */
+/** The maximum length of a `like` pattern. Longer patterns take longer to match, and matching blocks the event loop. */
 const MAX_PATTERN = 100
 const EXAMPLE = `Write a condition such as value.status = 'new' and value.total > 100. To search for text in the record, put it in "double quotes".`
 

@@ -58,7 +58,8 @@ function isCondition(tokens: readonly Token[]): boolean {
   const [first, second, third, fourth] = tokens.slice(at)
   if (first === undefined || second === undefined || first.kind !== 'name') return false
   if (FILTER_COLUMNS.some((column) => column === first.text)) return COMPARES.test(second.text)
-  // Catch a condition that lacks `value.`. It would otherwise be searched for as text, and find nothing.
+  // Reject a condition such as `status = 'new'`, in which the field lacks the `value.` prefix. It would otherwise be
+  // treated as search text, and find nothing.
   if (
     /^(?:==?|!=|<>|[<>]=?)$/.test(second.text) &&
     third?.kind === 'string' &&
@@ -93,7 +94,7 @@ function contains(view: RecordView, part: RecordPart, text: string): boolean {
   if (bytes === null) return false
   const isPlain = !decoder.isChosen(part) && schemaKeyOf(bytes, { part, headers: record.headers }) === null
   const plain = isPlain ? textOrBytes(bytes) : null
-  // Text without escapes is shown as it is, so it need not be parsed.
+  // Text without escape sequences is displayed unchanged, so it can be searched without being parsed.
   if (typeof plain === 'string' && !plain.includes('\\')) return plain.includes(text)
   const { form, value } = view.read(part)
   const shown = view.text(part) ?? ''

@@ -31,7 +31,7 @@ export class NewestFound {
       Array.from(this.partitions.values(), (matches) => matches.newestFirst()),
       'newest',
     )
-    // Stop at the first discarded record, so that older matches are not returned before it.
+    // End the result at the newest match that was discarded. Including older matches would skip over that match.
     const forgotten = merged.findIndex((record) => this.partitions.get(record.partition)?.forgotten === record)
     const count = Math.min(this.limits.records, forgotten === -1 ? merged.length : forgotten)
     const leftOut = new Map<number, number>()

@@ -16,13 +16,13 @@ export interface SearchOptions {
   readonly from?: StartPosition | undefined
   readonly to?: StartPosition | undefined
   readonly partitions?: readonly number[] | undefined
-  /** A run stops after this many matches, or after 10 MB of them. */
+  /** The number of matches after which one run of the search stops. A run also stops once its matches total 10 MB. */
   readonly maxFound: number
   /** The position at which to resume an earlier search of the same topic. */
   readonly position?: SearchPosition | undefined
 }
 
-/** The point at which a search resumes. It continues backwards from these offsets. */
+/** The position at which a search resumes. The search continues backwards from these offsets. */
 export interface SearchPosition {
   readonly topicId: string
   readonly before: Offsets
@@ -39,7 +39,10 @@ export interface SearchState {
   readonly oldestMs: number | null
   /** The matching records, newest first. */
   readonly found: readonly ConsumedRecord[]
-  /** How many of `found` are newer than every unread record. This is all of them, except after `extend`. */
+  /**
+   * The number of matches in `found` that are newer than every record not yet searched. Normally this is all of
+   * `found`, but `extend` can add newer records to search.
+   */
   readonly foundInOrder: number
   /** Where to resume the search, or null before it has begun. */
   readonly position: SearchPosition | null
@@ -107,8 +110,9 @@ export class TopicSearch {
   }
 
   /**
-   * Searches until it finds `maxFound` more records or 10 MB, runs out of records, or is aborted. After `extend`, it
-   * also stops once the added records are read. The next run resumes where this run stopped.
+   * Runs the search until it has found `maxFound` more matches or 10 MB of matches, has no records left, or is aborted.
+   * After `extend`, a run also stops once it has searched the added records. The next run resumes where this run
+   * stopped.
    */
   async run(signal: AbortSignal): Promise<void> {
     if (this.spans.length === 0) await this.extend()
@@ -129,8 +133,9 @@ export class TopicSearch {
   }
 
   /**
-   * Extends the search to newly written records, and to partitions that are new or have regained a leader. These are
-   * read next. Also drops matches below the log start offset. Returns whether anything was added.
+   * Extends the search to newly written records, and to partitions that are new or have regained a leader. The next run
+   * searches the added records first. Matches that have been deleted from the log are dropped. Returns whether any
+   * records were added.
    */
   async extend(): Promise<boolean> {
     const { client, topic, from, to, partitions, position } = this.options

@@ -11,8 +11,9 @@ export interface QueryBounds {
   /** The partitions to read. Default: all. */
   readonly partitions?: readonly number[] | undefined
   /**
-   * The most records to read per topic: the first after `from` if that is set, otherwise the newest. The default is
-   * 10,000, or no limit if the bounds or the statement give a starting point.
+   * The maximum number of records to read per topic. If `from` is set, the first records after it are read, and
+   * otherwise the newest records. The default is 10,000, or no limit if the bounds or the statement give a starting
+   * point.
    */
   readonly maxRecords?: number | undefined
   /** The most bytes to read from a topic before the query fails. Default 1 GB. */

@@ -81,7 +81,8 @@ async function topicToFollow(engine: Engine, { sql, topics }: QueryPlan): Promis
   if (word !== undefined) throw notPlain(`It has "${word.text}".`)
   const [first, second] = topics
   if (first === undefined || second !== undefined) throw notPlain('It must read one topic.')
-  // Detect aggregates such as `count` by running on the empty table, where they still return a row.
+  // Detect aggregates such as `count` by running the statement while the table is still empty. An aggregate returns a
+  // row even then.
   await engine.request('run', { sql })
   if ((await engine.request('next', { max: 1 })).length > 0) throw notPlain('It aggregates over all records.')
   return first.topic

@@ -24,8 +24,8 @@ export interface ScanStats {
   readonly firstMs: number | null
   readonly lastMs: number | null
   /**
-   * How many records could not be decoded, and why the first one could not. Only counted if the statement uses keys or
-   * values.
+   * The number of records that could not be decoded, and the first decoding error. Records are counted only if the
+   * statement uses keys or values.
    */
   readonly undecoded: number
   readonly firstError: string | null
@@ -41,8 +41,8 @@ interface LoadContext {
 }
 
 /**
- * The bytes kept in memory while selecting a topic's newest or oldest records. Beyond this only positions are kept, and
- * the records are fetched again.
+ * Returns how many bytes of records may stay in memory while a topic's newest or oldest records are selected. Beyond
+ * this limit only positions are kept, and the selected records are fetched again.
  */
 function maxKeptBytes(): number {
   return Math.min(20e6, BUDGETS.readAheadBytes)

@@ -27,7 +27,8 @@ export async function missedNotes(
   )
   return [
     ...partitionNotes('deleted', records < countOffsets(ranges) ? shortened : [], DELETED),
-    // A transaction that has since completed gets no note. Its records count as written after the query began.
+    // Report only the transactions that are still open. If a transaction completed during the query, its records are
+    // treated as having been written after the query began.
     ...transactionNotes(ranges, written, stables),
   ]
 }
@@ -43,8 +44,8 @@ export class Skips {
   }
 
   /**
-   * Checks for deleted records before a batch. Unlike gaps from compaction or transactions, a deletion moves the log
-   * start offset.
+   * Checks whether records were deleted between the partition's previous batch and this batch. Compaction and
+   * transactions also leave offset gaps, so a gap counts only if the log start offset has moved past its beginning.
    */
   async before(records: readonly ConsumedRecord[]): Promise<readonly ResultNote[]> {
     const [first, last] = [records[0], records.at(-1)]

@@ -41,7 +41,10 @@ export async function planQuery(client: Client, engine: Engine, sql: string, bou
   return { sql, pushdown, uses: analyzeUses(sql), topics }
 }
 
-/** Finds a statement's topics by compiling it repeatedly. Each time, SQLite names one missing table. */
+/**
+ * Finds the topics that a statement reads. SQLite reports one missing table at a time, so the statement is compiled
+ * repeatedly until no table is missing.
+ */
 async function findTopics(client: Client, engine: Engine, sql: string): Promise<readonly string[]> {
   const topics: string[] = []
   for (;;) {
@@ -149,8 +152,9 @@ async function planTopic(client: Client, topic: string, { bounds, pushdown, from
 }
 
 /**
- * Selects the partitions to read, which are the only ones that need a leader. Naming a nonexistent partition in the
- * options is an error, whereas in the statement it just matches nothing.
+ * Selects the partitions to read. Only these partitions need a leader. A nonexistent partition in `bounds` is kept, so
+ * that it causes an error later. A nonexistent partition in the statement is dropped, since that condition simply
+ * matches nothing.
  */
 function partitionsToRead(
   known: readonly number[],

@@ -32,8 +32,8 @@ interface Condition {
 }
 
 /**
- * Finds conditions that every record of the result satisfies. Handles only a single `select` from one topic, because in
- * other statements non-matching records may still affect the result.
+ * Finds the conditions that can be used to skip records before they are loaded. Only a single `select` from one topic
+ * is analyzed. In other statements, a record that fails a condition may still affect the result.
  */
 export function planPushdown(sql: string): Pushdown {
   const tokens = tokenize(sql)
@@ -73,7 +73,7 @@ export function planPushdown(sql: string): Pushdown {
   }
 }
 
-/** The prefix of a condition's `column` when it refers to a field of the value. */
+/** The prefix that marks a condition's `column` as a field inside the record's value. */
 const FIELD = 'value->>'
 
 function isPlainValue({ kind, text }: Token): boolean {

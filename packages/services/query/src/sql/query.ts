@@ -14,7 +14,10 @@ export interface QueryOptions extends QueryBounds {
   readonly signal?: AbortSignal | undefined
   /** Called while a topic is read. */
   readonly onProgress?: ((seen: ScanStats) => void) | undefined
-  /** The result ends, with a note, before the first row larger than this. By default, a row over 150 MB is an error. */
+  /**
+   * The size limit for a row. The result is cut off before the first larger row, and a note says so. If no limit is
+   * set, a row over 150 MB is an error.
+   */
   readonly maxRowBytes?: number | undefined
 }
 

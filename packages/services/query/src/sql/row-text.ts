@@ -44,11 +44,14 @@ export function csvRows(titles: readonly string[] | null, rows: readonly QueryRo
 }
 
 /**
- * Matches text that a spreadsheet may run as a formula. Spreadsheets skip leading white space, and some accept
- * full-width signs.
+ * Matches text that a spreadsheet may run as a formula. Spreadsheets skip leading white space, and some also accept the
+ * full-width forms of `=`, `+`, `-` and `@`.
  */
 const FORMULA = /^[\s\p{Cc}]*[-=+@－＝＋＠]/u
-/** Negative numbers are exempt from formula escaping. They occur as text in keys and long decimals. */
+/**
+ * Matches a negative number, which starts with `-` but must not be escaped as a formula. Numbers can arrive as text if
+ * they are record keys or long decimals.
+ */
 const NEGATIVE_NUMBER = /^-\d+(?:\.\d+)?(?:e[+-]?\d+)?$/i
 
 function csvCell(value: SqlValue): string {

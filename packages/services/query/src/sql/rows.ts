@@ -72,7 +72,8 @@ export class RowWriter {
   private cell(view: RecordView, part: RecordPart): string | null {
     if (!this.parts.includes(part)) return null
     const text = view.sqlText(part)
-    // Called for its side effect: the view records a gap if the part has no fields.
+    // Call `fields` only for its side effect: if the key or value has no fields, the view records that for the result's
+    // notes.
     if (this.uses.fieldsOf.has(part)) view.fields(part)
     if (text !== null && this.uses.computesWith !== null && !this.isRounding) this.checkRounding(view, text)
     if (this.uses.fieldsOf.size > 0 && view.read(part).form === 'schema') this.addNames(view.read(part).value)
@@ -104,8 +105,8 @@ export class RowWriter {
 }
 
 /**
- * Whether a record certainly fails the predicate, so that it need not be loaded. Returns false if the field name occurs
- * twice, because SQLite would use the first occurrence.
+ * Whether a record certainly fails the predicate, and so need not be loaded. Returns false if the field name occurs
+ * twice in the JSON, because SQLite uses the first occurrence and might see a different value.
  */
 function isOther(view: RecordView, { name, equals }: FieldPredicate): boolean {
   const found = view.field('value', [name])

@@ -3,8 +3,8 @@ import { describe, expect, it } from 'vitest'
 import { resolveRanges } from '../../src/reading/ranges.ts'
 
 /**
- * Fakes two partitions with 10 records, 4 of them before the test's timestamp. Partition 1 has no leader for `calls`
- * calls, starting with the first timestamp lookup.
+ * Returns a fake client for two partitions of 10 records each, of which 4 are older than the test's timestamp. From the
+ * first timestamp lookup on, partition 1 has no leader for the given number of calls.
  */
 function clientWithoutLeaderFor(calls: number): Client {
   let left: number | null = null

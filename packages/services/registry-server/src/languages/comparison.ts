@@ -18,8 +18,8 @@ export const NONE: Problems = []
 export class Comparison<Part extends object> {
   private readonly compare: (reader: Part, writer: Part, path: string) => Problems
   /**
-   * The results by reader and writer part. Null marks a comparison in progress, which is assumed compatible until it
-   * ends.
+   * The cached results for each pair of a reader part and a writer part. Null marks a pair that is still being
+   * compared. If recursion reaches such a pair again, it is assumed to be compatible.
    */
   private readonly known = new Map<Part, Map<Part, Problems | null>>()
   /** The pairs found compatible, in order of discovery. */
@@ -42,7 +42,7 @@ export class Comparison<Part extends object> {
     const found = this.compare(reader, writer, path)
     this.depth--
     if (found.length === 0) this.compatible.push([reader, writer])
-    // This pair is incompatible, so forget the nested results that may have assumed otherwise.
+    // Nested comparisons assumed that this pair is compatible. It is not, so discard their cached "compatible" results.
     else for (const [reader, writer] of this.compatible.splice(before)) this.known.get(reader)?.delete(writer)
     ofReader.set(writer, found)
     return found

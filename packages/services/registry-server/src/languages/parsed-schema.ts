@@ -15,8 +15,8 @@ export interface ParsedSchema {
   /** The text for `normalize=true`, which is the same for equivalent schemas. */
   readonly normalized: string
   /**
-   * Returns the text that earlier releases stored for this schema. It may omit details, but is needed to find the ID
-   * that producers already use.
+   * Returns the text that earlier releases stored for this schema, which may omit some details. Matching this text
+   * finds an old registration, so that producers keep their schema ID.
    */
   legacyText(isNormalized: boolean): string
   /** The name of the schema's record or message, or null if it has none. */
@@ -29,13 +29,13 @@ export interface ParsedSchema {
    */
   problems(writer: ParsedSchema): readonly Incompatibility[]
   /**
-   * Returns risks that `problems` ignores to match Confluent's registry, such as a changed decimal scale. Throws as
-   * `problems` does.
+   * Returns the risks that Confluent's registry overlooks, and that `problems` therefore does not report, such as a
+   * changed decimal scale. Throws `InvalidSchema` if the comparison would take too long.
    */
   warnings(writer: ParsedSchema): readonly Incompatibility[]
   /**
-   * Returns the schema in the format `resolved`, `serialized` or `ignore_extensions`, or null if its type lacks that
-   * format. Throws `InvalidSchema` if the referenced types make it too large.
+   * Returns the schema in the format `resolved`, `serialized` or `ignore_extensions`, or null if the schema type does
+   * not support that format. Throws `InvalidSchema` if including the referenced types makes the result too large.
    */
   formatted(format: string): string | null
 }

@@ -28,8 +28,9 @@ export interface RequestSource {
 export interface RegistryUser {
   readonly name: string
   /**
-   * Whether the ACLs allow the operation. A subject is checked as a topic with the same name, without its context.
-   * Implementations must use {@link aclsForSubjects}, so that ACLs on `orders` also cover `orders-value`.
+   * Whether the ACLs allow the operation. A subject is authorized as if it were a topic, using the subject's name
+   * without the context prefix. Implementations must use {@link aclsForSubjects}, so that ACLs on `orders` also cover
+   * `orders-value`.
    */
   may(operation: Operation, type: ResourceType, name: string): boolean
 }
@@ -75,8 +76,8 @@ export function subjectAuthorizer(properties: Parameters<typeof createAuthorizer
 }
 
 /**
- * Creates a user whose requests `authorizer` checks. It must be built on {@link aclsForSubjects}, or be null to allow
- * everything.
+ * Creates a user whose requests are checked by `authorizer`. The authorizer must use ACLs wrapped with
+ * {@link aclsForSubjects}. A null authorizer allows everything.
  */
 export function registryUser(caller: Caller, authorizer: Authorizer | null): RegistryUser {
   return {
@@ -167,8 +168,9 @@ export class Permissions {
   readonly sees = (subject: string): boolean => this.has('DESCRIBE', subject)
 
   /**
-   * Whether the user may read this version, either directly or because a readable schema references it. A deleted
-   * schema's reference does not count if that subject and version number have since been reused.
+   * Whether the user may read this version. That requires access to the version's subject, or to a schema that
+   * references the version. A reference from a deleted schema grants no access if the referenced subject and version
+   * number have since been reused for another schema.
    */
   readonly reads = (requested: SubjectVersion): boolean => {
     const { schemas } = this.state
@@ -194,7 +196,10 @@ export class Permissions {
       throw this.refusal('DESCRIBE', subject, requested)
   }
 
-  /** Checks that the user may read all references, because the new schema would disclose them. */
+  /**
+   * Checks that the user may read every schema that the new schema references. Otherwise the user could gain access to
+   * a schema just by referencing it.
+   */
   checkReferences({ given: { references }, context }: Draft): void {
     for (const { subject, version } of references)
       this.checkReading(subjectOfReference(subject, context), version === -1 ? 'latest' : version)
@@ -225,8 +230,8 @@ export class Permissions {
   }
 
   /**
-   * Builds an authorization error that does not reveal whether the subject exists. It names an alias's target only if
-   * the user has the permission on the alias.
+   * Builds an authorization error that does not reveal whether the subject exists. If the request used an alias, the
+   * error names the alias's target only if the user has `permission` on the alias itself.
    */
   private refusal(permission: Permission, resolved: string, requested = resolved): RestError {
     const subject = this.has(permission, requested) ? resolved : requested

@@ -37,7 +37,10 @@ export class ClusterAccess implements RegistryAccess {
     return new ClusterAccess(authenticator, authorizer)
   }
 
-  /** Reloads the ACLs if they are due, so that failures are logged even when there are no requests. */
+  /**
+   * Reloads the ACLs if a reload is due. Calling this periodically ensures that reload failures are logged even when
+   * there are no requests.
+   */
   refresh(): Promise<void> {
     return this.authorizer.refreshIfDue()
   }

@@ -57,7 +57,10 @@ export class ClusterAuthorizer {
     this.deps = deps
   }
 
-  /** Returns a user who is authorized by the current ACLs. Rejects with a retriable error if they are unknown. */
+  /**
+   * Returns a `RegistryUser` whose permissions come from the cluster's current ACLs. Rejects with a retriable error if
+   * the ACLs are unavailable.
+   */
   async user(name: string, host: string): Promise<RegistryUser> {
     const refreshing = this.refreshIfDue()
     if (this.reading !== null) await Promise.race([refreshing, sleep(WAIT_MS, undefined, { ref: false })])

@@ -1,8 +1,8 @@
 import { DEFAULT_CONTEXT, plainContext, writeSubject } from '../subjects/names.ts'
 
 /**
- * Rewrites `/contexts/.test/subjects/orders` to `/subjects/:.test:orders`. Clients select a context by adding this
- * prefix to the registry URL.
+ * Rewrites a URL such as `/contexts/.test/subjects/orders` to `/subjects/:.test:orders`. Clients select a context by
+ * appending `/contexts/NAME` to the registry's base URL.
  */
 export function withoutContext(url: string): string {
   const [, written, path = '', query = ''] = /^\/contexts\/([^/?]+)\/([^?]+)(?:\?(.*))?$/.exec(url) ?? []

@@ -19,8 +19,8 @@ const REFUSALS: Readonly<Record<AuthenticationProblem, readonly [status: number,
 }
 
 /**
- * Admits the users of the Kafka listener. Without an authorizer, they may do everything. Calls `entered` with each
- * authenticated name.
+ * Authenticates registry users with the same credentials as the node's Kafka listener. Without an authorizer, every
+ * authenticated user has full access. `entered` is called with the user's name after each authentication.
  */
 export function listenerAccess(
   httpAuthenticator: ListenerAuthenticator,

@@ -18,8 +18,8 @@ export class Requests {
   readonly limits: Limits
   private readonly log: RegistryLog
   /**
-   * The value of `state.restarts` when the log was last read to its end, or null before that. A partly read state can
-   * still show deleted or replaced entries.
+   * The value of `state.restarts` when the log was last read to its end, or null if that has not happened yet. If the
+   * two values differ, the state is still being loaded, and may contain entries that later records delete or replace.
    */
   private readRestarts: number | null = null
   private turn: Promise<unknown> = Promise.resolve()
@@ -36,8 +36,8 @@ export class Requests {
   }
 
   /**
-   * Reads immutable data, such as the schema of an ID. Catches up with the log only on a miss, in case another instance
-   * has just written it.
+   * Reads immutable data, such as the schema for an ID, from the local state. If the data is not found, this catches up
+   * with the log and tries again, because another instance may have just written the data.
    */
   async readImmutable<T>(read: () => T): Promise<T> {
     if (!this.isRead) return this.readLatest(read)
@@ -65,8 +65,9 @@ export class Requests {
   }
 
   /**
-   * Makes a change in two phases. The costly work runs first, interleaved with other requests. The decision is then
-   * made with other writers excluded. Starts over if a concurrent change requires more work.
+   * Makes a change in two phases. First, the costly work runs interleaved with other requests, and its results are
+   * cached. Then the change is decided from those results while other writers are excluded. If a concurrent change has
+   * made more work necessary, both phases are repeated.
    */
   async changeAfterWork<T>(client: Client, start: () => Work<Decision<T>>): Promise<T> {
     await this.current()

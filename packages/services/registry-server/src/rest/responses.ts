@@ -15,7 +15,10 @@ export function parseOutputFormat(parameters: Parameters): OutputFormat {
   return { format: parameters.text('format'), referenceFormat: parameters.text('referenceFormat') }
 }
 
-/** Returns a schema in the requested format, or as registered if its type does not support that format. */
+/**
+ * Returns a schema's text in the requested format. If the schema type does not support that format, returns the text as
+ * it was registered.
+ */
 export function formatSchema(schemas: ParsedSchemas, schema: StoredSchema, format: string): string {
   if (format === '' || format === 'default') return schema.schema
   try {

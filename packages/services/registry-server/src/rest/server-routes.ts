@@ -70,8 +70,9 @@ function addContextRoutes(server: FastifyInstance, requests: Requests): void {
 }
 
 /**
- * Responds to association lookups with "not found". Serializers make this lookup before their first record, and fall
- * back to the topic name only for status 404 with an error code that starts with 404.
+ * Adds routes that respond to association lookups with "not found". Serializers make this lookup before their first
+ * record. They fall back to deriving the subject from the topic name only if the status is 404 and the error code also
+ * starts with 404.
  */
 function addAssociationRoutes(server: FastifyInstance): void {
   for (const path of ['/associations', '/associations/*', '/associations:batch'])

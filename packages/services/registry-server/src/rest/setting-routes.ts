@@ -46,8 +46,8 @@ function addConfigRoutes(server: FastifyInstance, requests: Requests, path: stri
 }
 
 /**
- * Builds a response with the settings that the request named, or the compatibility level if it named none. This API
- * calls the level `compatibility`.
+ * Builds a response that contains only the settings named in the request. For an empty request, it contains the
+ * compatibility level. The level's key is `compatibility` here, not `compatibilityLevel`.
  */
 function asRequested({ compatibilityLevel: compatibility, ...others }: Config, body: object): object {
   const named = Object.keys(body).length === 0 ? { compatibility } : body

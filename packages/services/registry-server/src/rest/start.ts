@@ -28,7 +28,10 @@ export interface RegistryOptions {
    * fails.
    */
   readonly hasClusterAccess?: () => boolean
-  /** Whether to write only in response to requests, for a topic that may belong to another registry. Default false. */
+  /**
+   * If true, the registry writes to its topic only in response to requests, and never on its own. Use this if the topic
+   * may belong to another registry. Default: false.
+   */
   readonly isPassive?: boolean
   /** A custom way to listen on `host` and `port`, for example with TLS. */
   readonly serve?: Serve
@@ -88,8 +91,8 @@ function portTaken(address: { readonly host: string; readonly port: number }, ca
 }
 
 /**
- * Wraps the log so that, once the topic is read, the highest IDs that another registry assigned are recorded in the
- * background.
+ * Wraps the log to prevent the reuse of schema IDs that another registry has assigned and deleted. Once the topic has
+ * been read, the highest such IDs are written to it in the background.
  */
 function reservingIds(records: RegistryLog, state: RegistryState, log: Logger): RegistryLog {
   /** The value of `state.restarts` when the IDs were last checked. */

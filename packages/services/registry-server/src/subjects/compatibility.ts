@@ -57,7 +57,8 @@ function* messagesAbout(other: Version, comparison: Comparison): Work<readonly s
 }
 
 /**
- * Compares backward, forward or both, as the compatibility level requires. The version must have the same schema type.
+ * Compares the new schema with one existing version, which must have the same schema type. The compatibility level
+ * decides whether to check backward, forward or both.
  */
 export function* compareWith(
   { schema }: Version,
@@ -75,8 +76,8 @@ export function* compareWith(
 }
 
 /**
- * Rewords "reader" and "writer" as the new and the old schema, which is how a user who registers a schema thinks of
- * them.
+ * Replaces "the reader" and "the writer" in a message with "the new schema" and "the old schema", as appropriate. These
+ * terms are clearer to a user who is registering a schema.
  */
 export function byAge(description: string, isReaderNew: boolean): string {
   return description.replaceAll(

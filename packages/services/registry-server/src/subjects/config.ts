@@ -93,8 +93,8 @@ export function applyConfigChange(before: Config, request: Readonly<Record<strin
 }
 
 /**
- * Parses a stored config, dropping unknown members. Rules are not validated again, because another registry may have
- * accepted them.
+ * Parses a stored config, dropping unknown members. Its rules are not validated, because they may have been written by
+ * another registry that accepts different rules.
  */
 export function storedConfig(value: Readonly<Record<string, unknown>>): Config {
   const known = Object.keys(CHECKS).flatMap((setting) => {

@@ -9,7 +9,10 @@ import type { Version } from './stored-schema.ts'
 
 export interface SubjectDeletion {
   readonly subject: string
-  /** Whether to delete permanently. This requires an earlier soft deletion, which keeps schemas readable by ID. */
+  /**
+   * Whether to delete permanently. A permanent deletion must be preceded by a soft deletion. Soft-deleted schemas
+   * remain readable by ID.
+   */
   readonly permanent: boolean
 }
 
@@ -39,8 +42,9 @@ export function deleteSubject(
 }
 
 /**
- * Returns tombstones for a subject's cleared versions. Only the current DELETE_SUBJECT record hides them, so they would
- * reappear once compaction replaces it.
+ * Returns tombstones for the versions that another registry has cleared from a subject without deleting their records.
+ * Only the subject's current DELETE_SUBJECT record hides those versions. Without tombstones, they would reappear once a
+ * new DELETE_SUBJECT record replaces it in the compacted topic.
  */
 function clearedDeletion(state: RegistryState, subject: string): readonly NewRecord[] {
   const records = state.schemas
@@ -114,8 +118,8 @@ function checkReferences({ schemas }: RegistryState, versions: readonly Version[
 }
 
 /**
- * Returns the versions in `deleted` that other schemas still reference, directly or transitively. Soft-deleted schemas
- * count, because consumers still read their records.
+ * Returns the versions in `deleted` that other schemas still reference, directly or transitively. References from
+ * soft-deleted schemas count too, because consumers may still read records that use those schemas.
  */
 function stillNeeded(schemas: SchemaIndex, deleted: readonly Version[]): ReadonlySet<Version> {
   const gone = new Set(deleted)

@@ -38,7 +38,10 @@ export interface ReadSchema {
   readonly former: Map<boolean, string>
 }
 
-/** The schema of a request. It is parsed again if another request has changed what its references resolve to. */
+/**
+ * The schema that a request submits. Its parsed form is cached, and is rebuilt if another request changes the target of
+ * one of its references.
+ */
 export class Draft {
   readonly given: GivenSchema
   readonly context: string
@@ -84,8 +87,8 @@ export class Draft {
   }
 
   /**
-   * Rejects references to deleted versions. This applies only to new schemas: an imported schema may already have such
-   * references.
+   * Rejects references to deleted versions. Imported schemas skip this check, because they may have been registered
+   * before the referenced version was deleted.
    */
   checkReferences({ references }: ReadSchema): void {
     for (const reference of references)

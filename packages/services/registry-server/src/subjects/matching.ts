@@ -15,8 +15,9 @@ export interface Search {
 }
 
 /**
- * Finds the latest version with the client's schema and this contract (metadata and rules). Failing that, matches only
- * the contract parts that the client sent, because most clients do not know what others have added.
+ * Finds the latest version that matches both the client's schema and `contract` (the metadata and rules). If there is
+ * none, searches again and compares only the parts of the contract that the client sent. Most clients do not know about
+ * metadata or rules that were added by someone else.
  */
 export function* knownVersion(versions: readonly Version[], contract: Contract, search: Search): Work<Version | null> {
   const { given } = search.draft
@@ -58,8 +59,8 @@ function* findMatchingVersion(versions: readonly Version[], search: Search): Wor
 }
 
 /**
- * Whether this version matches the version number in the client's metadata, if any. An unused number requests a new
- * version.
+ * Whether this version has the version number that the client's metadata specifies. Always true if the metadata
+ * specifies no number. A client can force a new version by specifying an unused number.
  */
 function isNamedBy(contract: Contract, { version, schema }: Version): boolean {
   const wanted = contract.metadata?.properties?.[VERSION_PROPERTY]
@@ -71,12 +72,13 @@ function* isEquivalent(schema: StoredSchema, read: ReadSchema, search: Search): 
   if (sameReferences(read.references, schema.references, draft.context)) {
     // Compare canonical forms, because another registry may have formatted the stored text differently.
     if ((yield* formOfDraft(read, 'canonical')) === (yield* schemas.formHash(schema, 'canonical'))) return true
-    // Try the draft's normalized form for JSON schemas even without `normalize`, because Karapace stores them with
-    // sorted members.
+    // Karapace stores JSON schemas with sorted members. To find such a schema, compare the normalized form of the
+    // submitted schema even if `normalize` is off.
     const form = normalize ? 'normalized' : schema.schemaType === 'JSON' ? 'canonical' : null
     return form !== null && (yield* formOfDraft(read, 'normalized')) === (yield* schemas.formHash(schema, form))
   }
-  // Avro serializers send a schema with all types inlined, even if it was registered with references.
+  // Avro serializers send a schema with all types inlined, even if it was registered with references. So compare both
+  // schemas with their references resolved.
   if (schema.schemaType !== 'AVRO' || read.references.length > 0) return false
   const resolved = yield* formOfDraft(read, 'resolved')
   return resolved !== null && resolved === (yield* schemas.formHash(schema, 'resolved'))

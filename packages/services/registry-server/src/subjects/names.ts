@@ -38,7 +38,10 @@ export function plainContext(text: string): string {
   return text.replace(/^:(.*?):?$/, '$1')
 }
 
-/** Qualifies a referenced subject. If it names no context, it is in the context of the referring schema. */
+/**
+ * Returns the fully qualified name of a referenced subject. A name without a context prefix belongs to the referring
+ * schema's context.
+ */
 export function subjectOfReference(reference: string, context: string): string {
   return reference.startsWith(':.') ? plainSubject(reference) : writeSubject({ context, name: reference })
 }

@@ -9,7 +9,7 @@ import type { Work } from './work.ts'
 /** Canonical forms, which equivalent schemas share. */
 export type Form = 'canonical' | 'normalized' | 'resolved'
 
-/** Parses stored schemas with their references, with an LRU cache. */
+/** Parses stored schemas together with their references, and keeps the results in an LRU cache. */
 export class ParsedSchemas {
   private readonly index: SchemaIndex
   /** The LRU cache, with the most recently used schemas last. */

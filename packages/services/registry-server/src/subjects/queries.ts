@@ -53,8 +53,8 @@ export function getVersion(
 }
 
 /**
- * Looks up a schema by ID. IDs are unique only per context, so `subject` selects the context. If it names no context,
- * the lookup uses the context in which that subject has this ID.
+ * Looks up a schema by ID. IDs are unique only within a context, so the context is taken from `subject`. If `subject`
+ * has no context prefix, all contexts are searched for a subject with that name that uses this ID.
  */
 export function schemaWithId({ schemas, broken }: RegistryState, id: number, subject: string): StoredSchema {
   const { context, name } = parseSubject(subject)
@@ -72,8 +72,8 @@ export function schemaWithId({ schemas, broken }: RegistryState, id: number, sub
 }
 
 /**
- * Whether `schemaWithId` fell back to a schema that the subject does not use. A registration in another context could
- * change that result.
+ * Whether `schemaWithId` fell back to the default context's schema, because no subject with this name uses the ID. Such
+ * a result is not final, since the subject could still register that ID in another context.
  */
 export function isFallback(state: RegistryState, schema: StoredSchema, subject: string): boolean {
   const { context, name } = parseSubject(subject)
@@ -94,8 +94,8 @@ export function usesOf(
 }
 
 /**
- * Picks the version to report with a schema: the latest in the requested subject, or else in the first subject that the
- * user may read.
+ * Picks the subject version to report for a schema. This is the requested subject's latest version with that schema. If
+ * there is none, the first other subject that the user may read is used.
  */
 export function mainUse(
   { schemas }: RegistryState,

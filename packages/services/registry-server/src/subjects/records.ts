@@ -40,8 +40,8 @@ export function contextRecords({ namedContexts }: RegistryState, context: string
 }
 
 /**
- * Records the highest assigned IDs. Without this, the ID of a deleted schema could be reused after compaction, while
- * old records still carry it.
+ * Builds the record that stores the highest assigned schema IDs. Without it, the ID of a deleted schema could be reused
+ * after compaction, while old records in other topics still carry that ID.
  */
 export function highestIdsRecord(schemas: SchemaIndex, without: string | null = null): NewRecord {
   const ids = Object.entries(schemas.highestIds).filter(([context]) => context !== without)
@@ -58,7 +58,8 @@ export function formerIdsRecords(schemas: SchemaIndex, context: string): readonl
 }
 
 /**
- * Records the highest IDs whose versions another registry has deleted. Compaction would otherwise free them for reuse.
+ * Builds a record with the highest assigned ID for each context in which another registry has deleted the schema with
+ * that ID. Without this record, the ID could be reused after compaction.
  */
 export function unrecordedIdsRecords({ schemas, recordedIds }: RegistryState): readonly NewRecord[] {
   const isRecorded = (context: string): boolean =>
@@ -69,8 +70,9 @@ export function unrecordedIdsRecords({ schemas, recordedIds }: RegistryState): r
 }
 
 /**
- * Returns the records that keep an ID resolving to the same schema after a deletion, when several schemas share that
- * ID. The schema written last wins, so the current winner is written again.
+ * Returns the records that keep a shared ID resolving to the same schema after a deletion. If several schemas share an
+ * ID, the ID resolves to the schema whose record was written last. A deletion can change that order, so a record of the
+ * current schema is written again.
  */
 export function meaningRecords(schemas: SchemaIndex, deleted: readonly Version[]): readonly NewRecord[] {
   const shared = deleted.filter(({ schema }) => schemas.sharesId(schema))

@@ -36,21 +36,25 @@ export interface RegistrationDeps {
   readonly limits: Limits
 }
 
-/** Assigns the schema an id and a version, unless the subject already has it. */
+/**
+ * Registers a schema with an ID and a new version number. If the subject already has the schema, returns the existing
+ * version.
+ */
 export function* register(deps: RegistrationDeps, request: Registration): Work<Decision<NewVersion>> {
   const { state } = deps
   const { subject, draft, id } = request
   const config = configFor(state, subject)
   const live = state.schemas.live(subject)
   const read = yield* draft.read()
-  // An import keeps the exact text, metadata and rules, because the other registry has them under this id.
+  // An imported schema keeps its exact text, metadata and rules, so that its ID means the same as in the registry that
+  // it comes from.
   const { metadata, ruleSet } = draft.given
   const contract = id === null ? resolveContract(draft.given, config, live.at(-1)) : { metadata, ruleSet }
   const normalize = id === null && (request.normalize || config.normalize === true)
   const asked = live.filter((version) => matchesRequest(version, request))
   const found = yield* knownVersion(asked, contract, { draft, schemas: deps.schemas, normalize })
-  // Return a known schema before any other check. Producers register at every start, and must succeed even if the
-  // subject or its mode has changed.
+  // Return an already registered schema before running any checks. Producers register their schema at every start, and
+  // that must succeed even if the subject or its mode has changed since.
   if (found !== null) return { records: [], answer: found }
   checkSubject(subject)
   checkMode(state, request)
@@ -139,8 +143,8 @@ function decideVersion(deps: RegistrationDeps, request: Registration, given: Sch
 }
 
 /**
- * Chooses a schema's ID. Within a context, equal content has the same ID, and an ID keeps its content until all its
- * versions are permanently deleted.
+ * Chooses a schema's ID. Within a context, schemas with equal content share an ID. An ID cannot be given to different
+ * content until all versions that use the ID are permanently deleted.
  */
 function assignId(
   { schemas, restoreGaps }: RegistryState,

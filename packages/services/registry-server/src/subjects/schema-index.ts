@@ -5,7 +5,10 @@ import { HIGHEST_ID, type SchemaContent, type StoredSchema, storedSchema, type V
 
 /** The schemas of a context. Each context has its own id sequence. */
 interface ContextSchemas {
-  /** The schemas by ID. An ID can have several, because an import can reuse an ID that only deleted versions have. */
+  /**
+   * The schemas by ID. Several schemas can share an ID, because an import may reuse the ID of a schema whose versions
+   * are all deleted.
+   */
   readonly byId: MultiMap<number, StoredSchema>
   /** The schemas by content. If several have the same content, this holds the one with the lowest ID. */
   readonly byIdentity: Map<string, StoredSchema>
@@ -23,7 +26,9 @@ export class SchemaIndex {
   private readonly contexts = new Map<string, ContextSchemas>()
   /** The highest ids of deleted contexts, whose names may be reused. */
   private readonly formerIds = new Map<string, number>()
-  /** Versions that another registry has cleared for an import without deleting their records. */
+  /**
+   * The versions that another registry has cleared to prepare for an import, but whose records are still in the topic.
+   */
   private readonly cleared = new Map<string, Set<number>>()
   private readonly byGuid = new MultiMap<string, StoredSchema>()
   private readonly uses = new MultiMap<StoredSchema, Version>()
@@ -101,8 +106,8 @@ export class SchemaIndex {
   }
 
   /**
-   * Finds a schema by ID. In an old topic several schemas can share an ID, in which case the schema of `subject` is
-   * preferred.
+   * Finds a schema by ID. In an old schemas topic, several schemas can share an ID. The schema that `subject` uses is
+   * then preferred.
    */
   findById(context: string, id: number, subject: string | null = null): StoredSchema | null {
     const all = this.contexts.get(context)?.byId.get(id) ?? NONE
@@ -168,11 +173,12 @@ export class SchemaIndex {
   /** Marks an ID as assigned. IDs are never reused, because records in topics may still carry them. */
   raiseHighestId(context: string, id: number): void {
     const schemas = this.context(context)
-    // Ignore an ID that is too large for clients. Counting it would leave no IDs to assign.
+    // Ignore an ID above the maximum that clients support. If it became the highest ID, no valid IDs would be left to
+    // assign.
     if (id <= HIGHEST_ID) schemas.highestId = Math.max(schemas.highestId, id)
   }
 
-  /** Rolls back the highest ID. Safe only if the IDs above it were never written. */
+  /** Rolls the highest assigned ID back to `id`. This is safe only if no higher ID was ever written to the topic. */
   restoreHighestId(context: string, id: number): void {
     this.context(context).highestId = id
   }

@@ -8,7 +8,10 @@ import type { RegistryState } from './state.ts'
 /** A config with the default compatibility level filled in. */
 export type FullConfig = Config & { readonly compatibilityLevel: Level }
 
-/** The scopes of the settings for a subject: itself, its context, and all contexts. */
+/**
+ * Returns the scopes whose settings apply to a subject, most specific first: the subject, its context, and the global
+ * context.
+ */
 function scopesOf(subject: string): readonly string[] {
   const own = writeSubject({ context: parseSubject(subject).context, name: '' })
   return [...new Set([subject, own, writeSubject({ context: GLOBAL_CONTEXT, name: '' })])]
@@ -17,7 +20,8 @@ function scopesOf(subject: string): readonly string[] {
 export function configFor({ configs }: RegistryState, subject: string): FullConfig {
   const all = scopesOf(subject).map((scope) => configs.get(scope) ?? {})
   const merged = Object.assign({ compatibilityLevel: 'BACKWARD' }, ...all.toReversed()) as FullConfig
-  // Do not inherit an alias from a context, which would redirect all its subjects to a single subject.
+  // The alias setting is not inherited. An alias on a context would otherwise redirect all of the context's subjects to
+  // a single subject.
   const { alias: _, ...config } = merged
   const alias = configs.get(subject)?.alias
   return { ...config, ...(alias !== undefined && { alias }) }
@@ -99,7 +103,9 @@ export function deleteConfig(state: RegistryState, subject: string): Decision<Fu
 }
 
 export interface ModeChange extends SettingChange {
-  /** Allows IMPORT mode even if schemas exist. An import can replace their IDs and versions. */
+  /**
+   * Allows switching to IMPORT mode even if schemas already exist. An import may then overwrite their IDs and versions.
+   */
   readonly force: boolean
 }
 

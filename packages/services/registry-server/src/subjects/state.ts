@@ -10,8 +10,8 @@ import { validateReferences, type SchemaContent, type Version } from './stored-s
 const IDS_PER_RESTORE = 1_000_000
 
 /**
- * The key of the restore gaps record. Other registries ignore `NOOP` records, and `restores` makes the key unique for
- * compaction.
+ * The key of the record that stores the state of `RestoreGaps`. It is a `NOOP` record, so other registries ignore it.
+ * The `restores` member keeps compaction from replacing it with other `NOOP` records.
  */
 const RESTORE_GAPS_KEY = { keytype: 'NOOP', restores: true, magic: 0 } as const
 
@@ -26,7 +26,10 @@ export interface BrokenRecord {
 
 const MAX_BROKEN = 1000
 
-/** The state that results from the records of `_schemas`. Only these records change it. */
+/**
+ * The registry's in-memory state. It is built from the records of `_schemas`, and changes only when a record is
+ * applied.
+ */
 export class RegistryState {
   readonly schemas = new SchemaIndex()
   readonly restoreGaps = new RestoreGaps()
@@ -92,7 +95,10 @@ export class RegistryState {
     this.addBroken({ offset, reason })
   }
 
-  /** Reserves the version number of a broken record, so that it is not overwritten before an operator can repair it. */
+  /**
+   * Reserves the version number of a broken record, so that a new registration cannot overwrite the record before an
+   * operator repairs it.
+   */
   private keepVersion(key: SchemaKey): void {
     if (key.keytype === 'SCHEMA') this.schemas.keepBroken(plainSubject(key.subject), key.version)
   }
@@ -104,8 +110,8 @@ export class RegistryState {
   }
 
   /**
-   * Returns every encoding of this key in the topic. Old releases ordered the members differently, and a tombstone
-   * removes only records with identical key bytes.
+   * Returns every byte encoding that this key has in the topic. Old releases wrote the key's JSON members in a
+   * different order. Each encoding needs its own tombstone, because compaction compares key bytes.
    */
   keysOf(key: SchemaKey): readonly (SchemaKey | Uint8Array)[] {
     return [key, ...(this.otherKeys.get(JSON.stringify(key)) ?? [])]
@@ -187,7 +193,8 @@ function replace<T>(settings: Map<string, T>, subject: string | null, value: T |
 }
 
 /**
- * Parses a stored schema. Its metadata and rules are not validated, because another registry may have accepted them.
+ * Parses a stored schema. Its metadata and rules are not validated, because they may have been written by another
+ * registry with different validation.
  */
 function parseContent(value: Record<string, unknown>): SchemaContent {
   const { schema, schemaType, references, metadata, ruleSet } = value
@@ -204,10 +211,11 @@ function parseContent(value: Record<string, unknown>): SchemaContent {
 }
 
 /**
- * Skips a range of IDs in each context after a restore, because clients may have cached the IDs of schemas that the
- * restore lost.
+ * Skips a range of schema IDs in each context after the cluster is restored from a backup. Clients may have cached the
+ * IDs of schemas that were lost in the restore, so those IDs must not be assigned again.
  *
- * The gap starts at the highest ID, wherever an import has put it. Restoring the same point twice skips two gaps.
+ * The skipped range starts above the context's current highest ID, even if an import has raised that ID. Every restore
+ * skips another range, including a second restore to the same point.
  */
 class RestoreGaps {
   private restores = 0

@@ -24,7 +24,7 @@ export interface SchemaContent extends Contract {
   readonly ruleSet: RuleSet | null
 }
 
-/** A schema with its id, which all versions with the same content share. */
+/** A schema and its ID. All versions with the same content share one `StoredSchema`. */
 export interface StoredSchema extends SchemaContent {
   readonly id: number
   readonly context: string
@@ -40,8 +40,8 @@ export interface NewVersion {
   readonly schema: StoredSchema
   readonly deleted: boolean
   /**
-   * Whether existing references still point to this version, even though its record was rewritten after the referring
-   * schemas were registered.
+   * Whether existing references to this subject and version number are known to mean this version. Record order cannot
+   * show that after a soft deletion, which rewrites this version's record after the records of the referring schemas.
    */
   readonly isMeant?: boolean
 }

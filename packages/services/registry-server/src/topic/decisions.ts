@@ -24,8 +24,9 @@ export function runDecision(decide: Decide): Decided {
 }
 
 /**
- * Runs the decisions in order, each on a preview of the earlier decisions' records, starting at `offset`. Stops after
- * records that cannot be previewed. Rolls the state back before returning, so uncommitted changes are never visible.
+ * Runs the decisions in order. Each decision's records are applied temporarily (previewed) from `offset` on, so that
+ * later decisions see them. If a decision's records cannot be previewed, the remaining decisions are not run. The state
+ * is rolled back before returning, so uncommitted changes are never visible.
  */
 export function runDecisions(
   decides: readonly Decide[],

@@ -3,7 +3,7 @@ import { encodeKey, type SchemaKey } from './schema-key.ts'
 /** A record of `_schemas`. */
 export interface LoggedRecord {
   readonly offset: number
-  /** The exact bytes of the key, because compaction and tombstones compare them. */
+  /** The key's exact bytes. A tombstone must repeat these bytes, because compaction compares keys byte by byte. */
   readonly keyBytes: Uint8Array
   readonly key: SchemaKey
   /** Parsed JSON; null for a tombstone. */
@@ -11,7 +11,7 @@ export interface LoggedRecord {
 }
 
 export interface NewRecord {
-  /** The key, or its exact bytes to replace a record whose key was encoded differently. */
+  /** The record's key. Pass raw bytes to replace an existing record whose key has a different encoding. */
   readonly key: SchemaKey | Uint8Array
   /** Serialized as JSON; null writes a tombstone. */
   readonly value: unknown
@@ -34,12 +34,12 @@ export interface RegistryLog {
   /** Resolves once all records written before this call have been applied. */
   current(): Promise<void>
   /**
-   * Calls `decide` once the state is up to date and no other instance can write. Writes the returned records
-   * atomically, and resolves with `answer` once they are applied locally. If `decide` throws, writes nothing and
-   * rejects with that error.
+   * Calls `decide` once the state is up to date and no other instance can write. The records that `decide` returns are
+   * written atomically, and the call resolves with its `answer` once they are applied locally. If `decide` throws,
+   * nothing is written and the call rejects with that error.
    *
-   * `decide` is called again if another instance fences this instance. It may see uncommitted changes that share its
-   * transaction.
+   * `decide` is called again if another instance fences this instance. Several writes can share a transaction, so
+   * `decide` may see their uncommitted changes.
    */
   write<T>(decide: () => Decision<T>): Promise<T>
   close(): Promise<void>

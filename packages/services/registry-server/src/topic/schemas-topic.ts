@@ -70,7 +70,8 @@ export class SchemasTopic {
   }
 
   /**
-   * Describes the topic. Its absence counts as temporary, because a broker that has just started may not know it yet.
+   * Describes the topic. A missing topic causes a retriable error, because a broker that has just started may not know
+   * the topic yet.
    */
   private async describe(limits: CallOptions): Promise<TopicMetadata> {
     const found = await this.admin.describeTopic(this.name, limits).catch(nullFor(UNKNOWN))
@@ -79,9 +80,10 @@ export class SchemasTopic {
   }
 
   /**
-   * Returns the replication factor for the topic: the same as `__transaction_state`, on which every write depends. The
-   * cluster sizes that topic from its settings, and waits for brokers that are still starting. Returns null (the
-   * cluster default) if access is denied.
+   * Returns the replication factor for the schemas topic. The factor is copied from `__transaction_state`, because
+   * every registry write depends on that topic too. The cluster creates `__transaction_state` with its configured
+   * factor, waiting for brokers that are still starting if necessary. Returns null (the cluster default) if access is
+   * denied.
    */
   private async replicas(limits: CallOptions): Promise<number | null> {
     // Looking up the transaction coordinator creates `__transaction_state`.

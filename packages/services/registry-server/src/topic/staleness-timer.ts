@@ -4,7 +4,7 @@ import type { Clock } from './clock.ts'
 const SHORTEST_MS = 1_000
 
 /**
- * Detects when a reader has been behind for so long that compaction may have removed tombstones that it has not read.
+ * Detects when a reader has lagged for so long that compaction may have removed tombstones before the reader saw them.
  */
 export class StalenessTimer {
   isStale = false
@@ -13,8 +13,8 @@ export class StalenessTimer {
   private readonly clock: Clock
   private timer: ReturnType<Clock['after']> | null = null
   /**
-   * The minimum time before the reader is stale. It doubles with each replay, so that a replay eventually completes
-   * however short the retention is.
+   * The minimum time before the reader counts as stale and may have to replay the topic. The time doubles with each
+   * replay, so that a replay can eventually finish even if tombstone retention is very short.
    */
   private shortestMs = SHORTEST_MS
 

@@ -23,7 +23,10 @@ export interface TopicLogOptions {
 }
 
 const DEFAULT_TOPIC = '_schemas'
-/** The factor by which the timeout of a write grows under contention. Registry clients wait for up to a minute. */
+/**
+ * As long as new records keep arriving, for example from other instances, a call may wait up to this multiple of its
+ * timeout. Registry clients wait for up to a minute.
+ */
 const MAX_WAITS = 5
 
 /** Stores a registry's log in a Kafka topic. */
@@ -93,8 +96,8 @@ class TopicLog implements RegistryLog {
   }
 
   /**
-   * Resolves when the topic has been read. If the cluster does not respond in time, the log keeps retrying. Rejects if
-   * the topic can't be used.
+   * Resolves once the topic has been read. If the cluster does not respond in time, this resolves anyway, and reading
+   * is retried in the background. Rejects if the topic is unusable.
    */
   async open(): Promise<void> {
     try {
@@ -115,8 +118,8 @@ class TopicLog implements RegistryLog {
 
   write<T>(decide: () => Decision<T>): Promise<T> {
     return this.withTimeout(async (signal) => {
-      // Most clients register schemas that already exist. A request that changes nothing needs no transaction, which
-      // would fence those of other instances.
+      // Check first whether the request changes anything, since most clients register schemas that already exist.
+      // Starting a transaction unnecessarily would fence the other instances' transactions.
       await this.reader.readToEnd(signal)
       const { records, answer } = decide()
       return records.length === 0 ? answer : this.writer.write(decide, signal)

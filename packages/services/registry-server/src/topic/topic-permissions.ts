@@ -17,8 +17,8 @@ interface RegistryIdentity {
 }
 
 /**
- * Returns an error for each ACL that the registry lacks on its topic or transactional ID. Without this check, they
- * would go unnoticed until the first write.
+ * Returns an error for each ACL that the registry lacks on its topic or transactional ID. Without this check, a missing
+ * ACL would go unnoticed until the first write.
  */
 export async function missingTopicAcls(
   admin: Admin,

@@ -39,7 +39,7 @@ export interface ReaderDeps {
 
 /** The backoff after a failed read. The client itself retries retriable errors. */
 const BACKOFF = { first: 100, max: 5_000 }
-/** The backoff after a failed request for the end offset, while a caller waits for it. */
+/** The backoff between attempts to fetch the end offset. It is short because a caller is waiting. */
 const SHORT_BACKOFF = { first: 20, max: 1_000 }
 /**
  * The backoff for polling the consumer's position. Polling is needed because the client skips transaction markers
@@ -48,7 +48,7 @@ const SHORT_BACKOFF = { first: 20, max: 1_000 }
 const POLL_BACKOFF = { first: 5, max: 200 }
 /** How often a waiting caller refreshes the end offset, in case the last response came from a stale broker. */
 const REFETCH_MS = 1_000
-/** After this timeout the request is retried, because its broker may have died. */
+/** The timeout for an end offset request. A request that times out is retried, since its broker may have died. */
 const REQUEST_TIMEOUT_MS = 3_000
 
 /**
@@ -119,8 +119,8 @@ export class TopicReader {
   async readToEnd(signal: AbortSignal): Promise<void> {
     for (;;) {
       const end = await this.end(signal)
-      // Close the consumer if the topic was recreated. By itself, it would notice only when a broker rejects its next
-      // request.
+      // Close the consumer if the topic was recreated. The consumer would otherwise not notice until a broker rejects
+      // its next request.
       if (this.topicId !== null && this.topicId !== end.topicId) this.consumer?.close()
       let isOutdated = false
       const timer = this.deps.clock.after(REFETCH_MS, () => (isOutdated = true))
@@ -162,8 +162,9 @@ export class TopicReader {
   }
 
   /**
-   * Requests the end offset, one request at a time. Callers that arrive during a request share the next request, so
-   * that the result covers all writes before their call.
+   * Requests the topic's end offset, with at most one request in flight. A caller never reuses a request that was
+   * already sent, because its result could miss writes made before the call. Such callers share the next request
+   * instead.
    */
   private fetchEnd(): Promise<LogEnd> {
     this.nextEndRequest ??= this.endRequest.then(() => {
@@ -243,10 +244,11 @@ export class TopicReader {
     this.isApplying = false
     let isChecked = false
     for await (const records of consumer.batches()) {
-      // The flag stays set if the loop exits early, because the consumer's position is then past unapplied records.
+      // Keep `syncPosition` from adopting the consumer's position, which is already past these records. If the loop
+      // exits before applying them all, the flag deliberately stays set.
       this.isApplying = true
-      // Check the topic ID once. If the topic was replaced before the consumer started, it is reading the new topic
-      // from the old offset.
+      // Check the topic ID before applying the first batch. If the topic was replaced before the consumer started, the
+      // consumer is reading the new topic from an offset of the old topic.
       if (!isChecked && (await topic.id({ signal: this.closing.signal })) !== this.topicId) return
       isChecked = true
       for (const [at, record] of records.entries()) {
@@ -262,8 +264,8 @@ export class TopicReader {
   }
 
   /**
-   * Whether the reader may skip ahead to `offset`. A gap larger than one transaction marker may hide compacted
-   * tombstones, so a stale reader must replay the log instead.
+   * Whether the reader may skip ahead to `offset`. If the reader has lagged for too long, compaction may have removed
+   * tombstones that it has not read. Any gap larger than one transaction marker then forces a replay of the log.
    */
   private mayPassTo(offset: number): boolean {
     if (this.staleness.isStale && this.next > 0 && offset > this.next + 1) this.restartCause ??= 'compacted'
@@ -281,8 +283,8 @@ export class TopicReader {
   }
 
   /**
-   * Adopts the consumer's position. Call this only from a timer: while promises are settling, that position is ahead of
-   * the applied records.
+   * Advances the reader's position to the consumer's position. Call this only from a timer. In a promise callback, the
+   * consumer's position may already be past records that have not been applied yet.
    */
   private syncPosition(): void {
     const [position] = this.consumer?.position ?? []

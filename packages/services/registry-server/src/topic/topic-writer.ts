@@ -34,8 +34,8 @@ interface Call {
 }
 
 /**
- * Calls that share one transaction. Their state is kept per batch, so that an abandoned attempt that is still running
- * cannot affect the next batch.
+ * A group of write calls that share one transaction. Each batch has its own state, so that an abandoned attempt that is
+ * still running cannot affect the next batch.
  */
 interface WriteBatch {
   calls: Call[]
@@ -46,12 +46,16 @@ interface WriteBatch {
   readonly abandoned: AbortController
 }
 
-/** The maximum number of calls per transaction. They are decided without yielding to other requests. */
+/**
+ * The maximum number of write calls per transaction. The limit is needed because their `decide` callbacks all run
+ * without yielding to other requests.
+ */
 const MAX_CALLS = 50
 
 /**
- * How long a fenced instance waits for the other instance's write before retrying, in case that instance has died.
- * Jitter keeps waiting instances from retrying together.
+ * The backoff after being fenced by another instance. The fenced instance retries once it sees the other instance's
+ * write, or after this backoff in case the other instance has died. Jitter keeps several instances from retrying
+ * together.
  */
 const PAUSES = { first: 200, max: 2_000, jitter: 2 }
 
@@ -59,8 +63,9 @@ const PAUSES = { first: 200, max: 2_000, jitter: 2 }
  * Writes to the schemas topic in transactions. All instances share one transactional ID, so a new writer aborts any
  * transaction that a dead instance left open.
  *
- * Records are committed only if they directly follow the last record that their decision saw, which rules out decisions
- * on stale state. Calls that arrive during a transaction share the next transaction.
+ * A transaction commits only if its records directly follow the last record that had been read when the change was
+ * decided. This ensures that no change is based on stale state. Calls that arrive during a transaction share the next
+ * transaction.
  */
 export class TopicWriter {
   private readonly deps: WriterDeps
@@ -154,7 +159,8 @@ export class TopicWriter {
       return true
     } catch (error) {
       this.resetProducer()
-      // Once a commit was requested, retry on any error, because the next attempt finds out whether it succeeded.
+      // If the commit has already been requested, retry even after a non-retriable error. The commit may have
+      // succeeded, and the next attempt finds that out from the log.
       if (signal.aborted || !(batch.written !== null || isRetriable(error) || isFenced(error))) throw error
       this.lastError = isFenced(error) ? interrupted('other instances were writing') : (error as Error)
       await this.backOff(failures, signal)
@@ -216,7 +222,10 @@ export class TopicWriter {
     if (records.length > 0) batch.written = { ...(await this.send(transaction, records)), state: 'unknown' }
   }
 
-  /** Runs the batch's decisions. Calls after a change that cannot be previewed are deferred to the next transaction. */
+  /**
+   * Runs the `decide` callbacks of the batch's calls. If a call's change cannot be previewed, later calls could not see
+   * that change, so they are deferred to the next transaction.
+   */
   private decide(batch: WriteBatch): readonly NewRecord[] {
     const { preview, reader } = this.deps
     batch.calls = batch.calls.filter(isAwaited)
@@ -245,7 +254,7 @@ export class TopicWriter {
   }
 
   /**
-   * Closes the producer without waiting. The next producer aborts its transaction, unless that was already committed.
+   * Closes the producer without waiting. If its transaction is still open, the next producer aborts that transaction.
    */
   private resetProducer(): void {
     void this.producer?.close({ timeoutMs: 0 })

@@ -87,7 +87,7 @@ function changed(draw: Draw, schema: unknown): unknown {
   const entries = Object.entries(schema).map(([key, value]) => {
     if (key !== 'fields') return [key, changed(draw, value)]
     const fields = value as readonly { readonly type: unknown; readonly default?: unknown }[]
-    // Keep fields that declare a type, because other fields may use it.
+    // Never remove a field that declares a named type, because other fields may refer to that type.
     const kept = fields.filter(({ type }) => typeof type !== 'string' || draw.chance(90))
     const isFree = (field: (typeof kept)[number]): boolean => typeof field.type === 'string' && !('default' in field)
     return [

@@ -20,8 +20,8 @@ const joined = (parts: readonly Sample[]): Buffer => Buffer.concat(parts.map(({ 
 const text = (value: string): Sample => ({ value, bytes: sized(Buffer.from(value)) })
 
 /**
- * Generates Avro schemas with features that registries accept but libraries often reject: arbitrary names and defaults,
- * and types declared by several references.
+ * Generates Avro schemas with features that registries accept but Avro libraries often reject: arbitrary names and
+ * defaults, and the same type declared in several referenced schemas.
  */
 export function drawnAvro(draw: Draw): DrawnSchema {
   const types = new Types(draw)

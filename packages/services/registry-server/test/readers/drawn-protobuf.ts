@@ -56,7 +56,8 @@ export function drawnProtobuf(draw: Draw): DrawnSchema {
   const fields = draw.subset([1, 2, 3, 4, 5], 70).map((number) => drawnField(draw, { number, syntax, files }))
   const isCompiled = draw.chance(40)
   const countsHidden = isCompiled || draw.chance(50)
-  // Without the compiled file the message index is ambiguous, so the messages need different fields to be told apart.
+  // If the schema is not registered in compiled form, a record's message index can be ambiguous. Give the nested
+  // messages different field numbers, so that the decoder can tell them apart.
   const nested = [0, 1, 2].map((at) => ({ name: `Part${at}`, number: countsHidden && !isCompiled ? at + 1 : 1 }))
   const before = fields.filter(({ hidden }) => hidden === 'group' || (hidden === 'map' && countsHidden)).length
   const fault = draw.chance(10) ? draw.pick(['Missing', 'duplicate id']) : null

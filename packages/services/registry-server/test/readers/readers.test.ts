@@ -7,8 +7,8 @@ import { decode, encode, CONTEXT, withId } from './records.ts'
 const PROTOBUF = { schemaType: 'PROTOBUF' }
 
 /**
- * Returns the compiled descriptor that serializers register for `Cart`, whose map entry message lies between other
- * nested messages.
+ * Returns the compiled descriptor that serializers register for `Cart`. The generated entry message of its map field
+ * lies between the other nested messages.
  */
 function compiledCart(): string {
   const text = (name: string, number: number): object => ({ name, number, type: 9, label: 1 })

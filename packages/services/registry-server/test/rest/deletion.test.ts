@@ -176,8 +176,8 @@ test('a version that others refer to stays, unless they go with it', async () =>
   expect(await registry.call('DELETE /subjects/a/versions/1')).toBe('422 42206')
   expect(await registry.call('DELETE /subjects/a')).toStrictEqual([1, 2])
   expect(await registry.register('c', user, { references })).toBe('422 42201')
-  // An import may refer to the deleted version, because another registry may have accepted the schema before the
-  // deletion.
+  // An imported schema may reference the deleted version, because its original registry may have accepted it before
+  // that version was deleted.
   await registry.call('PUT /mode/c', { mode: 'IMPORT' })
   expect(await registry.register('c', user, { references, id: 2 })).toBe(2)
   await registry.call('PUT /mode/c', { mode: 'READWRITE' })

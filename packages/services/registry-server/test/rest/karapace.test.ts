@@ -79,7 +79,8 @@ test('a registry takes over a Karapace topic', async () => {
   expect(await registry.call('GET /config/orders-value')).toStrictEqual({ compatibilityLevel: 'NONE' })
   expect(await registry.call('GET /config/customer-value')).toBe('404 40408')
 
-  // Applications register their schemas with the members in any order.
+  // Registering a schema again must return its existing ID, even if the application sends the JSON members in a
+  // different order.
   const fields = [{ name: 'a', type: ['null', 'string'], default: null }]
   const order = { type: 'record', name: 'Order', namespace: 'shop', fields }
   expect(await registry.register('orders-value', order)).toBe(1)

@@ -47,8 +47,8 @@ async function dumpState(registry: TestRegistry): Promise<unknown> {
 }
 
 /**
- * Wraps a topic so that each change is previewed and rolled back before it is written. This must leave no trace in the
- * state.
+ * Wraps a topic so that each change is previewed and rolled back before being written. This tests that a rollback
+ * leaves no trace in the state.
  */
 function previewed(topic: MemoryTopic): MemoryTopic {
   const open: OpenRegistryLog = async (apply, broken, restarted, preview) => {

@@ -13,7 +13,10 @@ interface Change {
   version: number | null
 }
 
-/** An instance's applied records. Each has the next version number and the name of its change. */
+/**
+ * The records that one registry instance has applied. They have consecutive version numbers, and each names the change
+ * that wrote it.
+ */
 interface State {
   readonly records: LoggedRecord[]
 }
@@ -29,7 +32,7 @@ const SUBJECT = 'orders'
 const TIMEOUT_MS = 8_000
 const MAX_CHANGES = 200
 
-/** Instances of a registry that write at the same time, are killed and lose their connections. */
+/** Runs several registry instances that write concurrently, while the test kills them and drops their connections. */
 export class Instances {
   readonly changes: Change[] = []
   /** The error messages of failed calls. */

@@ -12,8 +12,8 @@ interface Committing {
 }
 
 /**
- * Records the offset commits of group members in the history. It uses the offsets that the client reports having sent,
- * which cover all assigned partitions. `AsyncLocalStorage` identifies the member.
+ * Records the offset commits of group members in the history. The offsets come from the client's own report of each
+ * commit that it sends, which covers all assigned partitions. `AsyncLocalStorage` tells which member made the commit.
  */
 export class CommitLog implements Disposable {
   private readonly committing = new AsyncLocalStorage<Committing>()

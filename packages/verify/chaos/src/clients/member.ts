@@ -54,7 +54,8 @@ async function readAsMember(
     take(context, ranges, batch)
     if (recorder.nowUs() - committedUs < COMMIT_US) continue
     committedUs = recorder.nowUs()
-    // The member may have been removed from the group. It then rejoins automatically.
+    // A commit can fail because the member was removed from the group. Just record the error, since the member rejoins
+    // automatically.
     await commits
       .follow(context, group, () => consumer.commit())
       .catch((error: unknown) => recorder.reportError(context.name, error))
@@ -67,7 +68,10 @@ interface Rebalance {
   readonly event: RebalanceEvent
 }
 
-/** Records in the history that the member now owns these partitions, and reads them from the committed offsets. */
+/**
+ * Records in the history that the member has been assigned these partitions, and so will read them from their committed
+ * offsets.
+ */
 function claim({ recorder, names, name: client }: ClientContext, { group, ranges, event }: Rebalance): void {
   const nowUs = recorder.nowUs()
   for (const { topic, partition } of event.assigned) {

@@ -13,7 +13,7 @@ export interface ReadRange extends TopicPartition {
 
 const MAX_RANGE_US = 1_000_000
 
-/** Merges the batches that a client reads within a second, so that the history has one operation for them. */
+/** Merges the batches that a client reads from a partition within one second into a single history operation. */
 export class ReadRanges {
   private readonly nowUs: () => number
   private readonly keep: (range: ReadRange) => void
@@ -31,7 +31,7 @@ export class ReadRanges {
     return this.positions.get(logName(topicPartition)) ?? null
   }
 
-  /** Records that the client's position has jumped to `to`, or to an unknown offset if it is null. */
+  /** Records that the client's position has jumped to the offset `to`. Null means that the new position is unknown. */
   moved(topicPartition: TopicPartition, to: number | null = null): void {
     const name = logName(topicPartition)
     this.close(name)

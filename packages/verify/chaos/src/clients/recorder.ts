@@ -31,7 +31,10 @@ export class Recorder {
     return this.successes
   }
 
-  /** Aborted with the error if a client lacks an ACL, because the run would prove too little without that client. */
+  /**
+   * A signal that is aborted when a client gets an authorization error. The run then ends, because it would prove too
+   * little without that client.
+   */
   get denied(): AbortSignal {
     return this.denial.signal
   }

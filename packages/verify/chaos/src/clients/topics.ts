@@ -3,7 +3,10 @@ import { COPIES_TOPIC, type TopicPartition, TRANSFERS_TOPIC } from '@millrace/hi
 
 /** The topic that is written with acks=all. */
 export const WRITES_TOPIC = 'writes'
-/** The topic that is written with acks=1. A record there may legitimately be lost unless a client has read it. */
+/**
+ * The topic that is written with acks=1. Losing one of its records is a violation only if a client has already read
+ * that record.
+ */
 export const QUICK_TOPIC = 'quick'
 
 const PARTITIONS: Readonly<Record<string, number>> = {
@@ -15,7 +18,8 @@ const PARTITIONS: Readonly<Record<string, number>> = {
 const MAX_REPLICAS = 3
 
 /**
- * The names of topics, groups and transactional ids in the cluster. They begin with a prefix, which the history omits.
+ * Translates the names of topics, groups and transactional IDs between the cluster and the history. The names have a
+ * prefix in the cluster, but not in the history.
  */
 export class Names {
   readonly prefix: string

@@ -57,7 +57,10 @@ interface Running {
   readonly topic: string
 }
 
-/** Runs a transaction and records its outcome. Some are aborted on purpose. Rejects with every other error. */
+/**
+ * Runs a transaction and records its outcome in the ledger. Some transactions are aborted on purpose, which is not an
+ * error. Any other failure rejects.
+ */
 export async function runInLedger(
   { recorder, draw, name: client }: ClientContext,
   { producer, transaction, topic }: Running,

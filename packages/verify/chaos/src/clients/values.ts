@@ -10,13 +10,13 @@ export const MAX_PADDING = 1152
 export const LARGE_PADDING = LIMITS.largeAppendBytes
 const PADDING = ''.padEnd(LARGE_PADDING, 'abcdefghijklmnopqrstuvwxyz0123456789')
 
-/** A value in the history: its unique name, and its offset; -1 if that is unknown. */
+/** A record value in the history, identified by a unique name. `offset` is -1 if the record's offset is unknown. */
 export interface NamedValue {
   readonly value: string
   offset: number
 }
 
-/** The text of a record: the name of its value, a checksum, and padding. The name must not contain a space. */
+/** Builds a record value from a unique name, a checksum and padding. The name must not contain a space. */
 export function encodeValue(name: string, padding = 0): string {
   const rest = PADDING.slice(0, padding)
   return `${name} ${checksum(name, rest)} ${rest}`
@@ -37,7 +37,8 @@ function checksum(name: string, rest: string): string {
 }
 
 /**
- * The values that the writers have sent. Reads reuse these strings, so that the history of a long run fits in memory.
+ * The values that the writers have sent. Read operations share these strings instead of keeping copies, so that the
+ * history of a long run fits in memory.
  */
 export class SentValues {
   private readonly byWriter = new Map<string, NamedValue[]>()

@@ -21,7 +21,10 @@ export interface WorkloadOptions {
   readonly bootstrap: readonly string[]
   /** The TLS and SASL options of the clients. */
   readonly connection?: Partial<ConnectionOptions>
-  /** Seeds the random choices of the clients. Their timing depends on the cluster, so two runs still differ. */
+  /**
+   * The seed for the clients' random choices. Two runs with the same seed still differ, because their timing depends on
+   * the cluster.
+   */
   readonly seed: number
   /** Microseconds since the start of the run. */
   readonly nowUs: () => number

@@ -7,13 +7,13 @@ import { encodeValue, LARGE_PADDING, MAX_PADDING } from './values.ts'
 const MAX_RECORDS = 4
 /** The mean pause between two batches for one partition. */
 const PAUSE_MS = 150
-/** The mean pause between large batches. They add about 300 MB per node per hour. */
+/** The mean pause between large batches. At this rate, large batches add about 300 MB per node per hour. */
 const LARGE_PAUSE_MS = 10_000
-/** The delivery timeout. The outcome of a batch that exceeds it is unknown. */
+/** The producer's delivery timeout. A batch that times out may or may not have been written. */
 const DELIVERY_MS = 15_000
 const REQUEST_MS = 5_000
 /**
- * An upper bound on the duplicates of a non-idempotent batch. It exceeds the number of retries that fit into the
+ * An upper bound on how many times retries can append a non-idempotent batch. Fewer retries than this fit into the
  * delivery timeout.
  */
 const MAX_COPIES = 1_000
@@ -60,8 +60,8 @@ async function writeBatch(context: ClientContext, producer: Producer, batch: Bat
   try {
     const sent = await producer.sendAll(records)
     values.forEach((value, at) => (value.offset = sent[at]?.offset ?? -1))
-    // Record an unknown outcome if offsets are missing. A broker that detects a duplicate batch may no longer know
-    // them.
+    // Record the outcome as unknown if the response has no offsets. That can happen if the broker recognizes a retry as
+    // a duplicate, but no longer knows the original batch's offsets.
     recorder.end(operation, values.every(({ offset }) => offset >= 0) ? 'ok' : 'info')
   } catch (error) {
     recorder.end(operation, toOutcome(error))

@@ -4,8 +4,9 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { pathToFileURL } from 'node:url'
 
 /**
- * Preloaded into the node: shifts `Date` by the milliseconds in a file, which it reads at most every 200 ms. Monotonic
- * time does not change. The source of this function is written to a file, so it must be self-contained.
+ * Shifts `Date` in a node's process by the number of milliseconds stored in `file`, which is reread at most every 200
+ * ms. Monotonic time is not affected. This function must be self-contained, because its source is written to a module
+ * that the node preloads.
  */
 function shiftDates(file: string): void {
   const { readFileSync } = process.getBuiltinModule('node:fs')
@@ -33,7 +34,7 @@ function shiftDates(file: string): void {
   globalThis.Date = shifted
 }
 
-/** The wall clock of a node. It keeps its offset when the node restarts. */
+/** Controls a node's wall clock. A clock shift stays in effect when the node restarts. */
 export class NodeClock {
   /** The files that the node needs, in `directory`. */
   static readonly FILES = ['clock.mjs', 'clock-shift-ms'] as const
@@ -42,7 +43,7 @@ export class NodeClock {
   private readonly file: string
   private shiftMs = 0
 
-  /** `seen` is the path of `directory` as the node sees it, if that differs. */
+  /** `seen` is the path under which the node's process sees `directory`, for example inside a container. */
   constructor(directory: string, seen = directory) {
     const [module, shift] = NodeClock.FILES
     this.file = join(directory, shift)

@@ -8,8 +8,8 @@ interface Random {
 const CHUNK = 4_096
 
 /**
- * The kinds of files that may be corrupted. The kind is chosen first, because a node has many more segments than other
- * files.
+ * The kinds of files that may be corrupted. A kind is picked first and then a file, because picking among all files
+ * would mostly hit segments.
  */
 const KINDS: readonly RegExp[] = [
   /^(?!__cluster_metadata).*\.log$/,

@@ -56,8 +56,8 @@ export class ImageDisk {
   }
 
   /**
-   * Blocks the process's disk I/O. If the kernel can throttle it, only I/O that reaches the disk blocks, like a stuck
-   * network volume. Otherwise the file system is frozen, which also blocks writes to the page cache.
+   * Blocks the process's disk I/O. If kernel I/O throttling is available, only I/O that reaches the disk blocks, as
+   * with a stuck network volume. Otherwise the file system is frozen, which also blocks writes to the page cache.
    */
   hang(pid: number): Promise<void> {
     return this.changes.run(async () => {
@@ -75,8 +75,8 @@ export class ImageDisk {
   }
 
   /**
-   * Ends a hang. This bypasses the queue of changes, because a queued power cut may be waiting for the hung process to
-   * exit.
+   * Unblocks the disk after `hang`. This does not wait for other queued disk changes, because a queued power cut may
+   * itself be waiting for the blocked process to exit.
    */
   async resume(): Promise<void> {
     const { release } = this
@@ -109,7 +109,7 @@ export function unmountImages(chosen: (name: string) => boolean, { remove }: { r
   for (const device of readdirSync('/sys/block')) {
     const image = findBackingFile(device)
     if (image === null || !chosen(basename(image))) continue
-    // Unfreeze the file system first, or its processes would block forever.
+    // Unfreeze the file system before unmounting it, or the processes that use it would block forever.
     for (const directory of findMountPoints(device)) tryRunSync(['fsfreeze', '--unfreeze', directory])
     // Unmount lazily, because a process that was just killed may still have files open.
     tryRunSync(['umount', '--lazy', `/dev/${device}`])

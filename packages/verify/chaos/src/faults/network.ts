@@ -1,6 +1,6 @@
-// Each node has its own network namespace, connected by a veth pair to a router namespace. The host, where the clients
-// run, has its own pair. So faults between nodes never affect clients, and each direction of a link can fail
-// separately.
+// Each node has its own network namespace, which a veth pair connects to a router namespace. The clients run on the
+// host, which has a separate veth pair to the router. Faults between nodes therefore never affect clients, and each
+// direction of a link can fail separately.
 import { MillraceError } from '@millrace/base'
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
@@ -35,8 +35,8 @@ while True:
 `
 
 /**
- * The command that runs a program in a namespace. Unlike `ip netns exec` it leaves the mounts alone, so that disks can
- * be unmounted.
+ * Returns the command prefix that runs a program in a network namespace. `ip netns exec` is avoided because it also
+ * creates a mount namespace, which would keep the disks from being unmounted.
  */
 function enter(namespace: string): readonly string[] {
   return ['nsenter', `--net=${NAMESPACES}/${namespace}`]

@@ -59,13 +59,13 @@ export function removeThrottles(chosen: (name: string) => boolean): void {
       for (const pid of readLines(join(group, 'cgroup.procs'))) writeFileSync(join(GROUPS, 'cgroup.procs'), pid)
       rmdirSync(group)
     } catch {
-      // An exiting process cannot be moved out of its cgroup. The limits are already lifted, and a later run removes
-      // the cgroup.
+      // Ignore the failure, which occurs because an exiting process cannot be moved out of its cgroup. The limits are
+      // already lifted, and a later run removes the cgroup.
     }
   }
 }
 
-/** Returns the reason why no disk can be throttled on this machine, or null if it is possible. */
+/** Returns the reason why disk throttling is unavailable on this machine, or null if it is available. */
 export function whyNoThrottle(): string | null {
   if (!existsSync(join(GROUPS, WRITES))) return `needs ${join(GROUPS, WRITES)}`
   const group = join(GROUPS, `${newRunName()}-throttle`)

@@ -95,8 +95,8 @@ class ContainerNode extends ProcessNode {
   }
 
   /**
-   * Probes over HTTP, because the engine accepts connections to a published port even if nothing listens in the
-   * container.
+   * Checks over HTTP whether the node is up. A TCP connection would prove nothing, because Docker accepts connections
+   * to a published port even if nothing listens in the container.
    */
   protected override accepts(): Promise<boolean> {
     return fetch(`http://${this.address.host}:${this.address.httpPort}/livez`).then(
@@ -178,8 +178,8 @@ function isHere(pid: number, container: string): boolean {
 }
 
 /**
- * Replaces the firewall rules in the network of each node. Packets are dropped where they arrive, so that one direction
- * of a link can fail alone.
+ * Replaces the firewall rules in each node's network. Packets are dropped at the receiving node, so that each direction
+ * of a link can fail separately.
  */
 async function setLinks(
   owners: readonly NetworkOwner[],

@@ -30,8 +30,8 @@ export interface EnvironmentOptions {
 }
 
 /**
- * Creates the machines of a cluster without starting its nodes. Start them together, because one node alone cannot
- * elect a controller.
+ * Creates the machines of a cluster without starting the nodes. The caller must start the nodes concurrently, because
+ * one node alone cannot elect a controller.
  */
 export async function createEnvironment(options: EnvironmentOptions): Promise<Environment> {
   const kind = options.kind ?? (whyNoNamespaces() === null ? 'namespaces' : 'processes')

@@ -9,7 +9,8 @@ function removeAll(): void {
 }
 
 function onSignal(signal: NodeJS.Signals): void {
-  // If the application has its own signal handler, leave it to close the environment or exit.
+  // If the application has its own handler for this signal, that handler is responsible for closing the environment or
+  // exiting.
   if (process.listeners(signal).some((listener) => listener !== onSignal)) return
   removeAll()
   process.off(signal, onSignal)

@@ -69,8 +69,9 @@ export class KillableProcess {
   }
 
   /**
-   * Spawns a program with its output appended to files. Unlike pipes, files lose nothing on a kill, and do not block
-   * the program if the test is paused. A program that watches the IPC channel exits with this process.
+   * Spawns a program and appends its output to files. Files are used because pipes would lose output on a kill, and
+   * would block the program while the test is paused. The program also gets an IPC channel, which it can watch to exit
+   * together with this process.
    */
   protected spawnWithFiles(
     command: readonly string[],

@@ -11,7 +11,7 @@ export interface NodeSettings {
   readonly nodeOptions: readonly string[]
   /** Lines for server.properties. */
   readonly overrides: readonly string[]
-  /** The path of a node's directory as the node sees it, if that differs. */
+  /** The path under which a node sees its own directory, if that differs from the path on the host. */
   readonly seenDirectory?: string
 }
 

@@ -51,7 +51,7 @@ class NamespaceNode extends ProcessNode {
   }
 }
 
-/** Why this machine cannot have nodes in namespaces; null if it can. */
+/** Returns the reason why nodes cannot run in network namespaces on this machine, or null if they can. */
 export function whyNoNamespaces(): string | null {
   if (process.platform !== 'linux' || process.getuid?.() !== 0) return 'network namespaces need root on Linux'
   if (!ALL_USERS.test(readFileSync('/proc/self/uid_map', 'utf8')))
@@ -67,7 +67,7 @@ export function whyNoNamespaces(): string | null {
 export async function createNamespaces(count: number, settings: NodeSettings): Promise<Machines> {
   removeThrottles(isLeftover)
   removeNamespaces(isLeftover)
-  // Delete the disk images of dead runs. Their nodes' log output is kept.
+  // Delete the disk images left behind by runs whose process has died. The log output of those runs is kept.
   unmountImages(isLeftover, { remove: true })
   const run = newRunName()
   const belongs = (name: string): boolean => name.startsWith(`${run}-`)

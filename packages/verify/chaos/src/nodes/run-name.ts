@@ -5,7 +5,10 @@ import { readFileSync } from 'node:fs'
 
 let count = 0
 
-/** Returns a process's start time, or null if it does not exist. This distinguishes processes that reuse a pid. */
+/**
+ * Returns a process's start time, or null if the process does not exist. The start time tells apart two processes that
+ * have had the same pid.
+ */
 function readStartTime(pid: number): string | null {
   if (process.platform !== 'linux') {
     const { stdout } = spawnSync('ps', ['-o', 'lstart=', '-p', String(pid)], { encoding: 'utf8' })

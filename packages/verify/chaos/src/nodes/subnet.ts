@@ -17,8 +17,8 @@ function isUsed(third: number, routes: readonly string[]): boolean {
 }
 
 /**
- * Returns the first three octets of an unrouted /24 subnet, or null. Concurrent runs avoid each other by passing
- * different `start` values.
+ * Finds a /24 subnet that no route uses, and returns its first three octets, or null. Concurrent runs pass different
+ * `start` values, so that they do not pick the same subnet.
  */
 export function freeSubnet(routes: string, start: number): string | null {
   const lines = routes.split('\n')

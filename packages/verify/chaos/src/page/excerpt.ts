@@ -4,7 +4,10 @@ import type { ChaosReport } from '../types.ts'
 const S = 1_000_000
 /** The time window shown before and after a conflicting operation. */
 const AROUND_US = 1 * S
-/** The maximum number of operations shown around all violations in total, around each violation, and in the sample. */
+/**
+ * Limits on the number of operations that the page shows: around all violations combined, around a single violation,
+ * and in the sample of the whole history.
+ */
 const MAX_AROUND = 6_000
 const MAX_AROUND_ONE = 300
 const MAX_SAMPLED = 600
@@ -24,7 +27,10 @@ export interface Row {
 /** The part of the history that the page contains. */
 export interface Excerpt {
   readonly rows: readonly Row[]
-  /** For each violation, the rows of the operations that contradict each other, and of those around them. */
+  /**
+   * For each violation, `own` has the rows of the contradicting operations, and `around` has the rows of nearby
+   * operations.
+   */
   readonly violations: readonly { readonly own: readonly number[]; readonly around: readonly number[] }[]
   /** The indexes of rows sampled from the whole run. */
   readonly sample: readonly number[]
@@ -69,7 +75,8 @@ function findNearby(history: readonly Operation[], violations: ChaosReport['viol
 }
 
 /**
- * Selects the conflicting operations, then those on the same partition, then the nearest in time. Sorted by start time.
+ * Selects up to `max` operations to show for a violation, sorted by start time. The conflicting operations (`own`) are
+ * chosen first. The rest are chosen by closeness in time, with a preference for the same partition.
  */
 function nearest(near: readonly Operation[], own: readonly Operation[], max: number): readonly Operation[] {
   const times = own.flatMap(operationTimes)
@@ -85,7 +92,8 @@ function nearest(near: readonly Operation[], own: readonly Operation[], max: num
 }
 
 /**
- * Samples the history evenly. Each outcome gets an equal share, because failed and indeterminate operations are rare.
+ * Samples operations at regular intervals. Each outcome gets an equal share of the sample, because the rare failed and
+ * indeterminate operations would otherwise be missed.
  */
 function sampleOperations(history: readonly Operation[]): readonly Operation[] {
   const groups = [...Map.groupBy(history, ({ outcome }) => outcome).values()]

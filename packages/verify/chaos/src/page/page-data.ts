@@ -4,7 +4,10 @@ import { type Bar, buildBars } from './fault-bars.ts'
 import { type Excerpt, buildExcerpt } from './excerpt.ts'
 
 const S = 1_000_000
-/** The shortest gap between writes that is shown. Shorter gaps are normal, because clients pause and leaders change. */
+/**
+ * The shortest period without writes that the page shows as a gap. Shorter periods are normal, because clients pause
+ * and leaders change.
+ */
 const MIN_GAP_US = 2 * S
 
 /** The data for the page's script. All times are seconds since the start of the run. */
@@ -27,7 +30,10 @@ export interface Gap {
   readonly to: number
 }
 
-/** The labels of the operation kinds, in timeline order. Claims are omitted, because they are not requests. */
+/**
+ * The labels of the operation kinds, in timeline order. `claim` is omitted, because it records a partition assignment
+ * rather than a request.
+ */
 const KINDS: Readonly<Partial<Record<OperationKind, string>>> = {
   send: 'writes',
   poll: 'reads',

@@ -8,8 +8,9 @@ import { Timeline } from './timeline.ts'
 const S = 1_000_000
 
 /**
- * Renders a report as a self-contained HTML page. To stay small, it includes only the operations around violations, and
- * a sample. Write the full history next to it as `history.jsonl`, using {@link historyLines}.
+ * Renders a report as a self-contained HTML page. To stay small, the page includes only the operations around
+ * violations and a sample of the rest. The caller should save the full history beside the page as `history.jsonl`,
+ * using {@link historyLines}.
  */
 export function renderPage(report: ChaosReport): string {
   const data = buildPageData(report)
@@ -69,7 +70,10 @@ function renderHeader(report: ChaosReport, { gaps }: PageData): Markup {
   </header>`
 }
 
-/** The command that injects the same faults. Their effect also depends on timing. */
+/**
+ * Returns the command that repeats a run with the same faults. The result can still differ, because the effect of a
+ * fault depends on timing.
+ */
 function replayCommand({ seed, environment, healedUs, schedule, faults }: ChaosReport): string {
   const lasted = healedUs / (60 * S)
   const { minutes = lasted < 1 ? lasted.toFixed(1) : Math.floor(lasted), nodes = 0 } = schedule ?? {}

@@ -13,8 +13,8 @@ export interface FaultRunnerDeps {
   /** Resolves when all replicas are in sync, or when the signal is aborted. */
   readonly inSync: (signal: AbortSignal) => Promise<unknown>
   /**
-   * Called when a fault could not be injected or healed as planned, for example because a node did not start among
-   * other faults.
+   * Called when a fault could not be injected or healed as planned, for example because a node failed to restart while
+   * other faults were active.
    */
   readonly onProblem: (message: string) => void
   /** Aborted when the faults have to end. */
@@ -58,8 +58,8 @@ export class FaultRunner {
   }
 
   /**
-   * Injects a mix's faults on schedule. Resolves once they have all ended and `lengthMs` has passed, or soon after the
-   * signal is aborted.
+   * Injects the faults of one schedule phase (a `Mix`) at their planned times. Resolves once all faults have ended and
+   * `lengthMs` has passed, or soon after the signal is aborted.
    */
   async run({ faults, lengthMs }: Pick<Mix, 'faults' | 'lengthMs'>): Promise<void> {
     const { signal } = this.deps
@@ -154,7 +154,10 @@ export class FaultRunner {
     return [...this.active].flatMap(({ fault: { network } }) => (network === undefined ? [] : [network]))
   }
 
-  /** Marks all active faults if the cluster has lost its majority. Called whenever a node or link goes down. */
+  /**
+   * Checks whether a majority of the nodes is still up and connected. If not, sets `majority` to false on all active
+   * faults. Called whenever a node or link goes down.
+   */
   private noteMajority(): void {
     const nodes = this.deps.environment.nodes.map(({ id }) => id)
     const down = new Set([...this.active].flatMap((running) => running.down))

@@ -3,7 +3,10 @@ import { type Client, type ConnectionOptions, createClient } from '@millrace/cli
 
 const POLL_INTERVAL_MS = 250
 const CALL_MS = 5_000
-/** How long the cluster must look healthy. After a partition or pause, a broker briefly reports stale state. */
+/**
+ * How long the cluster must look healthy without interruption. One check is not enough, because a broker briefly
+ * reports stale state after a network partition or pause.
+ */
 const STEADY_MS = 2_000
 
 export interface HealthOptions {
@@ -34,8 +37,8 @@ export class Health implements AsyncDisposable {
   }
 
   /**
-   * Resolves with null when all brokers run and all replicas are in sync. If the signal is aborted first, it resolves
-   * with the problem.
+   * Resolves with null once all brokers are running and all replicas are in sync. If the signal is aborted first,
+   * resolves with a description of what is still wrong.
    */
   async waitUntilHealthy(signal: AbortSignal): Promise<string | null> {
     for (let sinceMs: number | null = null; ;) {

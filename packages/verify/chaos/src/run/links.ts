@@ -75,15 +75,15 @@ function isolate(some: readonly number[], nodes: readonly number[]): readonly Li
   )
 }
 
-/** Cuts the link between two random nodes, which both still reach all others. */
+/** Cuts the link between two random nodes. Both can still reach all other nodes. */
 function cutPair(nodes: readonly number[], draw: Draw): readonly Link[] {
   const [one = 0, other = 0] = shuffle(nodes, draw)
   return isolate([one], [one, other])
 }
 
 /**
- * Cuts links so that each node reaches only its neighbours in a ring, and so sees a different majority. With three
- * nodes that would cut nothing, so each then receives only from the next node.
+ * Cuts links so that each node reaches only its neighbours in a ring, and so sees a different majority. In a ring of
+ * three, all nodes are neighbours, so the links are made one-way instead: each node receives only from the next node.
  */
 function ring(nodes: readonly number[]): readonly Link[] {
   const { length } = nodes

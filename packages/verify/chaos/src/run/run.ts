@@ -21,8 +21,8 @@ export interface ChaosOptions {
   /** An explicit fault schedule, to use instead of the seeded schedule. */
   readonly mixes?: Iterable<Mix>
   /**
-   * Ends the faults when the clients have seen a violation. Only for short runs: it checks the whole history
-   * repeatedly.
+   * Whether to stop injecting faults as soon as the clients have seen a violation. Use this only for short runs,
+   * because the whole history is checked repeatedly.
    */
   readonly untilViolation?: boolean
   readonly clients?: Pick<WorkloadOptions, 'prefix' | 'deletesAll' | 'onClientError'>
@@ -49,16 +49,17 @@ const START_MS = 120_000
 const RECOVERY_MS = 60_000
 const RECOVERED = `${RECOVERY_MS / 1_000} s after all faults were healed`
 /**
- * The minimum time for the final read, even if the cluster did not recover in time, so that the report shows what is
- * lost.
+ * The minimum time allowed for the final read. It is granted even if the cluster did not recover in time, so that the
+ * report can show which records are lost.
  */
 const MIN_READ_MS = 20_000
 /** Faults begin when the clients have completed this many operations. */
 const FIRST_OPERATIONS = 100
 
 /**
- * Runs clients against a cluster while it injects faults, then heals all faults, reads everything and checks it.
- * Rejects with `MillraceError` if the cluster does not start, and with the client's error if an ACL is missing.
+ * Runs clients against a cluster while injecting faults. Then heals all faults, reads all records, and checks the
+ * clients' history. Rejects with `MillraceError` if the cluster does not start, or with the client's error if an ACL is
+ * missing.
  */
 export async function runChaos(options: ChaosOptions): Promise<ChaosReport> {
   const run = new ChaosRun(options)
@@ -172,8 +173,8 @@ class ChaosRun {
     const nodes = environment.nodes.map(({ id }) => id)
     for (const mix of mixes ?? schedule({ seed, nodes, kinds: this.possible })) {
       if (signal.aborted) break
-      // No fault is active between mixes, so the cluster must recover. If it does not, stop: more faults would hide the
-      // cause.
+      // No fault is active between two phases of the schedule, so the cluster must recover here. If it does not, stop
+      // injecting faults, because further faults would hide the cause.
       if (mix.needsSync && (await this.health.waitUntilHealthy(withRecoveryTimeout(signal))) !== null) break
       await this.runner.run(mix)
       if (untilViolation && checkClients(this.workload, false).length > 0) break

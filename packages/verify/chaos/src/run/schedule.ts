@@ -72,8 +72,9 @@ const MILD: ReadonlySet<FaultKind> = new Set(['slow-links', 'lossy-links', 'cloc
 const PAIRS_PERCENT = 40
 
 /**
- * Generates a run's endless fault schedule, determined by the options. Every kind occurs in each round of about eight
- * minutes, alone or in a pair. A quarter of the mixes have no faults.
+ * Generates an endless fault schedule. The same options always give the same schedule. In each round of about eight
+ * minutes, every kind of fault occurs, either alone or together with one other kind. A quarter of the phases (`Mix`)
+ * have no faults.
  */
 export function* schedule(options: ScheduleOptions): Generator<Mix, never> {
   const draw = new Draw(new SeededRandom(`faults ${options.seed}`))
@@ -115,8 +116,8 @@ function areCompatible(one: FaultKind, other: FaultKind): boolean {
 }
 
 /**
- * Generates a mix that starts a fault every few seconds. Faults of the same kind never overlap, and at most one damages
- * files.
+ * Generates a schedule phase in which a fault starts every few seconds. Faults of the same kind never overlap, and at
+ * most one fault damages files.
  */
 function drawMix(kinds: readonly FaultKind[], nodes: readonly number[], draw: Draw): Omit<Mix, 'needsSync'> {
   const faults: PlannedFault[] = []
@@ -149,18 +150,18 @@ function drawFault(kind: FaultKind, { fromMs, nodes, busy }: FaultSlot, draw: Dr
   if (isNetworkFault(kind)) return { ...fault, nodes: [], network: drawNetwork(kind, nodes, draw) }
   if (kind === 'rolling-restart') return { ...fault, nodes: shuffle(nodes, draw) }
   const idle = nodes.filter((node) => !busy.includes(node))
-  // Prefer a node without an active fault. A clock jump during a rolling restart finds no such node, so fall back to
-  // any.
+  // Prefer a node without an active fault. Fall back to any node if all are affected, as happens for a clock jump
+  // during a rolling restart.
   const victim = [draw.pick(idle.length > 0 ? idle : nodes)]
   if (kind !== 'clock-jump') return { ...fault, nodes: victim }
   return { ...fault, nodes: victim, byMs: draw.between(1, 600) * S * draw.pick([1, -1]) }
 }
 
 /**
- * Forces lagging nodes to take over the quorum. Every acknowledged write must survive:
- * 1. A minority is paused while clients write.
- * 2. Another node loses power.
- * 3. The remaining nodes are paused, while the minority resumes and that node restarts.
+ * Generates faults that force lagging nodes to take over the quorum, to test that acknowledged writes survive:
+ * 1. A minority of the nodes is paused while clients write.
+ * 2. One of the other nodes loses power.
+ * 3. The remaining nodes are paused. The minority resumes, and the node that lost power restarts.
  */
 function handOver(nodes: readonly number[], draw: Draw): Omit<Mix, 'needsSync'> {
   const order = shuffle(nodes, draw)

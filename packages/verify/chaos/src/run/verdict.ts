@@ -3,7 +3,10 @@ import type { ChaosReport, FaultRecord, Workload } from '../types.ts'
 
 /** The minimum number of operations that must succeed during a fault while a majority is available. */
 export const MIN_OPERATIONS = 100
-/** Progress is checked only for faults that last this long, because clients need a few seconds to find new leaders. */
+/**
+ * Clients are required to make progress during a fault only if it lasts at least this long, because they need a few
+ * seconds to find new leaders.
+ */
 export const FAIR_US = 15_000_000
 
 export type Verdict = ChaosReport['violations']

@@ -45,8 +45,8 @@ interface Outage {
 }
 
 /**
- * One bucket that all processes share. A request that was sent takes effect even if it is cancelled, or its process
- * dies.
+ * A simulated bucket that all processes share. Once a request is sent, cancelling it or killing the sending process
+ * does not prevent it from taking effect.
  */
 export class SimBucket {
   faults: BucketFaults = FAULTLESS_BUCKET

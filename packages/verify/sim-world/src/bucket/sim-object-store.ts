@@ -46,7 +46,10 @@ export class SimObjectStore implements ObjectStore {
     return this.change(this.begin(done), key, Buffer.from(bytes))
   }
 
-  /** Copies the pieces only when the upload ends, to expose sources that reuse their buffers too early. */
+  /**
+   * Uploads an object. The source's buffers are not copied until the upload ends, so a source that reuses a buffer too
+   * early corrupts the object and is caught.
+   */
   upload(key: string, source: ObjectSource, done: ObjectDone<void>): ObjectCall {
     const call = this.begin(done)
     const parts: Uint8Array[] = []
@@ -119,8 +122,8 @@ export class SimObjectStore implements ObjectStore {
 }
 
 /**
- * Lists objects by the hash of their keys. This order is stable, so paging returns each object once despite concurrent
- * changes.
+ * Lists objects in the order of their keys' hashes instead of alphabetically. That order is stable, so paging returns
+ * each object once despite concurrent changes.
  */
 function listUnsorted(objects: Map<string, Uint8Array>, query: ObjectQuery, pageEntries: number): ObjectPage {
   const all = listObjects(objects, { ...query, cursor: null }, Infinity)

@@ -16,7 +16,8 @@ export class DurableRaft implements RaftMirror {
   damage: string | null = null
   extent = new LogExtent()
   /**
-   * The process that has the store open, or null. `opening` is the sequence number of that open call on the machine.
+   * The process that has the store open, or null. `opening` is the machine-wide sequence number of the call that opened
+   * the store.
    */
   openIn: { readonly over: boolean } | null = null
   opening = 0
@@ -83,8 +84,8 @@ export class DurableRaft implements RaftMirror {
   }
 
   /**
-   * Corrupts a log entry. The running node may notice, and the next start always does unless the entry is removed
-   * first.
+   * Corrupts a log entry. A running node may or may not detect the corruption. The node always detects it at its next
+   * start, unless the entry has been removed by then.
    */
   corruptEntry(index: number): void {
     this.corrupt = index

@@ -36,7 +36,9 @@ function touchedSectors(from: number, to: number): number {
   return ((1 << Math.ceil(to / SMALLEST_SECTOR)) - 1) & ~((1 << Math.floor(from / SMALLEST_SECTOR)) - 1)
 }
 
-/** What a sync covers: the pages that were dirty when it was called, with their content at that time. */
+/**
+ * A sync in progress. It covers the pages that were dirty when the sync was called, with their content at that time.
+ */
 export interface PendingSync {
   readonly order: number
   /** The highest page version when the sync was called. */
@@ -57,7 +59,7 @@ export interface PowerCutOptions {
 
 type Image = (Page | undefined)[]
 
-/** The content of a new page, shared until the first write to it. */
+/** The initial content of a page. All new pages share this buffer until they are first written. */
 const ZEROS = new Uint8Array(PAGE_BYTES)
 
 /**
@@ -67,7 +69,7 @@ const ZEROS = new Uint8Array(PAGE_BYTES)
  * clean, so no sync repairs it. Reads return its intact cached content until a power cut.
  */
 export class FileContent {
-  /** Identifies the file in the digest, because its name may change. */
+  /** A stable ID that identifies the file in the run's digest, even if the file is renamed. */
   readonly id: number
   size = 0
   modifiedMs = 0
@@ -81,8 +83,8 @@ export class FileContent {
   private durable: Image = []
   private durableSize = 0
   /**
-   * The smallest size that the file has had since the last sync. Truncations have not affected the synced bytes below
-   * it.
+   * The smallest size that the file has had since the last sync. Synced bytes below this position have not been
+   * affected by any truncation.
    */
   private lowest = 0
   private readonly dirty = new Set<number>()
@@ -243,15 +245,15 @@ export class FileContent {
   }
 
   /**
-   * Simulates bit rot within one page on disk. If `seen` is true, the page counts as uncached, so reads return the
-   * damage at once.
+   * Simulates bit rot within one page on disk. If `seen` is true, reads return the damaged data at once, as if the page
+   * had been evicted from the cache.
    */
   corrupt({ at, bytes }: { at: number; bytes: number }, change: (bytes: Uint8Array) => void, seen: boolean): void {
     const inPage = at % PAGE_BYTES
     const index = (at - inPage) / PAGE_BYTES
     const old = this.durable[index]
     const corrupt = (old?.corrupt ?? 0) | touchedSectors(inPage, inPage + bytes)
-    // The page keeps its version, so that a sync in progress replaces the damaged page.
+    // Give the damaged page the old page's version, so that a sync in progress still overwrites it with newer content.
     const page = new Page(
       old === undefined ? new Uint8Array(PAGE_BYTES) : old.bytes.slice(),
       old?.version ?? 0,
@@ -316,8 +318,8 @@ export class FileContent {
   }
 
   /**
-   * Simulates a torn write. Each sector randomly keeps its durable content, its current content or that of a pending
-   * sync.
+   * Simulates a torn write of a page. Each sector ends up with a randomly chosen version: its old content on disk, its
+   * current cached content, or the content captured by a pending sync.
    */
   private tearPage(index: number, random: Random, options: PowerCutOptions): void {
     const old = this.durable[index]

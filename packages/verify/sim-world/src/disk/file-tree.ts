@@ -7,7 +7,7 @@ import { FileContent } from './file-content.ts'
 const splitPaths = new Map<string, readonly string[]>()
 const MAX_SPLIT_PATHS = 10_000
 
-/** A directory with its entries as processes see them, and as they are on disk. */
+/** A directory. `entries` is what processes see, and `durable` is what has reached the disk. */
 export class Directory {
   entries = new Map<string, Entry>()
   durable = new Map<string, Entry>()
@@ -24,15 +24,18 @@ export interface EntryLocation {
   readonly name: string
 }
 
-/** An atomic change of directory entries. A power cut may undo it until one of its directories is synced. */
+/**
+ * An atomic change of directory entries. A power cut may undo the change until one of the affected directories is
+ * synced.
+ */
 type NameChange =
   | { readonly kind: 'link'; readonly at: EntryLocation; readonly entry: Entry }
   | { readonly kind: 'unlink'; readonly at: EntryLocation }
   | { readonly kind: 'rename'; readonly from: EntryLocation; readonly at: EntryLocation; readonly entry: Entry }
 
 /**
- * The directories and file names of a disk. A power cut undoes a random part of the changes whose directory was not
- * synced.
+ * The directories and file names of a disk. A power cut undoes a random subset of the directory changes that have not
+ * been synced.
  */
 export class FileTree {
   readonly root = new Directory()
@@ -158,14 +161,20 @@ export class FileTree {
     return copy
   }
 
-  /** Replaces the whole tree with a copy, taking ownership of it. */
+  /**
+   * Replaces the whole tree with a copy made earlier. The tree takes ownership of that copy, so the caller must not
+   * reuse it.
+   */
   restore({ entries, durable }: Directory): void {
     this.wipe()
     this.root.entries = entries
     this.root.durable = durable
   }
 
-  /** Fills an empty directory from a copy, taking ownership of it. */
+  /**
+   * Fills the empty directory at `path` from a copy made earlier. The tree takes ownership of that copy, so the caller
+   * must not reuse it.
+   */
   fill(path: string, { entries, durable }: Directory, nowMs: number): void {
     this.makeDirectories(path, nowMs)
     this.sync(this.resolve(path).directory)
@@ -259,9 +268,9 @@ export function filesWithin(entry: Entry): FileContent[] {
 }
 
 /**
- * Simulates a backup that copied files one by one between two snapshots. Removes the files that `earlier` lacks from
- * `later`, and reverts random files to their earlier content. A Raft store that changed in between may end up
- * inconsistent.
+ * Simulates a backup that copied files one by one while the disk changed from `earlier` to `later`. `later` is modified
+ * in place: files created since `earlier` are removed, and a random selection of files is reverted to the earlier
+ * content. A Raft store that changed in between may end up inconsistent.
  */
 export function mixWithEarlier(later: Directory, earlier: Directory, random: Random): void {
   for (const name of later.entries.keys()) if (!earlier.entries.has(name)) later.entries.delete(name)

@@ -17,7 +17,7 @@ export interface MachineDeps extends FaultyDiskDeps {
   readonly wallMs: () => number
 }
 
-/** A call whose effect may be complete, partial or absent if the process dies before it completes. */
+/** A disk call in progress. If the process dies now, the call may take effect fully, partly or not at all. */
 interface InFlight {
   readonly incarnation: Incarnation
   /** Called if the process dies: decides how much of the call takes effect. */
@@ -27,7 +27,10 @@ interface InFlight {
 /** Queues a call's I/O on a speed-limited disk, and returns its latency in microseconds. */
 export type DeviceRequest = (device: Device) => number
 
-/** The effect of a call if it completes, and its effect if the process dies first. */
+/**
+ * The two possible effects of a disk call. `work` runs if the call completes, and `abandon` runs if the process dies
+ * first.
+ */
 export interface Call<T> {
   readonly work: () => T
   readonly abandon: InFlight['abandon']
@@ -102,7 +105,10 @@ export class Machine extends FaultyDisk {
     else this.devices.set(mount, new Device(this.schedule, speed))
   }
 
-  /** Returns the innermost disk that holds the path, or null if its speed is not limited. */
+  /**
+   * Returns the speed-limited device at the closest ancestor of `path` (or at `path` itself), or null if no speed limit
+   * applies.
+   */
   deviceOf(path: string | null): Device | null {
     if (path === null || this.devices.size === 0) return null
     return this.devices.get(path) ?? (path.includes('/') ? this.deviceOf(path.slice(0, path.lastIndexOf('/'))) : null)
@@ -231,8 +237,8 @@ export class Machine extends FaultyDisk {
   }
 
   /**
-   * Simulates swapping the disk at `path` for `by`, or for an empty disk if that is null. The path may be missing after
-   * a power cut.
+   * Simulates replacing the disk mounted at `path`. The new disk has the content of `by`, or is empty if `by` is null.
+   * `path` need not exist, since a power cut may have undone its creation.
    */
   replaceDirectory(path: string, by: Directory | null): void {
     const { names } = this
@@ -253,7 +259,10 @@ export class Machine extends FaultyDisk {
     this.scripted = []
   }
 
-  /** Whether the disk is full, either permanently (by its fault rates) or for a random period. */
+  /**
+   * Whether the disk is simulated as full. With a fault rate of 100% it is always full, and with a lower rate it is
+   * full for random periods.
+   */
   private get full(): boolean {
     const { fullPer100k } = this.rates
     return fullPer100k >= CHANCES || (fullPer100k > 0 && this.schedule.nowUs < this.fullUntilUs)

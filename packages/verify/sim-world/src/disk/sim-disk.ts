@@ -85,7 +85,7 @@ export class SimDisk implements Disk {
       machine.schedule.note(`remove ${path}`)
       this.destroy(machine.names.remove(path, machine.wallMs), path)
     }
-    // A process that dies while it removes a directory leaves a part of its files.
+    // If the process dies while removing a directory, only some of the files are removed.
     const abandon = (random: Random): void => {
       if (!(machine.names.find(path) instanceof Directory)) return
       const names = random.below(8)

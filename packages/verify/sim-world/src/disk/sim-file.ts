@@ -77,7 +77,8 @@ export class SimFile implements File {
 
   readBlocking(at: number, into: Uint8Array): number {
     if (this.closing !== null || this.incarnation.over) throw closedError(this.path)
-    // Virtual time cannot pass within a call, so a blocking read delays only the requests after it.
+    // Virtual time cannot pass during a synchronous call, so this read returns at once. It is still queued on the
+    // device, where it delays later requests.
     this.machine.deviceOf(this.path)?.read(this.content, at, into.length)
     return this.readContent(at, into)
   }
@@ -93,7 +94,10 @@ export class SimFile implements File {
     this.length = size
   }
 
-  /** Reads the buffers only when the write completes, to expose callers that reuse them too early. */
+  /**
+   * Writes at a position. The buffers are not read until the write completes, so a caller that reuses them too early
+   * writes wrong data and is caught.
+   */
   writeAt(at: number, parts: readonly Uint8Array[], done: Done<void>): void {
     const refusal = this.overwriteError()
     if (refusal !== null)
@@ -201,7 +205,10 @@ export class SimFile implements File {
     content.write(at, written)
   }
 
-  /** Undoes a failed append. If that fails, too, the file ends with a part of the data, and accepts no more writes. */
+  /**
+   * Injects a failure into an append, if one is due. The failed append is usually undone. Sometimes the undo fails too,
+   * in which case part of the data stays in the file and the handle accepts no more writes.
+   */
   private failWrite(parts: readonly Uint8Array[]): void {
     const { machine, content } = this
     try {

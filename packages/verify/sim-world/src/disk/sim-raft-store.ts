@@ -18,7 +18,10 @@ const WRITE_BYTES = 256
  */
 const STATE_FILE = 'quorum-state'
 
-/** The Raft stores of a machine, for one process. Each is in a directory on the disk, and is lost with it. */
+/**
+ * Opens a machine's Raft stores for one process. Each store belongs to a directory on the simulated disk, and is lost
+ * if that directory is lost.
+ */
 export class SimRaftStores implements RaftStoreFactory {
   private readonly machine: Machine
   private readonly incarnation: Incarnation

@@ -23,8 +23,8 @@ const RAFT_SHARE = 5
 /** One in this many file corruptions targets a log segment. A uniform choice would mostly hit the many small files. */
 const SEGMENT_SHARE = 2
 /**
- * Half of the bit flips land within this distance of a file's end. Nodes read the end at every start, and the rest
- * rarely.
+ * Half of the bit flips land within this distance of a file's end. Damage there is more likely to be noticed, because
+ * nodes read the end of a file at every start, but rarely read the rest.
  */
 const END_BYTES = 2_048
 /** The maximum size of a torn write. */
@@ -34,7 +34,7 @@ const TORN_BYTES = 32_768
 export class Damager {
   private readonly machine: Machine
   private readonly random: Random
-  /** A predicate for each injected damage, which returns whether it is still present. */
+  /** One function per injected corruption, which returns whether that corruption is still present. */
   private damages: (() => boolean)[] = []
 
   constructor(machine: Machine, random: Random) {

@@ -74,7 +74,9 @@ export class Link {
     return delayUs + (retransmitMeanUs >> 1) + this.random.below(retransmitMeanUs + 1)
   }
 
-  /** Carries a packet that belongs to no stream. `run` is called when it arrives, in an event of `incarnation`. */
+  /**
+   * Sends a single packet outside of any stream. When the packet arrives, `run` is called as an event of `incarnation`.
+   */
   carry(incarnation: Incarnation, run: () => void, delayUs = this.delayUs()): void {
     this.schedule.post(delayUs, incarnation, () => {
       if (this.isPartitioned) this.parked.push({ incarnation, run })

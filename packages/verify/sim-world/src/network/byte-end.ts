@@ -151,7 +151,10 @@ export class ListenerEnd extends ByteEnd {
     this.schedule.post(1, this.incarnation, () => this.opened())
   }
 
-  /** Delivers a chunk. Like a real socket, it fills the buffer that the handler offered after the previous chunk. */
+  /**
+   * Delivers a chunk to the handler. As with a real socket, the chunk is copied into the buffer that the handler
+   * supplied after the previous chunk, if it fits.
+   */
   private deliver(handler: ByteHandler, bytes: Uint8Array): void {
     const target = this.readTarget?.subarray(0, bytes.length)
     const fits = target?.length === bytes.length

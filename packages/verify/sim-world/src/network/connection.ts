@@ -30,7 +30,10 @@ export interface ConnectionDeps {
 export interface Dial {
   readonly kind: Kind
   readonly to: Address
-  /** The stream's lane. It applies only to streams between nodes. */
+  /**
+   * The class of traffic (control, replication or bulk) of a stream between nodes. It does not apply to client
+   * connections.
+   */
   readonly lane: Lane
   /** Creates the connecting end. */
   near(connection: Connection, out: Pipe): ConnectionEnd

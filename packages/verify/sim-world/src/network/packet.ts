@@ -1,4 +1,6 @@
-/** How a stream ended. The receiver is notified after it has received everything that was sent before. */
+/**
+ * The reason why a stream ended. The receiver is notified only after all data that was sent earlier has been delivered.
+ */
 export interface StreamEnd {
   readonly why: 'remote' | 'broken' | 'refused'
   readonly detail: string

@@ -13,7 +13,10 @@ const SPLIT_ONE_IN = 8
 const ONE_IN_IS_JOINED = 2
 /** The rest of a split chunk arrives within this time. */
 const CUT_US = 300
-/** For one in this many writes, the kernel copies the sender's buffers late: up to `WAIT_US` after the call returns. */
+/**
+ * One in this many writes is delayed: the simulated kernel copies the sender's buffers up to `WAIT_US` after the call
+ * has returned.
+ */
 const ONE_IN_WAITS = 8
 const WAIT_US = 100
 
@@ -58,8 +61,8 @@ export class Pipe {
   private readonly deps: PipeDeps
   private queue: Packet[] = []
   /**
-   * The packets sent but not yet delivered. Each has an event at its arrival time, unless it is waiting for the
-   * receiver to become ready.
+   * The packets that were sent but not yet delivered. Each packet has a delivery event scheduled for its arrival time,
+   * unless the packet is waiting for the receiver to become ready.
    */
   private inFlight: Packet[] = []
   private unackedBytes = 0
@@ -86,7 +89,7 @@ export class Pipe {
     this.flush()
   }
 
-  /** Sends the parts. They must not change until `written` was called. */
+  /** Sends the buffers in `parts`. The caller must not modify them until `written` is called. */
   send(parts: readonly Uint8Array[], written?: () => void): void {
     const length = parts.reduce((sum, part) => sum + part.length, 0)
     this.queue.push({ parts, bytes: NOTHING, length, written, streamEnd: null, atUs: 0 })
@@ -132,7 +135,8 @@ export class Pipe {
   }
 
   /**
-   * Resets the sending socket. Data that a partition has held up is lost, because the kernel no longer retransmits it.
+   * Resets the sending socket. Any data that is held up by a network partition is lost, because the kernel stops
+   * retransmitting.
    */
   reset(streamEnd: StreamEnd): void {
     this.sever(streamEnd, this.deps.link.isPartitioned ? 0 : 100)
@@ -227,7 +231,10 @@ export class Pipe {
     return packet.bytes
   }
 
-  /** A chunk as a socket would deliver it: a part of a packet, or several packets together. */
+  /**
+   * Takes the next chunk to deliver. As with a real socket, a chunk can be part of a packet, or several packets joined
+   * together.
+   */
   private takeChunk(packet: Packet): Uint8Array {
     const { random } = this.deps.link
     this.join(packet)

@@ -124,7 +124,8 @@ export class SimNetwork implements Network, ConnectionDeps, Sockets {
 
   dial(process: Process, dial: Dial): void {
     const connection = new Connection(`s${++this.dials}`, this, process, dial)
-    // Send nothing if the process has exited. Its code can keep running until the end of the current event.
+    // Do not connect if the process has already exited. This can happen because a simulated process's code keeps
+    // running until the end of the current event.
     if (process.incarnation.over) return
     this.connections.add(connection)
     connection.begin()

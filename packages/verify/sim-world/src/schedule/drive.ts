@@ -5,13 +5,13 @@ import type { SimSchedule } from './schedule.ts'
 /** The number of simulated events between yields to the real event loop. */
 const EVENTS_PER_YIELD = 20_000
 
-/** The stop conditions of `drive`. The first that is met ends it. */
+/** The conditions for stopping `drive`. It returns as soon as any of them is met. */
 export interface DriveOptions {
   /** The virtual time at which to stop. */
   readonly untilUs?: number
-  /** Stops the drive if it returns true. Called before every event. */
+  /** Called before every event. If it returns true, `drive` stops. */
   readonly until?: () => boolean
-  /** Called after every event with its microtasks. An exception stops the drive. */
+  /** Called after each event and its microtasks have run. If it throws, `drive` stops. */
   readonly afterEvent?: () => void
   /** The maximum number of events to run. */
   readonly maxEvents?: number

@@ -33,7 +33,7 @@ function forbiddenGlobals(): [string, object, readonly string[]][] {
   ]
 }
 
-/** Installs the guard for the duration of `run`. Nested calls share it. */
+/** Installs the guard for the duration of `run`. Nested calls reuse the guard that is already installed. */
 export async function withGuard<T>(run: (guard: Guard) => Promise<T>): Promise<T> {
   const installed = (process as unknown as Record<string, Guard | undefined>)[GUARD_PROPERTY]
   if (installed !== undefined) return run(installed)
@@ -130,8 +130,8 @@ export class Guard {
   }
 
   /**
-   * Throws if simulated code called a forbidden function. Node's internals are exempt, because its synchronous codecs
-   * call `nextTick` after bad input.
+   * Throws if simulated code has called a forbidden function. Calls from Node's internals are exempt, because Node's
+   * synchronous codecs call `nextTick` after bad input.
    */
   private readonly check = (what: string): void => {
     if (!this.armed) return

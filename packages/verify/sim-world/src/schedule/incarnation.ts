@@ -79,7 +79,7 @@ export class UncaughtError extends Error {
   }
 }
 
-/** A scheduled event, which is also the `Timer` that cancels it. */
+/** A scheduled event. It implements `Timer`, so the same object serves as the handle for cancelling the event. */
 export class SimEvent implements Timer, Queued {
   atUs: number
   tie: number

@@ -17,8 +17,8 @@ const SWEEP_FROM = 1000
 
 export interface ScheduleOptions {
   /**
-   * The percentage of turns in which other events run before the end-of-turn callbacks, as in Node when several sockets
-   * are ready. The process may die in between. Default 10.
+   * The percentage of events whose end-of-turn callbacks are deferred until other events have run, as happens in Node
+   * when several sockets are ready. The process may die before the deferred callbacks run. Default: 10.
    */
   readonly longTurnPercent?: number
   /** Receives everything that is added to the digest. Use it to find the first difference between two runs. */
@@ -109,8 +109,9 @@ export class SimSchedule implements Schedule, IncarnationOwner {
   }
 
   /**
-   * Resumes a paused incarnation. Its waiting events become due now, in random order except within a lane. Half of the
-   * time, events without a lane (mostly timers) run first, as in a real event loop after a pause.
+   * Resumes a paused process. The events that it missed become due now. They run in random order, except that events in
+   * the same lane keep their order. Half of the time, events without a lane (mostly timers) run first, as in a real
+   * event loop after a pause.
    */
   resume(incarnation: Incarnation): void {
     const own = incarnation as SimIncarnation
@@ -129,8 +130,8 @@ export class SimSchedule implements Schedule, IncarnationOwner {
   }
 
   /**
-   * Runs the next event that is due by `untilUs`, and the callbacks at the end of its turn. Returns false if there is
-   * none.
+   * Runs the next event that is due by `untilUs`, followed by its end-of-turn callbacks. Returns false if no event is
+   * due.
    */
   step(untilUs = Number.POSITIVE_INFINITY): boolean {
     for (;;) {

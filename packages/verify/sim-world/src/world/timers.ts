@@ -5,7 +5,7 @@ import type { ProcessClock } from './clock.ts'
 /** The maximum random delay added to a timer, to imitate a busy event loop. */
 const LATE_US = 1000
 
-/** The timers of one process. They follow its own monotonic clock. */
+/** The timers of one process. Their delays are measured on that process's monotonic clock. */
 export class SimTimers implements Timers {
   private readonly schedule: Schedule
   private readonly incarnation: Incarnation
@@ -21,8 +21,8 @@ export class SimTimers implements Timers {
   }
 
   /**
-   * Sets a timer. Timers with a delay of 0 run in the next turn, in call order. Each takes 1 µs, so that an endless
-   * chain of such timers cannot stop the clock.
+   * Sets a timer. Timers with a delay of 0 run in the next turn, in call order. They are actually delayed by 1 µs, so
+   * that virtual time still advances during an endless chain of such timers.
    */
   after(delayUs: number, run: () => void): Timer {
     if (delayUs <= 0) return this.schedule.post(1, this.incarnation, run, this.incarnation.name)

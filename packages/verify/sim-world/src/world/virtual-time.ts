@@ -67,7 +67,8 @@ export class VirtualTime implements Clock, Timers {
   }
 
   /**
-   * Runs code as one event loop turn, followed by its `endOfTurn` callbacks. A nested turn ends with the outer turn.
+   * Runs `run` as one event loop turn, followed by the `endOfTurn` callbacks. In a nested call, those callbacks wait
+   * until the outermost turn ends.
    */
   turn(run: () => void = () => {}): void {
     this.depth++

@@ -20,7 +20,7 @@ export interface SimWorldDeps {
   readonly fatal?: (code: FatalCode, cause: unknown) => void
 }
 
-/** The outside world of one process. Once the process has exited, none of its pending calls completes. */
+/** Builds the simulated `World` of one process. Calls that are still pending when the process exits never complete. */
 export function simWorld(deps: SimWorldDeps): World {
   const { schedule, incarnation, host, storage, network, random, log } = deps
   const clock = deps.clock.ofProcess()

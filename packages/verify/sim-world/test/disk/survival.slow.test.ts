@@ -77,7 +77,8 @@ class NaiveFile {
   }
 
   /**
-   * Marks the covered bytes as durable. Bytes overwritten since the sync began are new objects, so they stay unsynced.
+   * Marks the bytes that a sync covered as durable. Overwriting a byte creates a new `Byte` object, so bytes that were
+   * written after the sync began stay unsynced.
    */
   synced(covered: Covered): void {
     for (const byte of covered.bytes) byte.synced = byte.now
@@ -137,7 +138,8 @@ class Program {
       case 'restart':
         return this.restart()
       case 'sync-folder':
-        // Wait for the sync, because it would not cover names that change while it runs.
+        // Wait for the directory sync to complete, because it would not cover entries that later steps change while it
+        // is running.
         bench.ask<void>((done) => bench.disk.syncDir('/d', done))
         return naive.directorySynced()
       case 'create':

@@ -86,7 +86,7 @@ function run(core: Core, seed: number, summary: CoreSummary): CoreFailure | null
   }
 }
 
-/** Runs one seed with each state machine. If it fails, prints the last lines of its trace. */
+/** Runs one seed with each state machine, and prints the last lines of the trace of any run that fails. */
 export function traceCores(seed: number, lines: number, say: (line: string) => void = print, cores = CORES): boolean {
   let good = true
   for (const [name, core] of Object.entries(cores)) {

@@ -7,7 +7,10 @@ export interface Batch {
   readonly crc: number
 }
 
-/** The batches of a log in order. They are stored as arrays of numbers, because they are compared after every event. */
+/**
+ * The batches of a log, in order. The fields are stored in parallel arrays of numbers for speed, because logs are
+ * compared after every event.
+ */
 export class BatchList {
   readonly bases: number[] = []
   readonly nexts: number[] = []

@@ -159,7 +159,7 @@ export class ClusterInvariants implements Invariants {
   }
 
   /**
-   * Updates the model with a process's last event before it stopped itself. That event may have written and
+   * Updates the model after a process has stopped itself. During its last event, the process may still have written and
    * acknowledged records, or begun a truncation.
    */
   private lastEvent(watch: ReplicaWatch): void {
@@ -222,8 +222,8 @@ export class ClusterInvariants implements Invariants {
       () => `${watch.incarnation} ${COMPACTED_TOPIC} was quarantined: ${quarantined}`,
     )
     watch.compacted = compacted
-    // Check markers after all replicas were updated, because the coordinator's node may also lead the transaction's
-    // partitions.
+    // Check the transaction markers only after the models of this node's replicas have been updated. If the
+    // coordinator's node also leads the transaction's partitions, it may have just written the markers.
     for (const ended of this.completed.splice(0)) this.partitions.checkMarkers(ended)
   }
 
@@ -361,8 +361,8 @@ export class ClusterInvariants implements Invariants {
 }
 
 /**
- * Whether a log was quarantined because its whole disk failed. A read error looks like a bad sector, so the broker may
- * quarantine the log before a failed write takes the directory offline.
+ * Whether a log was quarantined because its whole disk failed. A broker takes a directory offline only after a failed
+ * write. If a read fails first, the broker assumes a bad sector, and quarantines that log instead.
  */
 function metFailedDisk(reason: string | null): boolean {
   return reason?.includes(DISK_FAILED) === true

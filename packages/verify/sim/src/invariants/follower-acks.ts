@@ -41,7 +41,8 @@ export class FollowerAcks {
     for (const { brokerId, brokerEpoch, durableEnd } of inspection.followerAcks) {
       if (durableEnd < 0) continue
       const made = this.made.get(brokerId)
-      // Skip a follower that has restarted or switched to a newer leader, because this leader cannot know that yet.
+      // Skip a follower that has since restarted or switched to a newer leader. This leader may not have learned of
+      // that yet, and so may still count the follower's earlier acknowledgement.
       if (made !== undefined && made.leaderEpoch > leaderEpoch) continue
       const same = made?.leaderEpoch === leaderEpoch
       if (same && made.brokerEpoch > brokerEpoch) continue

@@ -26,8 +26,8 @@ export interface InvariantsOptions extends Files {
    */
   readonly damageCost?: (partition: string) => void
   /**
-   * Reports that clients may still see records that a permitted unclean election discarded. Called whenever a replica
-   * that may hold such records runs.
+   * Called whenever a replica runs that may still hold records that a permitted unclean election has discarded. Clients
+   * may still see those records.
    */
   readonly allowedLoss?: (partition: string) => void
 }
@@ -79,7 +79,7 @@ export interface Invariants {
   needsOperator(topicId: string, partition: number): boolean
   /** The offset up to which a node has compacted the first partition of a topic; 0 if it has no replica. */
   cleanedEnd(node: number, topic: string): number
-  /** Describes which replica has an open transaction, or returns null if none has. */
+  /** Returns a description of a replica that has an open transaction, or null if no replica has an open transaction. */
   openTransaction(): string | null
   /** Checks that the in-sync replicas are equal. Call it once the cluster is idle. */
   quiet(): void

@@ -44,7 +44,10 @@ function checkRecords(source: string, records: readonly MetadataRecord[], image:
   }
 }
 
-/** Checks that `image` matches the committed image in all state whose format changes when an upgrade is finalized. */
+/**
+ * Checks that `image` equals the committed image, comparing only the state that is converted to a new format when an
+ * upgrade is finalized.
+ */
 export function checkSameState(source: string, image: ClusterImage, committed: ClusterImage): void {
   const [actual, expected] = [convertedState(image), convertedState(committed)]
   assertInvariant(

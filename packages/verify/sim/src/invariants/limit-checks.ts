@@ -28,7 +28,10 @@ export class LimitChecks {
     this.stackFrames = stackFrames
   }
 
-  /** Attributes each new component to the process that creates it, until the result is disposed. */
+  /**
+   * Starts tracking new components, and attributes each to the simulated process that creates it. Dispose the result to
+   * stop tracking.
+   */
   watch(): Disposable {
     return watchRetained((name, retained) => this.running?.components.push({ name, retained }))
   }

@@ -9,8 +9,8 @@ import {
   readControl,
 } from '@millrace/records'
 
-// The layout of Kafka's producer snapshot: a header with the entry count, then the entries. Aborted transactions follow
-// them.
+// The layout of Kafka's producer snapshot: a header with the entry count, followed by the producer entries. The aborted
+// transactions come after the last entry.
 const COUNT_AT = 6
 const HEADER_BYTES = 10
 const ENTRY_BYTES = 46

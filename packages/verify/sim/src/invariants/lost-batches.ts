@@ -7,8 +7,8 @@ import type { ReplicaMirror } from './replica-mirror.ts'
 import type { ReplicaWatch } from './replica-watch.ts'
 
 /**
- * Checks that a batch that a follower truncated was not committed in an earlier leader epoch. The current leader must
- * have all such batches.
+ * Checks that a follower has not truncated a batch that was committed in or before its current leader epoch. The
+ * follower's leader must have every such batch, so the truncation cannot be justified.
  */
 export function lostToLeader({ model, mirror, replica, name }: ReplicaWatch, before: BatchList, at: number): void {
   const committed = model.committed.find(before.bases[at] as number)
@@ -35,8 +35,9 @@ export function lostToCrash({ mirror, name }: ReplicaWatch, before: BatchList, a
 }
 
 /**
- * Whether a new leader whose log ends at `end` lacks the committed batch `at`. A damaged batch in the middle is not
- * lost, because other replicas still have it.
+ * Whether the committed batch at index `at` is lost, because the new leader (`survivor`, whose log ends at `end`) lacks
+ * it. A batch that is merely corrupt in the middle of that log does not count as lost, because other replicas still
+ * have it.
  */
 export function isLost(
   { committed, written }: PartitionModel,
@@ -53,9 +54,11 @@ export function isLost(
 }
 
 /**
- * Checks that no intact replica has the committed batch `at`, which the new leader lacks. Topics that allow unclean
- * elections are exempt. Restored replicas are not exempt, and neither are forced elections, because the operator waits
- * until all brokers are running.
+ * Called when a new leader lacks the committed batch at index `at`. Checks that no intact replica has that batch, since
+ * such a replica should have been elected instead.
+ *
+ * Topics that allow unclean elections are exempt. The check still applies to restored replicas. It also applies to
+ * forced elections, because the operator forces an election only once all brokers are running.
  */
 export function checkNoBetterCopy(model: PartitionModel, at: number, deps: PartitionCheckDeps): void {
   const { name, state, committed, mirrors } = model

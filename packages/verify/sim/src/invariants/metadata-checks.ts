@@ -31,13 +31,14 @@ export class MetadataChecks {
   readonly image = createImage()
   readonly counts = { decisions: 0, images: 0, ruledEntries: 0, interruptedDecisions: 0 }
   /**
-   * The names of deleted topics. A response with such a name is ambiguous, because the topic may have been recreated.
+   * The names of deleted topics. A topic may have been recreated under such a name, so a response that uses the name
+   * could refer to either topic.
    */
   readonly reused = new Set<string>()
   private committed = 0
   /**
-   * Whether the controller is partway through a decision that spans several entries. It has removed brokers from some
-   * ISRs, but has not yet updated the brokers' state.
+   * Whether the controller is partway through a change that spans several metadata entries. In this state, brokers have
+   * been removed from some ISRs, but their own state has not been updated yet.
    */
   private isLeaving = false
   private readonly changes: Change[] = []
@@ -162,7 +163,10 @@ export class MetadataChecks {
     )
   }
 
-  /** Checks that a node's image matches the committed metadata, after the node applied the entries following `from`. */
+  /**
+   * Checks that a node's metadata image matches the committed metadata. Call it when the image has advanced, with its
+   * previous index in `from`.
+   */
   imageMoved(name: string, image: ClusterImage, from: number): void {
     this.counts.images++
     const { index } = image
@@ -249,7 +253,7 @@ class Timeline<K, T> {
     appendTo(this.moments, key, { index, value })
   }
 
-  /** The value after the entry `index`; undefined if there was none yet. */
+  /** Returns the key's value as of the metadata entry `index`, or undefined if the key had no value yet. */
   asOf(key: K, index: number): T | undefined {
     return this.moments.get(key)?.findLast((moment) => moment.index <= index)?.value
   }

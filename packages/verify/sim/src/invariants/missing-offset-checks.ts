@@ -6,8 +6,8 @@ import type { PartitionModel } from './partition-model.ts'
 import type { ReplicaWatch } from './replica-watch.ts'
 
 /**
- * An error response that says a broker lacks the records before an offset. It makes clients skip or duplicate records,
- * or stop.
+ * An error response in which a broker claims to lack the records before an offset. A client that receives such an error
+ * skips records, duplicates them, or stops.
  */
 export interface MissingOffsetReport extends TopicPartition {
   /** OFFSET_OUT_OF_RANGE for a fetch, or OUT_OF_ORDER_SEQUENCE_NUMBER for the oldest in-flight batch of a producer. */

@@ -3,7 +3,10 @@ import type { MoveTarget } from '@millrace/operations'
 import { assertInvariant } from './assert-invariant.ts'
 import type { PartitionObserver } from './invariants.ts'
 
-/** Compares what operators are told about moves with the committed metadata. Times are indexes of the metadata log. */
+/**
+ * Checks the reassignment status that operators see against the committed metadata. Time is measured in metadata log
+ * indexes.
+ */
 export class MoveChecks implements PartitionObserver {
   private readonly image: ClusterImage
   private readonly replicas = new Map<string, readonly number[]>()

@@ -44,7 +44,10 @@ export interface InvariantCounts extends PartitionCounts {
   readonly raftTransfers: number
   readonly promises: number
   readonly images: number
-  /** The number of entries with a `brokersLeave` record, and how often a new term interrupted such a decision. */
+  /**
+   * The number of metadata entries with a `brokersLeave` record. A broker's departure can span several entries, and
+   * `interruptedDecisions` counts how often a new Raft term began before the last of them.
+   */
   readonly ruledEntries: number
   readonly interruptedDecisions: number
 }

@@ -28,8 +28,8 @@ interface OffsetRange {
 export const ALL: OffsetRange = { from: 0, to: Number.POSITIVE_INFINITY }
 
 /**
- * Models one partition's committed log, and which replicas must have it. A record is committed once a leader's high
- * watermark passes it. After that, only a permitted unclean election may change it.
+ * Models one partition's committed log, and tracks which replicas must have that log. A record is committed once it is
+ * below a leader's high watermark. From then on, only a permitted unclean election may remove or replace the record.
  */
 export class PartitionModel {
   readonly name: string
@@ -67,8 +67,8 @@ export class PartitionModel {
   }
 
   /**
-   * The offset after the last committed record. It is the highest high watermark of any leader, unless a loss was
-   * accepted.
+   * The offset after the last committed record. This is the highest high watermark that any leader has reached, but a
+   * permitted data loss moves it back.
    */
   end = 0
 
@@ -95,10 +95,11 @@ export class PartitionModel {
     // An entry may contain several decisions. Only the state after the last one is visible here.
     const several = now.partitionEpoch > old.partitionEpoch + 1
     const hasRecovered = several && now.leaderRecovery === 'recovered'
-    // The change that completes a reassignment may elect the replica that it adds to the ISR. The code below checks
-    // that this replica has everything.
+    // Completing a reassignment may add a replica to the ISR and elect it in a single change. Treat that election as
+    // clean. The loop below checks that every new ISR member has all committed records.
     const arrives = isReassigning(old) && !isReassigning(now) && now.leaderRecovery === 'recovered'
-    // If the leader's disk is full, one change may both add a replica to the ISR and elect it.
+    // If the leader's disk is full, a single change may add another replica to the ISR and make that replica the
+    // leader. This election is clean too.
     const handsOver = now.leaderRecovery === 'recovered' && old.leader !== -1 && this.deps.isFull(old, old.leader)
     const known = old.isr.includes(now.leader) || old.elr.includes(now.leader)
     const clean = known || begins || hasRecovered || arrives || handsOver
@@ -297,7 +298,8 @@ export class PartitionModel {
   private checkAdvance(watch: ReplicaWatch, from: number): void {
     const { mirror, replica, name } = watch
     const { highWatermark: to, leaderEpoch: epoch, inspection } = replica.machine
-    // A high watermark that only catches up with a deletion commits nothing new, so it needs no minimum ISR.
+    // Skip the minimum ISR check if the high watermark only advances over deleted records, because that commits nothing
+    // new.
     const isDeleted = to <= Math.min(this.end, this.deps.deletedEnd(this.state))
     assertInvariant(
       watch.hadMinInSync || watch.hasMinInSync || isDeleted,
@@ -389,8 +391,9 @@ export class PartitionModel {
   }
 
   /**
-   * Whether a replica lost its disk after acknowledging records. The controller will not elect it, but the leader may
-   * still count it.
+   * Whether a replica has had its disk wiped and is now outside the ISR and ELR. The leader may still count the
+   * replica's earlier acknowledgements, but the controller will not elect it, so it is allowed to lack committed
+   * records.
    */
   private wentAway(id: number): boolean {
     const { isr, elr } = this.state

@@ -26,8 +26,8 @@ export class PartitionModels {
   }
 
   /**
-   * Returns a partition's model, by default for the topic's latest incarnation. An undeleted topic keeps its ID, but
-   * has new logs.
+   * Returns a partition's model, by default for the topic's latest incarnation. Undeleting a topic starts a new
+   * incarnation, with the same topic ID but new logs.
    */
   get(id: PartitionId, incarnation?: number): PartitionModel | undefined {
     return this.models.get(this.keyOf(id, incarnation))

@@ -10,7 +10,7 @@ import type { RaftStoreTap } from './taps.ts'
 
 /** What the checks of the quorum need from the other checks. */
 export interface RaftChecksHost {
-  /** Called for each committed entry, in the order of the log, when the first member knows that it is committed. */
+  /** Called once per entry, in log order, as soon as any member learns that the entry is committed. */
   entryCommitted(index: number, kind: Entry['kind'], payload: Uint8Array): void
   /** Whether a node's disk has lost data since the last call, in which case the node must rejoin as a new voter. */
   mayForget(node: number): boolean
@@ -74,8 +74,8 @@ export class RaftChecks {
   }
 
   /**
-   * Forgets what a node has promised its peers, after its disk is restored from a backup. This includes its former
-   * voter identities, because the backup may predate a wipe.
+   * Forgets a node's terms and votes after its disk is restored from a backup. This applies to every voter identity
+   * that the node has had: a wipe gives a node a new identity, but an older backup brings a former identity back.
    */
   restored(node: number): void {
     for (const key of this.terms.keys()) if (isVoterOf(node, key)) this.terms.delete(key)
@@ -253,8 +253,8 @@ export class RaftChecks {
   }
 
   /**
-   * Checks that a node changes its voter identity only after losing data. If a majority did so needlessly, the quorum
-   * would be lost.
+   * Checks that a node changes its voter identity only after losing data. If a majority of the voters changed identity
+   * needlessly, the cluster would lose its quorum.
    */
   private checkIdentityKept({ node, key, name }: RaftWatch): void {
     const before = this.keys.get(node) ?? key
@@ -279,8 +279,9 @@ export class RaftChecks {
     const { store } = watch
     for (let index = store.firstIndex; index <= this.committed.length; index++) {
       const { by, term: wrote, checksum } = this.committed[index - 1] as Committed
-      // Skip entries committed in this term or later. A delayed vote can elect a leader of an old term that lacks them,
-      // which is harmless because it cannot commit anything.
+      // A leader only needs the entries that were committed before its term. A delayed vote can elect a leader for an
+      // outdated term, and that leader may lack newer entries. This is harmless, because such a leader cannot commit
+      // anything.
       if (by >= term) continue
       const held = store.entry(index)
       assertInvariant(

@@ -14,7 +14,10 @@ export class RaftPromises {
     for (const vote of this.votes.keys()) if (isVoterOf(node, vote)) this.votes.delete(vote)
   }
 
-  /** Checks a frame that a member sends. Everything that it promises must already be on disk. */
+  /**
+   * Checks an outgoing Raft frame. If the frame carries a vote or an acknowledgement, the corresponding state must
+   * already be on the sender's disk.
+   */
   sent(watch: RaftWatch, from: Hello, to: Hello | null, bytes: Uint8Array): void {
     let frame: RaftFrame
     try {

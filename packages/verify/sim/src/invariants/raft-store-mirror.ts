@@ -1,6 +1,6 @@
 import type { Entry, HardState, RaftWrite, VoterId } from '@millrace/base'
 
-/** An entry in a log. `checksum` is a checksum of its kind and payload. */
+/** A Raft log entry. `checksum` covers the entry's kind and payload. */
 export interface HeldEntry {
   readonly term: number
   readonly kind: Entry['kind']
@@ -38,7 +38,7 @@ export class RaftStoreMirror {
     this.entries.set(index, entry)
   }
 
-  /** Applies the removals of a write. Its entries are added separately. */
+  /** Removes the entries that a write truncates or trims. The entries that the write appends are added separately. */
   cut({ truncateFrom, trimTo, restartAt }: Omit<RaftWrite, 'token'>): void {
     if (truncateFrom !== undefined) this.dropFrom(truncateFrom)
     if (trimTo !== undefined && trimTo >= this.firstIndex) {

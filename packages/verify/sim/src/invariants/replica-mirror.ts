@@ -13,7 +13,10 @@ import { BatchList, batchText } from './batch-list.ts'
 import { CoordinatedTransactions } from './coordinated-transactions.ts'
 import { LoggedTransactions } from './logged-transactions.ts'
 
-/** Reads a file of a node as processes see it. Returns the number of bytes, or -1 if there is no such file. */
+/**
+ * Reads a node's file, with the content that a process on that node would see. Returns the number of bytes read, or -1
+ * if the file does not exist.
+ */
 export type Peek = (node: number, path: string, at: number, into: Uint8Array) => number
 
 /** Access to the files of nodes. */
@@ -25,7 +28,10 @@ export interface Files {
   wipes(node: number): number
 }
 
-/** The log of one replica, read from its files after every change. It outlives the processes of the node. */
+/**
+ * The checker's view of one replica's log, updated from the segment files after every change. This view survives
+ * restarts of the node.
+ */
 export class ReplicaMirror {
   readonly node: number
   list = new BatchList()
@@ -89,8 +95,8 @@ export class ReplicaMirror {
   }
 
   /**
-   * Whether the replica is expected to have its records. This ignores undetected disk damage, which callers check for
-   * only if records are missing.
+   * Whether the checks expect this replica to have its records. The result ignores disk damage that the broker has not
+   * detected, so a caller that finds records missing must also check `damaged`.
    */
   get counts(): boolean {
     return this.state === 'live' || this.state === 'down'
@@ -110,8 +116,9 @@ export class ReplicaMirror {
   }
 
   /**
-   * Reads the log's new batches, and returns null. If the log was truncated, replaced or reopened, rereads it all and
-   * returns the previous content. Sets `problem` if the files are invalid.
+   * Updates this view from the log's files. Normally reads only the new batches and returns null. If the log was
+   * truncated, replaced or reopened, rereads the whole log and returns the batches that it had before. Sets `problem`
+   * if the files are invalid.
    */
   follow(log: ReplicaInspection['log']): BatchList | null {
     const how = this.next(log)
@@ -175,7 +182,10 @@ export class ReplicaMirror {
       : `the segment files end at offset ${end}, but the broker has the log end at ${log.endOffset}`
   }
 
-  /** Reads a segment's new batches. `delayed` holds its last bytes, which have not been written to the file yet. */
+  /**
+   * Reads a segment's new batches. `delayed` holds the bytes at the end of the segment that have not been written to
+   * the file yet.
+   */
   // oxlint-disable-next-line max-params -- one segment, and how to read it.
   private readSegment(path: string, size: number, delayed: readonly Uint8Array[], check: boolean): string | null {
     const length = size - this.position
@@ -208,8 +218,8 @@ export class ReplicaMirror {
   }
 
   /**
-   * Describes what the log has in place of a committed batch. Returns null if it has the batch, or has legitimately
-   * deleted it.
+   * Looks for a committed batch in this log. Returns null if the batch is present or was legitimately deleted.
+   * Otherwise describes what the log has at that offset instead.
    */
   missing(committed: BatchList, at: number): string | null {
     const base = committed.bases[at] as number

@@ -10,9 +10,10 @@ const FRAMES_SHOWN = 12
 
 /**
  * Simulates a small stack: calls `fail` if the node opens a file or uses its clock or timers more than `maxFrames`
- * deep. This exposes recursion over lists with dozens of items instead of thousands.
+ * calls deep. Code that recurses once per list item then fails with dozens of items, whereas a real stack overflow
+ * would take thousands.
  *
- * A real stack limit would not be reproducible, because frame sizes depend on the JIT compiler.
+ * Lowering the real stack limit would not give reproducible results, because frame sizes depend on the JIT compiler.
  */
 export function withSmallStack(world: World, maxFrames: number, fail: (violation: Violation) => void): World {
   const { clock, timers, disk } = world

@@ -63,7 +63,7 @@ export function tapPeers(peers: Peers, purpose: Hello['purpose'], sent: SentFram
         (bytes, lane, stream) => {
           const to = tryDecodeHello(bytes)
           if (to?.purpose !== purpose) return accept(bytes, lane, stream)
-          // The hello of this node is known only after it has accepted the stream.
+          // Filled in below, because this node's hello message is not known until `accept` returns.
           const own: { hello: Hello | null } = { hello: null }
           const answer = accept(
             bytes,

@@ -19,7 +19,8 @@ export interface PlantedBug {
 }
 
 /**
- * Restricts the search for a rare bug to one scenario, or to those of its plans whose description contains a string.
+ * Marks a bug as hard to trigger, so that the search for it uses only the given scenario. With `text`, the search uses
+ * only the plans whose description contains that text.
  */
 export function rare(where: ScenarioName | readonly [ScenarioName, text: string], bug: PlantedBug): PlantedBug {
   return typeof where === 'string' ? { ...bug, scenario: where } : { ...bug, scenario: where[0], with: where[1] }

@@ -6,7 +6,10 @@ import { BUG_GROUPS, PLANTED_BUGS } from './bugs.ts'
 import { createMutants, type Mutant } from './mutant.ts'
 import { type Finding, searchPlanted } from './search.ts'
 
-/** The limit on the median number of seeds needed to find a bug. Above it, the random plans are too weak. */
+/**
+ * The maximum for the median number of seeds needed to find a bug. A higher median means that the random plans are not
+ * good enough at triggering bugs.
+ */
 const MEDIAN_SEEDS = 50
 /** The seed that last found each bug. */
 const SEEDS_FILE = new URL('seeds.json', import.meta.url)

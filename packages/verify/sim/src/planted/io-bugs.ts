@@ -1,6 +1,6 @@
 import { bug, type PlantedBug, rare } from './bug.ts'
 
-/** Bugs in the sharing of a disk, which show only if its speed is limited. */
+/** Bugs in how competing I/O shares a disk. They show only if the simulated disk has a limited speed. */
 export const IO_BUGS: readonly PlantedBug[] = [
   rare(
     'busy-disks',

@@ -28,8 +28,8 @@ interface Match {
 }
 
 /**
- * Matches one token. Template literals and regular expressions are tokenized like code, which at worst hides the rest
- * of their line.
+ * Matches one token. Template literals and regular expressions get no special handling, so their content is tokenized
+ * as if it were code. At worst, the remaining tokens on that line are missed.
  */
 const TOKEN =
   /\/\/.*|(?<![^\s(])\/\*[^]*?\*\/|'(?:\\.|[^'\\\n])*'|"(?:\\.|[^"\\\n])*"|#?[\w$]+|\.{3}|=>|\+\+|--|(?:&&|\|\||\?\?|[-+*<>!=])=*|\S/g
@@ -72,8 +72,8 @@ function leastRenamed(matches: readonly Match[]): readonly Match[] {
 }
 
 /**
- * Finds the places that match the pattern with at least half of its identifiers unchanged. A member does not count as
- * renamed if the file still uses its old name.
+ * Finds the token sequences that match the pattern, allowing up to half of the pattern's identifiers to have been
+ * renamed. A match that implies a renamed member is rejected if the file still uses the member's old name.
  */
 function matchesIn(file: string, source: readonly Token[], pattern: readonly Token[]): Match[] {
   const isUsedMember = (name: string): boolean => name.includes('.') && source.some(({ key }) => key === name)

@@ -64,8 +64,8 @@ function createMutant(bug: PlantedBug, sources: Sources): Mutant {
 }
 
 /**
- * Finds names in a replacement that no longer exist. They would cause a crash, which must not count as detecting the
- * bug.
+ * Finds variables and members that a patch's replacement code uses but that no longer exist in the source. Such a name
+ * would crash the run, and the crash must not be mistaken for finding the planted bug.
  */
 function staleNames(file: string, mutated: string, sources: Sources): string[] {
   const before = externalNames(file, sources.read(file))

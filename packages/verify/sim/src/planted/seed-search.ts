@@ -12,7 +12,10 @@ export interface Detection {
 export interface SeedRange {
   readonly first: number
   readonly max: number
-  /** The seed that found the bug last time. It runs first and alone, if it is in the range. */
+  /**
+   * The seed that found the bug in the previous search. If it is in the seed range, it is tried before any other seed
+   * is started.
+   */
   readonly known?: number | undefined
 }
 

@@ -61,7 +61,10 @@ export class RunDriver {
       throw new Violation('storm', `the run has not finished after ${MAX_EVENTS} events`)
   }
 
-  /** Runs until `why` returns null. On timeout, reports its description as a violation of `invariant`. */
+  /**
+   * Runs the simulation until `why` returns null. On timeout, throws a violation of `invariant` with the last reason
+   * that `why` returned.
+   */
   async waitUntil(invariant: string, why: () => string | null, limitUs = SETTLE_US): Promise<void> {
     const deadline = this.schedule.nowUs + limitUs
     for (let reason = why(); reason !== null; reason = why()) {

@@ -28,8 +28,8 @@ export function runSeed(seed: number, scenario?: ScenarioName): Promise<RunRepor
 }
 
 /**
- * Runs a plan: first load and faults, then recovery without faults, then a read of everything. Resolves at the end, or
- * when an invariant is violated.
+ * Runs a plan in three phases: clients work under faults, the cluster recovers, and new clients read all records.
+ * Resolves after the last phase, or as soon as an invariant is violated.
  */
 export async function runPlan(plan: Plan, options: RunOptions = {}): Promise<RunReport> {
   using _ = overrideLimits(tableValues(plan.limits))

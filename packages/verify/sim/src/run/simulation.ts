@@ -233,8 +233,8 @@ export class Simulation implements NodeWatcher {
   }
 
   /**
-   * Returns the nodes that may stay down permanently. This is allowed only if the other nodes have all committed data,
-   * and if the cluster has already formed, because forming it needs all voters.
+   * Returns the nodes that may stay down permanently. Nodes may stay down only if the remaining nodes have all
+   * committed data. The cluster must also have formed already, because forming a cluster needs all voters.
    */
   private mayLose(): readonly number[] {
     if (this.invariants.counts.commits === 0 || !this.operations.membership.isWhole) return []
@@ -318,10 +318,10 @@ export class Simulation implements NodeWatcher {
     this.rarePaths.line(text)
     this.nemesis.line(node.id, text)
     this.scenarioRun?.line?.(node, text)
-    // Detect failed coordinator assertions in the log, because the broker survives them.
+    // A failed assertion in a coordinator does not stop the broker, so detect it from the log message.
     if (text.includes('the coordinator failed;')) this.driver.fail(new Violation('CoordinatorNeverThrows', text))
-    // This error leaves a replica offline. Detect it in the log, because the next deletion or restart usually clears it
-    // before clients notice.
+    // This error leaves a replica offline. Detect it from the log message, because the next topic deletion or restart
+    // usually fixes the problem before clients notice.
     if (text.includes('the log already exists')) this.driver.fail(new Violation('LogNameIsFree', text))
     if (level === 'warn' || level === 'error') this.workload.warned?.(text)
     this.trace.add(hostOf(node.id), level === 'info' ? text : `${level}: ${text}`)

@@ -32,7 +32,7 @@ export class Trace {
       .filter(({ endedUs }) => Number.isFinite(endedUs))
       .map((operation) => ({ atUs: operation.endedUs, who: operation.client, text: describeOperation(operation) }))
     const all = [...this.lines, ...operations]
-    // The sort is stable: at equal times the log line of a node comes before the operation of its client.
+    // The sort is stable, so a node's log line comes before a client operation with the same timestamp.
     return all.sort((a, b) => a.atUs - b.atUs).slice(-count)
   }
 }

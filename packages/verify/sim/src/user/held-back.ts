@@ -10,8 +10,8 @@ const BACKLOG_SECONDS = 15
 const CATCH_UP_MS = 70_000
 
 /**
- * Returns a workload whose requests the listener has to delay. There are no faults, so every request must eventually be
- * executed.
+ * Returns a workload that forces the broker's listener to delay requests. There are no faults, so every request must
+ * eventually be executed.
  */
 export function heldBackWork(seed: number): (cluster: SimulatedCluster) => Promise<void> {
   const draw = new Draw(new SeededRandom(`held-back/${seed}`))

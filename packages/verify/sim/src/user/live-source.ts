@@ -9,8 +9,8 @@ const COMPACTED = { ...SHORT_SEGMENTS, 'cleanup.policy': 'compact,delete', 'min.
 const ROUND_MS = 3_000
 
 /**
- * Migrates a topic whose source shows `behavior`, and possibly other behaviors too. Leaders change on both sides, and
- * consumers of the source and the mirror must see the same records.
+ * Migrates a topic while the source topic exhibits `behavior`, and sometimes other random behaviors too. The leaders of
+ * both the source and the mirror change along the way. Consumers must see the same records in both topics.
  */
 export async function migrateLiveSource(
   migration: Migration,
@@ -77,8 +77,8 @@ class LiveSourceScenario {
   }
 
   /**
-   * Mirrors the first records of a transaction, then deletes them and the transaction marker from the source. The
-   * producer never writes again.
+   * Lets the mirror copy the first records of a transaction, then deletes those records and the transaction marker from
+   * the source before the marker is mirrored. The transaction's producer never writes again.
    */
   async deleteMarker(): Promise<void> {
     const { migration } = this
@@ -103,8 +103,8 @@ class LiveSourceScenario {
   }
 
   /**
-   * Lets the mirror outgrow `retention.bytes`. Compaction keeps the source far below that limit, but does not run on
-   * the mirror until well after the promotion.
+   * Lets the mirror outgrow `retention.bytes`. Compaction keeps the source far below that limit, but the mirror is not
+   * compacted until well after the promotion.
    */
   async outgrowRetention(): Promise<void> {
     const { migration } = this
@@ -129,8 +129,8 @@ class LiveSourceScenario {
   }
 
   /**
-   * Lets tombstones expire before they are mirrored. The mirror may keep the deleted keys, but must report that, even
-   * after a leader change.
+   * Lets tombstones expire in the source before they are mirrored. The mirror is allowed to keep the deleted keys, but
+   * it must report the problem, even after a leader change.
    */
   async expireTombstones(): Promise<void> {
     const { migration } = this
@@ -194,7 +194,10 @@ class LiveSourceScenario {
       if (difference !== null) fail(`verify reports for partition ${partition}: ${difference}`)
   }
 
-  /** Sets a per-client quota. It applies to the brokers' mirror readers, the commands and all consumers. */
+  /**
+   * Sets a fetch quota for both users in the run. Together they cover the brokers' mirror readers, the commands and all
+   * consumers.
+   */
   throttle(bytesPerSecond: number | null): Promise<void> {
     const { migration } = this
     const quota = { quotas: { consumer_byte_rate: bytesPerSecond } }
@@ -202,7 +205,10 @@ class LiveSourceScenario {
     return migration.retry('the quota is set', () => migration.client.admin.quotas.alter(changes))
   }
 
-  /** Compacts a source partition only on its leader, so that the next leader has more records. */
+  /**
+   * Enables compaction only on the leader of a source partition, so that the next leader still has records that the
+   * current leader has removed.
+   */
   async compactOnOneLeader(): Promise<void> {
     const { migration } = this
     const { partitions = [] } = (await migration.client.admin.describeTopic(migration.source).catch(() => null)) ?? {}

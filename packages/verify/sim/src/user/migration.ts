@@ -11,7 +11,7 @@ const PAUSE_MS = 200
 /** A wait that is long enough for the migration to poll the source's groups again. */
 export const LOOKED_MS = 12_000
 
-/** The steps of an application that migrates a topic. Each is retried until it succeeds. */
+/** The steps of an application that migrates a topic. Each step is retried until it succeeds. */
 export class Migration {
   readonly draw: Draw
   readonly mover: SimulatedProcess
@@ -116,8 +116,9 @@ export class Migration {
   }
 
   /**
-   * Promotes the mirror, retrying until it has every record. `forgotten` is a program that is still writing when the
-   * promotion starts. It writes to the mirror if `isWritten` is set, and otherwise to the source.
+   * Promotes the mirror, retrying until the mirror has every record. `forgotten` stands for a program that is still
+   * writing when the promotion starts. That program writes to the mirror if `isWritten` is set, and to the source if
+   * not.
    */
   async promote(quietMs: number, forgotten: Promise<void> | null, { isWritten = false } = {}): Promise<void> {
     const { client, mover } = this

@@ -3,8 +3,8 @@ import { fail, LOOKED_MS, type Migration } from './migration.ts'
 const PARTITION = 1
 
 /**
- * Checks that once a standalone consumer has committed an offset for the mirror, later commits for the source do not
- * overwrite it.
+ * Checks that the migration stops copying a standalone consumer's offset from the source once that consumer has
+ * committed an offset for the mirror.
  */
 export async function moveConsumer(migration: Migration): Promise<void> {
   const group = 'reports'
@@ -17,8 +17,8 @@ export async function moveConsumer(migration: Migration): Promise<void> {
 }
 
 /**
- * Checks that the migration stops overwriting all of a group's offsets once the group has had a member and has
- * committed an offset for one partition of the mirror.
+ * Checks that the migration leaves all of a group's offsets alone once the group has switched to the mirror. A group
+ * has switched if it has had a member and has committed an offset for at least one mirror partition.
  */
 export async function moveMember(migration: Migration): Promise<void> {
   const { client, mover } = migration

@@ -10,11 +10,11 @@ import type { SimulatedCluster } from './user-workload.ts'
 const BEFORE_ELECTION_MS = 19_000
 
 /**
- * Mirrors a topic within one cluster while programs write to it and nodes fail. The mirror is then promoted, and the
- * programs switch to it.
+ * Mirrors a topic within one cluster, while programs write to the source topic and nodes fail. The mirror is then
+ * promoted, and the programs switch to it.
  *
- * The mirror must hold the source's records at the same offsets, plus every record that it acknowledged later. Groups
- * must keep the offsets that they committed themselves.
+ * The mirror must have the source's records at the same offsets, plus every record acknowledged after the promotion.
+ * The migration must not overwrite offsets that a group has committed for the mirror.
  */
 export function migrationWorkload(
   seed: number,
@@ -67,7 +67,10 @@ async function begin(migration: Migration): Promise<void> {
   if (draw.chance(40)) await migration.write(migration.source, draw.between(1, 40))
 }
 
-/** Starts a second mirror while the first is further ahead. The throttle makes both resume at the same moment. */
+/**
+ * Starts two mirrors of the same source, the second after the first has had a head start. A throttle stalls both
+ * mirrors, so that they resume at the same moment when it is lifted.
+ */
 async function beginSecond(migration: Migration): Promise<void> {
   await migration.write(migration.source, 30, 0)
   await migration.limitSpeed('1')
@@ -90,8 +93,9 @@ async function finish(migration: Migration, trap: Hazard): Promise<void> {
     await moveConsumer(migration)
     await moveMember(migration)
   }
-  // Some hazards depend on timing and cannot run during faults. A fault could stall a program for longer than the
-  // promotion watches the source, or delay the promotion until the hazard is over.
+  // Wait for the faults to end before setting up a hazard that depends on timing. A fault could stall the producer for
+  // the whole period in which the promotion watches the source for writes. A fault could also delay the promotion until
+  // the hazard has passed.
   const [isSlow, isOpen, isLeft] = [has('copy is slow'), has('transaction is open'), has('producer is left behind')]
   if (isLeft || trap === 'copy is slow' || trap === 'transaction is open') await cluster.healed
   if (isSlow) await fallBehind(migration)
@@ -130,8 +134,8 @@ async function leaveTransaction({ cluster, source }: Migration): Promise<void> {
 }
 
 /**
- * Replaces the source with a new topic of the same name, while the mirror does not know the source's topic ID. The new
- * topic's records must not be mirrored.
+ * Erases the source's topic ID from the mirror's config, then replaces the source with a new topic of the same name.
+ * Even without the ID, the mirror must not copy the new topic's records.
  */
 async function replaceSource(migration: Migration): Promise<void> {
   const { client, mover, draw, cluster } = migration
@@ -158,8 +162,8 @@ async function replaceSource(migration: Migration): Promise<void> {
  * Makes the source lose records in an unclean election. The plan kills the follower (`second`) and later the leader
  * (`first`). The follower is then elected and writes different records at the lost offsets.
  *
- * One mirror partition keeps its leader meanwhile, and the other changes leaders. Neither may append the new records
- * after the lost ones.
+ * Meanwhile, one mirror partition keeps its leader and the other gets a new leader. A mirror partition that has copied
+ * lost records must not append the source's new records after them.
  */
 async function loseElection(
   migration: Migration,
@@ -187,8 +191,8 @@ async function loseElection(
     else if (lost !== undefined)
       fail(`the source has lost ${lost}, but the copy continues with ${value} at ${position}`)
   }
-  // Also compare with the acknowledged records, because a second unclean election can restore lost records and hide the
-  // loss.
+  // Also compare the mirror with the acknowledged records. Comparing it with the source is not enough, because a second
+  // unclean election can bring the lost records back.
   for (const [position, value] of acknowledged)
     if ((copy.get(position) ?? value) !== value) lostAt.set(parsePartition(position), position)
   for (const position of source.keys())
@@ -197,10 +201,11 @@ async function loseElection(
 }
 
 /**
- * Writes to the source during the election, and returns the position and value of each acknowledged record.
+ * Writes to the source during the unclean election, and returns the position and value of each acknowledged record.
  *
- * The election truncates both source partitions. One is refilled past the mirror's end offset immediately, and the
- * other only at the end. The mirror is throttled, so that it does not poll while both are still shorter.
+ * The election truncates both source partitions to below the mirror's end offset. One partition is refilled past that
+ * offset immediately, and the other only at the end. The mirror is throttled, so that it does not fetch again until the
+ * first partition has been refilled.
  */
 async function writeThroughElection(migration: Migration): Promise<readonly (readonly [string, string])[]> {
   const { client, cluster, draw, mover } = migration

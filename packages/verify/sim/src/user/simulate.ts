@@ -13,18 +13,19 @@ export interface SimulateOptions {
   readonly nodes?: number
   /** Whether faults are injected. The default is true. */
   readonly faults?: boolean
-  /** Settings of every node, with Kafka's names. They override those that the seed draws. */
+  /** Settings for every node, under their Kafka names. They override the random settings derived from the seed. */
   readonly properties?: Readonly<Record<string, string>>
   /**
-   * The workload to run in virtual time, from node startup until after the faults have ended. It may use promises, but
-   * real clocks, timers, random numbers and sockets throw. If it rejects, the error is reported as the run's violation.
+   * The workload to run in virtual time, from node startup until after the faults have ended. The workload may use
+   * promises, but any use of real clocks, timers, random numbers or sockets throws. If the returned promise rejects,
+   * the error is reported as the run's violation.
    */
   readonly workload: (cluster: SimulatedCluster) => Promise<void>
 }
 
 /**
- * Runs a workload on a simulated cluster, and checks all invariants. Resolves at the end. `violation` is null if none
- * was violated.
+ * Runs a workload on a simulated cluster, and checks all invariants. Resolves with a report whose `violation` is null
+ * if all invariants held.
  */
 export function simulate({
   seed,
@@ -38,8 +39,8 @@ export function simulate({
 }
 
 /**
- * Finds the first plan that has this many combined broker/controller nodes. The nodes of a plan cannot simply be
- * replaced, because its faults refer to them.
+ * Draws plans until one has the requested number of combined broker/controller nodes. Changing the nodes of an
+ * arbitrary plan would not work, because the plan's faults refer to specific nodes.
  */
 function planFor(seed: number, nodes: number, faults: boolean): Plan {
   for (let from = seed * 1_000; ; from++) {

@@ -48,7 +48,10 @@ export interface UserLoadDeps {
   readonly failed: (cause: unknown) => void
 }
 
-/** Runs a user's workload instead of the simulator's clients. Its operations are checked in the same way. */
+/**
+ * Runs a user's workload in place of the simulator's built-in clients. The usual history checks apply to the workload's
+ * operations.
+ */
 export class UserWorkload implements Workload, WorkloadContext, SimulatedCluster {
   readonly env: SimEnv
   readonly bootstrap

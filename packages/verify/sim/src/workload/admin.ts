@@ -163,8 +163,8 @@ export class Admin implements Role {
   }
 
   /**
-   * Adds a partition. Sometimes targets a coordinator topic instead, which must never grow because its partition count
-   * determines where the coordinators are.
+   * Adds a partition to the topic. Sometimes tries to grow `__consumer_offsets` or `__transaction_state` instead. The
+   * cluster must refuse that, because the partition counts of those topics determine where the coordinators are.
    */
   private addPartition(topic: PlannedTopic, connection: WireConnection): void {
     const { draw, view } = this.client

@@ -2,7 +2,10 @@ import type { Api } from '@millrace/protocol'
 import type { Role, SimClient } from './client.ts'
 import type { WireConnection } from './wire.ts'
 
-/** An operator's request. The caller checks the cluster's state to find out whether it took effect. */
+/**
+ * An operator's request. The response is ignored: the caller inspects the cluster's state to learn whether the request
+ * took effect.
+ */
 export interface AdminRequest {
   /** Sends the request, and calls `ended` when it finishes, with or without a response. */
   send(connection: WireConnection, ended: () => void): void

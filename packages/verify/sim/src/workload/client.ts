@@ -26,7 +26,10 @@ export interface WorkloadContext {
   readonly quiet: boolean
   /** Adds an operation to the history. */
   begun(operation: Operation): void
-  /** Called when an operation has completed and its outcome is set. Adds it to the history if necessary. */
+  /**
+   * Called when an operation has completed and its outcome is set. Adds the operation to the history, unless it was
+   * already added when it started.
+   */
   ended(operation: Operation): void
   /** Called when a broker reports missing records. Undefined if the run cannot verify such reports. */
   readonly denied?: WorkloadOptions['denied']
@@ -132,7 +135,10 @@ export class SimClient {
 
 /** How often a client checks whether its metadata must be refreshed. */
 const REFRESH_US = 250_000
-/** The gap between the IDs of a client's regular connections and those from `newConnections`. */
+/**
+ * The offset added to the connection IDs of `newConnections`, to keep them distinct from the IDs of the client's
+ * regular connections.
+ */
 const OTHER_CONNECTIONS = 50_000
 /** The number of connection IDs reserved for each set of connections from `newConnections`. */
 const CONNECTIONS_OF_A_SET = 10_000

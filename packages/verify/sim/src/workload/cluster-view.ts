@@ -32,8 +32,8 @@ export const INTERNAL = '__'
 const LED: ReadonlySet<number> = new Set([ErrorCode.NONE, ErrorCode.REPLICA_NOT_AVAILABLE])
 
 /**
- * The cluster metadata of a client. A response with an older leader epoch does not replace what is known about a
- * partition.
+ * A client's cached cluster metadata. An update for a partition is ignored if its leader epoch is older than the cached
+ * epoch.
  */
 export class ClusterView {
   readonly partitions: PartitionView[] = []
@@ -138,7 +138,10 @@ export class ClusterView {
     this.updated()
   }
 
-  /** Records a topic's ID. If the topic was recreated, forgets its old partitions, because leader epochs restart. */
+  /**
+   * Records a topic's ID. A changed ID means that the topic was recreated. The cached partitions are then dropped,
+   * because the new topic's leader epochs start over and would look stale.
+   */
   private updateId(name: string, topicId: Uuid): void {
     const known = this.idsByName.get(name)
     if (known === topicId) return

@@ -16,8 +16,8 @@ const LOG_START_SINCE = 5
 const BACKOFF_US = 100_000
 
 /**
- * The percentage of fetch session requests with each of three faults: a wrong epoch, closing the session, and switching
- * between topic names and IDs.
+ * How often a fetch session is deliberately disturbed, as a percentage of requests. The rate applies separately to
+ * sending a wrong epoch, closing the session, and switching between topic names and IDs.
  */
 const SESSION_FAULT_PERCENT = 1
 

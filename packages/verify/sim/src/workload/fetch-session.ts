@@ -61,7 +61,10 @@ export class ClientFetchSession {
     }
   }
 
-  /** Reads the response; null means that there was none. Throws if the broker has violated the protocol. */
+  /**
+   * Updates the session from a response. Pass null if no response arrived. Throws if the broker has violated the
+   * protocol.
+   */
   handleResponse(response: FetchResponse | null): 'none' | 'all' | 'news' {
     const { step } = this
     this.step = 'goes on'

@@ -58,7 +58,10 @@ export function openBatch(batch: Uint8Array): RecordReader | string {
   }
 }
 
-/** Appends the batch's values to `values`. Returns a description of the problem if it is corrupt, or null. */
+/**
+ * Appends the batch's values to `values`. Returns null on success, or a description of the problem if the batch is
+ * corrupt.
+ */
 function readBatch(batch: Uint8Array, from: number, values: FetchedValue[]): string | null {
   const reader = openBatch(batch)
   if (typeof reader === 'string') return reader

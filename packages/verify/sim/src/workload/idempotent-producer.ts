@@ -287,7 +287,7 @@ const NEVER: ReadonlySet<number> = new Set([
 ])
 
 /**
- * How many out-of-order rejections to tolerate, since a stale leader may cause them. Beyond this, the producer assumes
- * that earlier batches were lost and resets its sequence numbers (KIP-360).
+ * How many OUT_OF_ORDER_SEQUENCE_NUMBER errors to tolerate, since they may come from a stale leader. After that many,
+ * the producer assumes that earlier batches were lost, and resets its sequence numbers (KIP-360).
  */
 const MAX_DENIALS = 20

@@ -16,8 +16,8 @@ interface LookupOptions {
 }
 
 /**
- * Looks up the start position of a partition, and checks after a change of leaders whether the log was truncated below
- * the position.
+ * Looks up a consumer's start position in a partition. After a leader change, also checks whether the log was truncated
+ * below the consumer's position.
  */
 export class Lookups {
   inFlight = 0
@@ -65,8 +65,8 @@ export class Lookups {
   }
 
   /**
-   * Requests the end offset of the last epoch that was read. If it is below the position, records that were read are
-   * lost (KIP-320).
+   * Asks the leader for the end offset of the leader epoch that the consumer last read. An end offset below the
+   * consumer's position means that the log has lost records that were already read (KIP-320).
    */
   private validatePosition(cursor: Cursor, connection: WireConnection, position: number): void {
     const { topic, partition, epoch } = cursor.view

@@ -14,7 +14,8 @@ export class Machines {
 
   constructor(deps: MachinesDeps, requestTimeoutMs: number) {
     const { env, bootstrap, epochMs } = deps
-    // Allow for a fetch's wait on the broker. The real client adds that time itself, but a wire client does not.
+    // Add a second for the time that a fetch may wait on the broker. The real client extends its own timeout for
+    // fetches, but the simulator's raw protocol client does not.
     const requestTimeoutUs = (requestTimeoutMs + 1_000) * 1_000
     const rates = { ...drawRates(new Draw(env.random.fork('rates'))), requestTimeoutUs }
     const ignore = (): void => undefined

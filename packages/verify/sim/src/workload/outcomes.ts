@@ -1,8 +1,9 @@
 import { ErrorCode } from '@millrace/base'
 
 /**
- * Errors that guarantee that the batch was not written, whatever the acks setting: it is invalid, or the ISR was too
- * small before the append. UNKNOWN_TOPIC_OR_PARTITION qualifies because these runs delete no topics.
+ * Errors that guarantee that the batch was not written, whatever the acks setting. They mean that the batch is invalid,
+ * or that the ISR was too small before the append. UNKNOWN_TOPIC_OR_PARTITION is included only because these runs never
+ * delete a topic after an append.
  */
 const REFUSED: ReadonlySet<number> = new Set([
   ErrorCode.CORRUPT_MESSAGE,
@@ -23,9 +24,10 @@ const REFUSED: ReadonlySet<number> = new Set([
 const STORAGE_ERROR_SINCE = 4
 
 /**
- * Whether the error guarantees that the batch is not in the log and never will be. NOT_LEADER_OR_FOLLOWER does so only
- * with acks=1: with acks=all, the broker may have lost leadership after the append. REQUEST_TIMED_OUT,
- * NOT_ENOUGH_REPLICAS_AFTER_APPEND and KAFKA_STORAGE_ERROR can also follow an append.
+ * Whether the error guarantees that the batch is not in the log and never will be. NOT_LEADER_OR_FOLLOWER gives that
+ * guarantee only with acks=1, because with acks=all the broker may have lost leadership after the append.
+ * REQUEST_TIMED_OUT, NOT_ENOUGH_REPLICAS_AFTER_APPEND and KAFKA_STORAGE_ERROR never give it, because they too can
+ * follow an append.
  */
 export function excludesWrite(error: number, acks: 0 | 1 | -1, version: number): boolean {
   if (error === ErrorCode.NOT_LEADER_OR_FOLLOWER) return acks === 1 && version >= STORAGE_ERROR_SINCE

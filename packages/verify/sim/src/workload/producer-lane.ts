@@ -42,8 +42,9 @@ export class Lane {
   }
 
   /**
-   * Whether another batch may be sent. Brokers remember only a producer's last five batches, so the limit counts every
-   * batch since the oldest in-flight batch, even if another leader has already acknowledged it.
+   * Whether another batch may be sent. A broker detects duplicates only among a producer's last five batches. The limit
+   * `max` therefore counts the oldest in-flight batch and all later batches, including any that another leader has
+   * already acknowledged.
    */
   mayTake(max: number): boolean {
     if (this.broken || this.queue.some(({ waiting }) => waiting)) return false

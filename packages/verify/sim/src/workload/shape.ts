@@ -20,7 +20,7 @@ export interface TransactionsSpec {
   /** Whether each transactional id has a second instance, so that both fence each other repeatedly. */
   readonly rivals: boolean
   /**
-   * Whether a copier copies the transfers to a second topic, committing its group's offsets in the same transactions.
+   * Whether the run has a consume-transform-produce client that copies the transfers to a second topic exactly once.
    */
   readonly copies: boolean
   readonly timeoutMs: number
@@ -45,13 +45,16 @@ export interface WorkloadOptions {
   readonly topics: readonly TopicSpec[]
   /** The transactional clients. The default is none. */
   readonly transactions?: TransactionsSpec
-  /** The number of topics that are repeatedly recreated. One extra topic is never deleted. The default is none. */
+  /**
+   * The number of topics that are repeatedly deleted and recreated. Their clients also use one extra topic, which is
+   * never deleted. By default, there are no such topics.
+   */
   readonly recurring?: number
   /** The wall-clock time at virtual time 0, for record timestamps. Defaults to the simulator's epoch. */
   readonly epochMs?: number
   /**
-   * The time after which group members no longer stall and topics are no longer deleted. By default, both continue to
-   * the end.
+   * The time after which the workload stops stalling group members and deleting topics. By default, it does both until
+   * the run ends.
    */
   readonly calmFromUs?: number
   /** Called for each operation when it ends. */
@@ -73,7 +76,7 @@ export interface WorkloadRates {
   /** The time between two sends of a producer. */
   readonly thinkMeanUs: number
   readonly requestTimeoutUs: number
-  /** The percentage of producers with acks=all. Of the others two thirds have acks=1. */
+  /** The percentage of producers that use acks=all. Two thirds of the remaining producers use acks=1. */
   readonly acksAllPercent: number
   /** The percentage of producers that retry a request that got no response, so that a batch may be in the log twice. */
   readonly retryPercent: number
@@ -85,11 +88,11 @@ export interface WorkloadRates {
   readonly codecs: readonly Codec[]
   /** The mean interval between changes to a consumer's partitions or positions. */
   readonly moveMeanUs: number
-  /** The time between two crashes of a client. It restarts with another name. */
+  /** The mean time between client crashes. A crashed client restarts under a new name. */
   readonly crashMeanUs: number
   /** The time between two pauses of a client. */
   readonly pauseMeanUs: number
-  /** The time between two stalls of a group member. Most stalls are longer than its session timeout. */
+  /** The mean time between stalls of a group member. Most stalls outlast the member's session timeout. */
   readonly stallMeanUs: number
   /** The time between two admin requests. */
   readonly adminMeanUs: number

@@ -3,7 +3,10 @@ import type { Draw } from '@millrace/base'
 const MAX_INT64 = '9223372036854775807'
 const LARGEST = '2147483647'
 
-/** Minimum, maximum and intermediate values of topic settings. None causes records to be deleted or rejected. */
+/**
+ * Minimum, maximum and intermediate values of topic settings. None of these values causes records to be deleted or
+ * rejected.
+ */
 const EXTREMES: Readonly<Record<string, readonly string[]>> = {
   'segment.ms': ['1', '100', MAX_INT64],
   'segment.jitter.ms': ['200', MAX_INT64],

@@ -23,7 +23,7 @@ export interface Workload {
   lagging(sinceUs: number): string | null
   /** Called when a node logs a warning or an error. */
   warned?(text: string): void
-  /** The transactions of the run; null if it has none. They are not in the history. */
+  /** The run's transactions, which are tracked separately from `history`. Null if the run has no transactions. */
   readonly ledger: Ledger | null
   /** The operations on repeatedly recreated topics, or null if the run has none. They are not part of `history`. */
   readonly recurring: {

@@ -52,7 +52,8 @@ interface Pending {
 }
 
 /**
- * The last version of each API that uses topic names. Later versions use topic IDs, and callers must opt in to them.
+ * The last version of each API that identifies topics by name. Later versions use topic IDs, and are chosen only if the
+ * caller asks for them explicitly.
  */
 const NAMES_TOPICS_UNTIL: ReadonlyMap<number, number> = new Map([
   [FetchApi.key, 12],
@@ -96,7 +97,8 @@ export class WireConnection implements ByteHandler {
   }
 
   /**
-   * Chooses an API version between `floor` and `ceiling` that both sides support. Half of the time it is the newest.
+   * Chooses an API version between `floor` and `ceiling` that both client and broker support. Picks the newest such
+   * version half of the time.
    */
   version(api: Api, floor = 0, ceiling = NAMES_TOPICS_UNTIL.get(api.key) ?? api.versions[1]): number {
     const chosen = this.chosen.get(api.key)

@@ -329,7 +329,10 @@ class SimWorkload implements Workload, WorkloadContext {
     })
   }
 
-  /** Stalls group members for longer than their session timeout. They continue with their old state. */
+  /**
+   * Periodically stalls a random group member, usually for longer than its session timeout. The member then resumes
+   * with its stale state.
+   */
   private stallMembers(draw: Draw): void {
     const members = this.slots.filter(({ role }) => role instanceof Member)
     const { stallMeanUs } = this.rates

@@ -10,7 +10,7 @@ describe('the simulation finds the planted bug', () => {
   })
 })
 
-/** The first seed that finds a planted bug; null when none of 400 seeds does. */
+/** Returns the first of seeds 1 to 400 that detects the planted bug, or null if the bug goes undetected. */
 function firstCaught(
   create: Required<RaftSimulationOptions>['create'],
   faults: Required<RaftSimulationOptions>['faults'],

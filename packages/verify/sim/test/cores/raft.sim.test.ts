@@ -2,8 +2,8 @@ import { describe, expect, inject, it } from 'vitest'
 import { RaftSimulation, type RaftSimulationOptions } from '../../src/cores/raft/raft-simulation.ts'
 
 /**
- * Fixed seeds that together cover every kind of fault. The coverage thresholds apply only to these, because other seeds
- * could miss them by chance.
+ * Fixed seeds that together cover every kind of fault. The coverage thresholds are checked only for these seeds,
+ * because other seeds could fall short by chance.
  */
 const VARIED = [1, 2, 3, 4, 5, 6]
 const FIRST = Number(process.env['MILLRACE_SEED'] ?? 1)

@@ -16,7 +16,10 @@ describe('the simulation finds the planted bug', () => {
   )
 })
 
-/** The first seed that finds a planted bug; null when none of the 1,000 seeds from `first` on does. */
+/**
+ * Tries 1,000 seeds, starting at `first`. Returns the first seed that detects the planted bug, or null if the bug goes
+ * undetected.
+ */
 function firstCaught(
   create: Required<GroupOptions>['create'],
   faults: Required<GroupOptions>['faults'],

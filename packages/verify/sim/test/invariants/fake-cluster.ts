@@ -125,7 +125,7 @@ export function entry(index: number, term: number, payload: Uint8Array | string 
   return { index, term, kind: typeof payload === 'string' ? 'noop' : 'data', payload: bytes }
 }
 
-/** A replica with real batches in its log. The test sets the state of its machine. */
+/** A fake replica with real batches in its log. The test sets the fields of the replication state machine directly. */
 export class FakeReplica {
   readonly topicId = TOPIC_ID
   readonly topic = 'events'
@@ -347,7 +347,7 @@ export class FakeCluster {
     }
   }
 
-  /** Makes node 1 the leader of the quorum, with node 2 as a follower that has its log. */
+  /** Makes node 1 the Raft leader and node 2 an up-to-date follower. */
   leadQuorum(term = 1): void {
     this.member(1).role('leader', term)
     this.member(2).role('follower', term)

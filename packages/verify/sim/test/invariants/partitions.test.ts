@@ -158,7 +158,8 @@ describe('the invariants of partitions', () => {
     cluster.replica(1).lead(0, [1, 2])
     cluster.produce(1, 0, [2])
     cluster.raise(1, 2)
-    // Elect the replica while its disk is marked as damaged. Then clear the mark, although the record is still missing.
+    // Replica 3 lacks a committed record. Mark its disk as damaged during the election, so that the earlier checks
+    // excuse the gap. Then clear the mark, so that the LeaderCompleteness check reports it.
     cluster.damaged.add(3)
     cluster.replica(1).lead(0, [1, 2, 3])
     cluster.decide({ isr: [1, 2, 3] })
@@ -472,8 +473,8 @@ describe('an unclean election', () => {
 
 describe('an unclean election without fsync, after all processes were killed', () => {
   /**
-   * Commits three records, then restarts node 3 with a damaged disk. The `damage` callback writes the part of its log
-   * after record 1.
+   * Commits three records, then restarts node 3 with a damaged disk. The `damage` callback writes whatever follows
+   * record 1 in that node's log.
    */
   function restarted(damage: (log: FakeReplica) => void): { cluster: FakeCluster; costs: string[] } {
     const costs: string[] = []

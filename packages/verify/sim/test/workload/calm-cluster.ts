@@ -17,7 +17,7 @@ import { createWorkload } from '../../src/workload/workload.ts'
 const IDS = [1, 2, 3]
 const S = 1_000_000
 
-/** Three nodes on virtual time, without faults of disks and network. Tests may kill their processes. */
+/** A three-node cluster in virtual time, with no disk or network faults. Tests may kill the nodes' processes. */
 export class CalmCluster {
   readonly schedule: SimSchedule
   readonly workload: Workload

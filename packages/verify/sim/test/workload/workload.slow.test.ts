@@ -122,7 +122,8 @@ describe('the workload against three nodes on virtual time', () => {
 
   it('uses all kinds of operations in some runs', async () => {
     const missing = new Set(ALL_KINDS)
-    // The first two seeds normally suffice. The rest are a fallback if a code change alters the random choices.
+    // The first two seeds normally produce every kind of operation. The remaining seeds are a fallback in case a code
+    // change alters the random choices.
     for (const seed of [4, 7, ...Array(12).keys()]) {
       if (missing.size === 0) break
       const run = cluster(`everything ${seed}`, EVERYTHING)

@@ -77,8 +77,9 @@ function progress(text: string): void {
 }
 
 /**
- * Returns the measured producer's topic. If the competing workload copies a replica, this is a topic on both nodes, so
- * that the producer competes with both the reads and the writes.
+ * Returns the topic that the measured producer writes to. If the competing workload copies a replica between nodes, the
+ * topic is replicated to both nodes. The producer then competes with the reads on one node and with the writes on the
+ * other.
  */
 function smallTopic({ needs }: Neighbour): string {
   return needs === 'second node' ? 'small-replicated' : 'small'

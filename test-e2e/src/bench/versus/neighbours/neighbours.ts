@@ -12,7 +12,10 @@ import { type Feature, RECORD_BYTES, type Site, TIMEOUT_MS } from './site.ts'
 
 const TLS_CLIENTS = 1000
 const POLL_MS = 100
-/** The wait after a topic config change, which Kafka's brokers apply only after the controller has responded. */
+/**
+ * How long to wait after changing a topic config. Kafka's brokers apply the change only some time after the controller
+ * has responded.
+ */
 const CONFIG_DELAY_MS = 500
 /** An ApiVersions v0 request, with its length prefix and no client ID. */
 const API_VERSIONS = Buffer.from('0000000a0012000000000001ffff', 'hex')

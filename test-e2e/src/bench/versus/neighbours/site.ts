@@ -59,7 +59,7 @@ export class Site {
     this.producer.once('exit', () => this.producerEnded.abort(new Error('the small producer has failed')))
   }
 
-  /** Starts the system. Disposing of `cleanup` removes it, even after a partial start. */
+  /** Starts the system under test. Disposing of `cleanup` tears the system down, even if startup failed partway. */
   static async start(options: SiteOptions, cleanup: AsyncDisposableStack): Promise<Site> {
     const { program, lines, disk, features, records } = options
     const disks = cleanup.use(new AsyncDisposableStack())

@@ -1,5 +1,6 @@
 // Usage: small-producer.ts BOOTSTRAP
-// The producer whose latency is measured. It has a process of its own, so that no neighbour's client delays it.
+// The producer whose latency is measured. It runs in a separate process, so that the clients of the competing workloads
+// cannot delay it.
 import { createClient } from '@millrace/client'
 
 /** A command for the producer. Each response is a list of latencies, which is empty except after `stop`. */
@@ -9,7 +10,8 @@ const INTERVAL_MS = 10
 const WARM_UP_MS = 3000
 const VALUE = 'v'.repeat(100)
 /**
- * Warm-up data that grows two journal files to full size. The small records alone would need three minutes for that.
+ * Bulk data that is written during the warm-up to grow two journal files to their full size. With only the producer's
+ * usual small records, that would take three minutes.
  */
 const FILL = { bytes: 64 * 2 ** 20, value: 'v'.repeat(90_000) }
 
@@ -31,7 +33,8 @@ async function warmUp(topic: string): Promise<void> {
 async function run({ name, topic }: ProducerCommand): Promise<readonly number[]> {
   clearInterval(timer)
   if (name === 'stop') return Promise.all([...sends.splice(0), timeSend(topic)])
-  // A send does not wait for the previous one, so a stall counts for every record that it delays.
+  // Send on a timer, without waiting for the previous send. A stall then shows up in the latency of every record that
+  // is due during the stall.
   if (name === 'start') timer = setInterval(() => sends.push(timeSend(topic)), INTERVAL_MS)
   else await warmUp(topic)
   return []

@@ -50,7 +50,8 @@ async function initProducer(fixture: Fixture, producer: Producer, transactionTim
 /** Sends InitProducerId, either as a new instance or to bump an existing producer's epoch. */
 const init = action({ id: ['none', 'none', ...IDENTITY] }, async (fixture, { id }) => {
   const isLate = id !== 'none' && producerOf(fixture, id) !== producerOf(fixture, 'present')
-  // Skip a stale InitProducerId during a transaction. Both systems reject it, but Kafka aborts the transaction first.
+  // Do not send an InitProducerId with a stale identity while a transaction is open. Both systems reject the request,
+  // but only Kafka also aborts the transaction, so their states would diverge.
   if (isLate && (await stateOf(fixture)) === 'Ongoing') return 'not sent during a transaction'
   return initProducer(fixture, id === 'none' ? NOBODY : producerOf(fixture, id))
 })
@@ -188,8 +189,8 @@ export const TRANSACTIONS: Readonly<Record<string, Action>> = {
 }
 
 /**
- * Wraps an action to wait until a short-lived transaction has timed out, so that the next response does not depend on
- * timing.
+ * Wraps an action so that, if the open transaction has a short timeout, the action waits for that transaction to time
+ * out. The next response then does not depend on timing.
  */
 function untilTimeout({ choices, waits, play }: Action): Action {
   const playToEnd: Action['play'] = async (fixture, chosen) => {

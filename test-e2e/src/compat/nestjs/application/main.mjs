@@ -1,5 +1,5 @@
-// Two NestJS microservices and a client, written for kafkajs. Prints a line of JSON for each observation, and never
-// calls process.exit.
+// Two NestJS microservices and a client, written for kafkajs. The program prints each observation as a line of JSON. It
+// must exit by itself, so it never calls `process.exit`.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Controller, Module, UseFilters } from '@nestjs/common'
 import { NestFactory } from '@nestjs/core'
@@ -30,7 +30,10 @@ async function until(isReached) {
   while (!isReached()) await sleep(20)
 }
 
-/** Applies the decorators as TypeScript's compiler does, because Node cannot run their syntax. */
+/**
+ * Starts a microservice. The decorators are applied by hand, as compiled TypeScript would apply them, because Node does
+ * not support decorator syntax.
+ */
 async function startService(controller, patterns, options) {
   const { prototype } = controller
   for (const [method, pattern] of Object.entries(patterns)) {
@@ -75,8 +78,8 @@ class OrdersController {
   }
 }
 
-// Rethrow errors. NestJS 11.2.12's default filter turns a KafkaRetriableException into an error reply, even with the
-// real kafkajs.
+// Install a filter that rethrows errors, so that a KafkaRetriableException leads to a retry. The default filter of
+// NestJS 11.2.12 turns that exception into an error reply, even with the real kafkajs.
 UseFilters({ catch: (error) => throwError(() => error) })(OrdersController.prototype, 'pay', {
   value: OrdersController.prototype.pay,
 })

@@ -47,8 +47,8 @@ const OPTIONS = ['-Xmx256m', ...SHORT_JVM]
 const JARS = `${libs}/*`
 const LIMIT_MS = 60_000
 /**
- * The idle timeout of the JVM that runs the tools. Some tools leak admin clients, which would keep reconnecting to
- * stopped clusters.
+ * The JVM that runs the tools is stopped after being idle for this long. Some tools leak admin clients, which would
+ * otherwise keep reconnecting to clusters that have been stopped.
  */
 const IDLE_MS = 15_000
 
@@ -92,8 +92,8 @@ async function runAlone(name: KafkaTool, args: readonly string[], input: string)
 }
 
 /**
- * The process of `tool-server.java`, which runs one tool after another. It ends with this process, because its standard
- * input closes.
+ * A JVM running `tool-server.java`, which executes one tool after another. The JVM exits when its stdin closes, so it
+ * cannot outlive this process.
  */
 class ToolServer {
   private readonly child: ChildProcessWithoutNullStreams

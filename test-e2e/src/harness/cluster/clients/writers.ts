@@ -71,8 +71,8 @@ export class KafkaJsWriter implements NumberedWriter {
   }
 
   /**
-   * Makes the writer pause between records unless `progress` is waiting. At full speed, the writer and the nodes use a
-   * whole core.
+   * Slows the writer down to save CPU, because at full speed the writer and the nodes use a whole core. The writer then
+   * pauses between records, except while a test is waiting in `progress`.
    */
   leisurely(): this {
     this.goal = 0
@@ -117,7 +117,10 @@ export class KafkaJsWriter implements NumberedWriter {
   }
 }
 
-/** kcat reads its input in blocks of this size, so a shorter line would be delayed. */
+/**
+ * The length to which lines are padded. kcat reads its input in blocks of this size, so a shorter line would wait for
+ * more input.
+ */
 const KCAT_LINE_BYTES = 1024
 const PADDING = '.'
 
@@ -148,8 +151,8 @@ export function hasKcat(): boolean {
 }
 
 /**
- * Writes with kcat, where librdkafka does the retries. kcat reports only the number of delivered records, so the
- * acknowledged values are certain only after it has stopped without a failure.
+ * Writes with kcat, leaving retries to librdkafka. kcat reports how many records were delivered, but not which. The
+ * list of acknowledged values is therefore reliable only after kcat has stopped without any failure.
  */
 export class KcatWriter implements NumberedWriter {
   readonly name = 'kcat'
@@ -169,8 +172,8 @@ export class KcatWriter implements NumberedWriter {
   /** Pass empty settings to use librdkafka's defaults. */
   constructor(bootstrap: readonly string[], topic: string, settings = QUICK) {
     const options = Object.entries(settings).flatMap(([key, value]) => ['-X', `${key}=${value}`])
-    // Without -E, kcat exits once librdkafka considers all brokers down, which includes restarted brokers that it has
-    // not reconnected to.
+    // -E keeps kcat from exiting when librdkafka considers all brokers down. That can happen while brokers are running,
+    // because a restarted broker counts as down until librdkafka reconnects to it.
     const args = ['-P', '-E', '-b', bootstrap.join(','), '-t', topic, '-p', '0', '-vvv', ...options]
     this.child = spawn('kcat', args, { stdio: ['pipe', 'ignore', 'pipe'] })
     this.child.stdin?.on('error', () => {})
@@ -189,7 +192,10 @@ export class KcatWriter implements NumberedWriter {
       throw new Error(`kcat reported ${this.acknowledged.length} deliveries for ${this.sent} records`)
   }
 
-  /** Writes lines without waiting for delivery reports, which kcat prints only after it has read another line. */
+  /**
+   * Feeds lines to kcat without waiting for delivery reports. Waiting would deadlock, because kcat prints a report only
+   * after it has read another line.
+   */
   private async feed(): Promise<void> {
     while (!this.stopped) {
       this.child.stdin?.write(`${`${this.prefix}-${this.sent++}`.padEnd(KCAT_LINE_BYTES - 1, PADDING)}\n`)

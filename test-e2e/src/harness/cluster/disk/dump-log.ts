@@ -30,8 +30,8 @@ const KINDS: readonly FileKind[] = ['log', 'index', 'timeindex', 'snapshot']
  * `compacted` topics may have offset gaps. Pass all directories at once, because the tool is slow to start.
  */
 export async function dumpDirectories(paths: readonly string[], compacted: ReadonlySet<string>): Promise<DumpResult> {
-  // Skip partitions that were killed during a segment swap. Their files are incomplete until the next start finishes
-  // the swap.
+  // Skip a partition if its node was killed during a segment swap. The partition's files are incomplete until the node
+  // restarts and finishes the swap.
   const directories = paths.flatMap(partitionDirectories).filter(({ path }) => !readdirSync(path).some(isSwapMark))
   const files = Object.fromEntries(KINDS.map((kind) => [kind, filesOf(directories, kind)])) as Record<
     FileKind,
@@ -71,7 +71,8 @@ function partitionDirectories(data: string): PartitionDirectory[] {
 }
 
 /**
- * Lists the files of one kind. Skips indexes orphaned by a kill during segment deletion, which the next start removes.
+ * Lists the files of one kind, skipping the indexes of deleted segments. A kill during segment deletion leaves such
+ * indexes behind until the node's next start.
  */
 function filesOf(directories: readonly PartitionDirectory[], kind: FileKind): string[] {
   const pattern = new RegExp(`^\\d{20}\\.${kind}$`)
@@ -116,7 +117,10 @@ function logComplaints(run: ToolRun, compacted: ReadonlySet<string>): string[] {
   return [...strange, ...withoutGaps(toolComplaints(run), compacted)]
 }
 
-/** Removes reports of expected gaps. The tool reports every gap, even the one before the first offset of a segment. */
+/**
+ * Removes the tool's complaints about offset gaps that are expected: gaps in compacted topics, and the "gap" that the
+ * tool reports before a segment's first offset.
+ */
 function withoutGaps(lines: readonly string[], compacted: ReadonlySet<string>): string[] {
   let mayHaveGaps = false
   return lines.filter((line) => {

@@ -1,4 +1,4 @@
-// Reads partitions directly from the files of a node, and damages them.
+// Helpers that read a partition directly from a node's files, or damage those files.
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { baseOffset, lastOffset, splitBatches } from '@millrace/records'
@@ -13,7 +13,10 @@ export function segmentFiles(data: string, topic: string, partition: number, end
     .map((name) => join(directory, name))
 }
 
-/** Returns every batch with an offset in [from, to) from all segments, as its base offset and its bytes in hex. */
+/**
+ * Returns every batch that has an offset in [from, to). Each batch is formatted as its base offset followed by its
+ * bytes in hex.
+ */
 export function batchesOnDisk(
   data: string,
   topic: string,

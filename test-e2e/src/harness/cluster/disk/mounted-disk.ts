@@ -53,7 +53,7 @@ export class MountedDisk {
   }
 }
 
-/** Returns why this machine cannot mount such a disk, or null if it can. */
+/** Returns the reason why this machine cannot create a `MountedDisk`, or null if it can. */
 export function whyNoDisk(): string | null {
   if (process.platform !== 'linux' || process.getuid?.() !== 0) return 'needs root on Linux'
   try {

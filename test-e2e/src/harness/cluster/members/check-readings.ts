@@ -18,7 +18,10 @@ export interface ReadingsCheck {
   readonly missing: readonly number[]
   /** How often records were read again. */
   readonly repeated: number
-  /** The longest time between two reads of the same record. It is long if a group starts again from the beginning. */
+  /**
+   * The longest time between two reads of the same record. A large value indicates that the group started over from the
+   * beginning.
+   */
   readonly oldestRepeatMs: number
 }
 

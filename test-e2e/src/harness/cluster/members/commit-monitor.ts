@@ -5,8 +5,8 @@ import type { Reading } from './readings.ts'
 
 const INTERVAL_MS = 500
 /**
- * How long a member may still read records that another member has committed. This is possible only until its session
- * expires.
+ * How long after a commit another member may still read the committed records. A member that has lost a partition can
+ * keep reading it, but only until that member's session expires.
  */
 const STALE_MS = 30_000
 
@@ -46,8 +46,8 @@ export class CommitMonitor {
   }
 
   /**
-   * Returns reads of records that were committed long before. They show that a consumer did not start at the committed
-   * offset.
+   * Finds records that were read again long after the group had committed them. Such a read shows that a consumer did
+   * not resume at the committed offset.
    */
   resets(readings: readonly Reading[]): Reading[] {
     return readings.filter(({ partition, offset, atMs }) => {

@@ -61,7 +61,8 @@ export class GroupScenario {
     const { partitions, rate, members } = this.options
     const configs = { 'message.timestamp.type': 'LogAppendTime', 'min.insync.replicas': '2' }
     await this.client.admin.createTopic({ name: this.topic, partitions, replicationFactor: 3, configs })
-    // Wait for the last partitions. Creating thousands of logs takes a while, and would delay the offsets topic.
+    // Before starting the members, wait until the topic's last partitions are available. Creating thousands of logs
+    // takes a while, and would delay the creation of the offsets topic.
     for (let partition = Math.max(0, partitions - 3); partition < partitions; partition++)
       await this.client.admin.offsets(this.topic, partition, { timeoutMs: SETTLE_MS })
     const record = (number: number) => ({ topic: this.topic, partition: number % partitions, value: String(number) })
@@ -71,7 +72,7 @@ export class GroupScenario {
     this.monitor = new CommitMonitor(this.client, this.group)
   }
 
-  /** Waits until the group is stable, includes all running members, and each of them is reading. */
+  /** Waits until the group is stable, and every running member has joined and is reading. */
   async settled(timeoutMs = SETTLE_MS): Promise<void> {
     const { partitions } = this.options
     const sinceMs = Date.now()
@@ -178,7 +179,8 @@ export class GroupScenario {
       const readings = this.processes.members.map((member) => member.readings.all)
       return checkReadings(readings, { acknowledged: [], ends }).skipped.length === 0 ? true : null
     })
-    // Wait for the commits, because after a coordinator change, a member must rejoin and read again before it commits.
+    // Wait for the final commits. They can be late after a coordinator change, because a member must rejoin and read
+    // again before it commits.
     await waitFor('all records are committed', COMMIT_MS, async () =>
       (await this.uncommitted(ends)).length === 0 ? true : null,
     )

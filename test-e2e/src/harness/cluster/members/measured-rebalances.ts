@@ -8,8 +8,8 @@ export interface MeasuredRebalance extends LoggedRebalance {
   /** The longest pause of each member that read both before and after the rebalance. */
   readonly pausesMs: readonly number[]
   /**
-   * The longest time that a record waited to be read during the rebalance or a second after it.
-   * After the kill of a member this includes its session timeout.
+   * The longest time that a record waited to be read, among the records read during the rebalance or in the following
+   * second. If a member was killed, the wait includes that member's session timeout.
    */
   readonly waitedMs: number
 }

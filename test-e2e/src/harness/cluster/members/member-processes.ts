@@ -11,7 +11,10 @@ const PROGRAM = fileURLToPath(new URL('program.ts', import.meta.url))
 /** The time that a client has to leave the group before it is killed. */
 const LEAVE_MS = 20_000
 
-/** A group member. The log of the records that it read outlives its process. */
+/**
+ * A group member in a child process. It logs the records that it reads to a file, which remains available after the
+ * process exits.
+ */
 export class Member extends KillableProcess {
   readonly client: MemberClient
   readonly clientId: string
@@ -67,7 +70,7 @@ export interface MemberProcessesOptions {
 }
 
 export class MemberProcesses {
-  /** All members, including ended ones, in the order of their start. */
+  /** All members in start order, including members that have exited. */
   readonly members: Member[] = []
   private readonly options: MemberProcessesOptions
 

@@ -1,6 +1,9 @@
 import type { Reading } from './readings.ts'
 
-/** `platformatic` and `millrace` use the newer group protocol (KIP-848), and the others the classic one. */
+/**
+ * The clients that a member can use. `platformatic` and `millrace` use the consumer group protocol (KIP-848), and the
+ * rest use the classic protocol.
+ */
 export const MEMBER_CLIENTS = ['kafkajs', 'platformatic', 'millrace', 'millrace-classic', 'millrace-kafkajs'] as const
 export type MemberClient = (typeof MEMBER_CLIENTS)[number]
 

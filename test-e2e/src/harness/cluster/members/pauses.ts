@@ -14,7 +14,7 @@ export interface Span {
 
 /** The shortest gap that counts as a pause. Shorter gaps are normal between fetches. */
 const MIN_MS = 20
-/** Records read within this time after a pause are assumed to have been held up by it. */
+/** Records read within this time after a pause are assumed to have been waiting during the pause. */
 const BURST_MS = 50
 
 /**

@@ -13,8 +13,10 @@ export const joinByPlatformatic: Join = async (options, ends) => {
 }
 
 /**
- * A member that commits manually and only for its own partitions, because auto-commit may include records that are
- * still buffered. The client closes its stream when a broker disappears from the metadata, so the member reopens it
+ * A member that uses @platformatic/kafka. It commits manually, and only for partitions that it owns, because
+ * auto-commit may include records that are still buffered.
+ *
+ * The library closes the message stream when a broker disappears from the metadata. The member then opens a new stream
  * without leaving the group.
  */
 class PlatformaticMember {

@@ -14,7 +14,7 @@ function failed(error: unknown): void {
   send({ kind: 'failed', error: describe(error) })
 }
 
-/** Formats an error with its causes and nested errors, where clients put the broker's error. */
+/** Formats an error together with its causes and nested errors, because client libraries wrap the broker's error. */
 function describe(error: unknown): string {
   if (!(error instanceof Error)) return String(error)
   const { cause, errors = [] } = error as { readonly cause?: unknown; readonly errors?: readonly unknown[] }

@@ -45,10 +45,7 @@ function parseRebalance(line: LogLine): LoggedRebalance {
 
 type ReportedRebalance = Pick<LoggedRebalance, 'generation' | 'members' | 'moved' | 'causes'>
 
-/**
- * Returns the rebalances that the coordinator reports over HTTP but did not log, as descriptions. Normally there are
- * none.
- */
+/** Describes each rebalance that the coordinator reports over HTTP but did not log. The list should be empty. */
 export async function unloggedRebalances(
   cluster: ProcessCluster,
   coordinator: number,

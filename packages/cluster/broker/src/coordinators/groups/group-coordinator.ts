@@ -64,8 +64,9 @@ export class GroupCoordinator implements Groups {
   private readonly runtime: CoordinatorRuntime<GroupRequest, GroupShard>
   private readonly memory: MemberMemory
   /**
-   * Deleted partitions whose committed offsets still have to be removed, for example because the shard is loading.
-   * Offsets from older releases have no topic ID, so if left in place they would apply to a recreated topic.
+   * For each shard, the deleted partitions whose committed offsets have not been removed yet, for example because the
+   * shard is still loading. The removal must not be skipped: offsets written by older releases have no topic ID, so
+   * they would apply to a new topic with the same name.
    */
   private readonly deleted = new WeakMap<LoadedShard, Map<string, MissingPartitions>>()
   /**
@@ -137,7 +138,8 @@ export class GroupCoordinator implements Groups {
   }
 
   /**
-   * Ends the transaction of a producer in a partition of `__consumer_offsets`. Its committed offsets then take effect.
+   * Applies a transaction marker to a partition of `__consumer_offsets`. If the transaction committed, the consumer
+   * offsets that it wrote take effect.
    */
   endTransaction(partition: number, marker: TransactionMarker, done: (error: ErrorCode) => void): void {
     const shard = this.runtime.shardAt(partition)
@@ -197,7 +199,7 @@ export class GroupCoordinator implements Groups {
     const fields = { group: groupId, topicId, partition }
     this.schedule(groupId, (machine, nowMs) => {
       const decision = machine.shareStateMissing(groupId, topicId, nowMs)
-      // Warn only if the state is being recreated. Otherwise the group may have just deleted it deliberately.
+      // Warn only if the state is being recreated. If it is not, the group may have just deleted the state on purpose.
       if (decision.records.length > 0)
         this.host.world.log.warn(fields, 'the delivery state of a share partition is missing: creating it again')
       return decision
@@ -258,8 +260,9 @@ export class GroupCoordinator implements Groups {
       const { records, responses, rebalances } = machine.partitionsDeleted([...deleted.values()])
       const gone = new Map<string, MissingPartitions>()
       for (const [key, one] of deleted) {
-        // Keep the entry, so that a failed write is retried after the next load. The topic ID defaults to ZERO_UUID, so
-        // that the retry cannot match the offsets of a recreated topic.
+        // Keep the entry until the removal has been written, so that a failed write is retried when the shard reloads.
+        // If the entry has no topic ID, give it ZERO_UUID, so that the retry cannot remove the offsets of a new topic
+        // with the same name.
         const again = { topicId: ZERO_UUID, ...one }
         gone.set(key, again)
         deleted.set(key, again)
@@ -272,10 +275,11 @@ export class GroupCoordinator implements Groups {
   }
 
   /**
-   * Removes committed offsets of nonexistent partitions. The topic may have been deleted while the group had no
-   * coordinator, and older releases accepted commits for any partition.
+   * Removes committed offsets of partitions that do not exist. Such offsets remain if a topic was deleted while the
+   * group had no coordinator. Older releases also accepted commits for nonexistent partitions.
    *
-   * Our metadata cannot be older than these offsets, because it already shows us as the shard's leader.
+   * A partition cannot be missing merely because our metadata is stale. The offsets were committed before we became the
+   * shard's leader, and our metadata already includes that election.
    */
   private removeOffsetsOfMissing(shard: LoadedShard): void {
     const { image, world } = this.host
@@ -333,13 +337,16 @@ function applyRound(
   countDown()
 }
 
-/** Requests below this size bypass the memory limit, so that one client cannot lock the others out. */
+/**
+ * Requests below this size bypass the memory limit, so that a client that exhausts the limit cannot lock out ordinary
+ * clients.
+ */
 const SMALL_BYTES = 16 * 1024
 const COUNT_INTERVAL_US = 1_000_000
 
 /**
- * Limits the memory used by group members. The coordinator stores their subscriptions and assignments verbatim, and a
- * client could create any number of members and groups.
+ * Limits the memory used for group members. Without a limit, a client could exhaust the broker's memory, because it can
+ * create any number of members and the coordinator stores their subscriptions and assignments verbatim.
  */
 class MemberMemory {
   private readonly clock: Clock

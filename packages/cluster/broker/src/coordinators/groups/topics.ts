@@ -3,7 +3,10 @@ import type { TopicInfo, TopicsView } from '@millrace/groups'
 import type { ClusterImage, TopicImage } from '@millrace/metadata'
 import type { MetadataDelta } from '../../controller-link/metadata-delta.ts'
 
-/** The topics that groups see. Changes of leaders and replicas are ignored, because no assignor looks at them. */
+/**
+ * The topic metadata that group assignors use. Leader and replica changes are ignored, because they do not affect
+ * assignments.
+ */
 export class ImageTopics implements TopicsView {
   version = 1
   private readonly image: () => ClusterImage
@@ -48,8 +51,8 @@ export class ImageTopics implements TopicsView {
       this.changed(name)
     }
     for (const id of changes.touchedTopics) {
-      // Read the topic only if it has gained partitions. Reading a topic forces the image to copy it on its next
-      // change.
+      // Skip the topic unless it has gained partitions. We test this by looking up a single partition, because once the
+      // whole topic has been read, the image must copy it on its next change.
       if (this.image().partition(id, this.counts.get(id) ?? 0) === null) continue
       const topic = this.image().topics.get(id)
       if (topic === undefined) continue

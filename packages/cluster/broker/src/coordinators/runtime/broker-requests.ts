@@ -149,9 +149,9 @@ export class BrokerRequests {
   }
 
   /**
-   * Returns false if a request has been overtaken by a newer one from the same broker, for example because a relay was
-   * paused. The sender has given up on such a request. If it carried a transaction marker, it could wrongly end the
-   * producer's next transaction in the same epoch.
+   * Returns false if we have already received a newer request from the same broker. The older request was delayed, for
+   * example by a paused relay, and its sender has given up on it. It must not be executed: a late transaction marker
+   * could end the producer's next transaction in the same epoch.
    */
   private admit({ nodeId, incarnationId }: Hello, requestId: number): boolean {
     const newest = this.newest.get(nodeId)

@@ -105,8 +105,8 @@ export class CoordinatorRuntime<Request, Machine extends CoordinatorMachine<Requ
       machine.role === 'leader' && replica.outOfService === ErrorCode.NONE && replica.settings.isLoading !== true
     const before = this.byPartition.get(partition)
     if (before?.replica === replica && isLeader && before.leaderEpoch === machine.leaderEpoch) return
-    // If the topic was recreated, the old replica may close after the new replica's shard has started. That shard must
-    // not be ended.
+    // End the existing shard only if it belongs to this replica or is about to be replaced. If the topic was recreated,
+    // the old replica may close late, and must not end the new replica's shard.
     if (before !== undefined && (before.replica === replica || isLeader)) {
       this.byPartition.delete(partition)
       before.end()

@@ -5,7 +5,7 @@ import { TimeoutQueue, KeyedWaiter } from './timeout-queue.ts'
 const TIMEOUT_MS = 5_000
 
 interface DeferredRequest {
-  /** Sends the request to the state machine. Returns a function that drops it. */
+  /** Sends the request to the state machine. Returns a function that cancels the request. */
   readonly send: () => () => void
   readonly failed: (error: ErrorCode) => void
   drop: () => void

@@ -71,8 +71,9 @@ export class InFlightRequests {
   }
 
   /**
-   * Fails all requests. If the error is UNKNOWN_SERVER_ERROR and `causedBy` is set, only that ID's requests receive it;
-   * the others receive a retriable error.
+   * Fails all open requests with `error`. UNKNOWN_SERVER_ERROR is treated specially, because it is not retriable. If
+   * `causedBy` names the group or transactional ID at fault, the requests of all other IDs get
+   * COORDINATOR_NOT_AVAILABLE instead.
    */
   failAll(error: ErrorCode, causedBy: string | null): void {
     this.appends.clear()
@@ -83,7 +84,10 @@ export class InFlightRequests {
     for (const { id, failed } of requests) failed(causedBy === null || id === causedBy ? error : others)
   }
 
-  /** Fails a request whose commit timed out. The client must retry, because the records may still be committed. */
+  /**
+   * Fails a request whose records were not committed in time. They may still be committed later, so the outcome is
+   * unknown and the client must retry.
+   */
   private timedOut({ reply }: CoordinatorResponse): void {
     const request = this.open.get(reply)
     this.open.delete(reply)
@@ -111,7 +115,7 @@ export class PendingAppend {
 
 /**
  * Tracks the last uncommitted append of each group or transactional ID. Appends commit in order, so a response only
- * needs to wait for that one.
+ * needs to wait for the last append of its ID.
  */
 class PendingAppends {
   private readonly byId = new Map<string, PendingAppend>()

@@ -70,10 +70,11 @@ export class InternalTopic {
   }
 
   /**
-   * Returns the topic's replication factor, or 0 while more brokers are expected.
+   * Returns the replication factor with which to create the topic, or 0 to wait for more brokers to register.
    *
-   * Stopped brokers are counted, because they will catch up later. Cordoned brokers are not counted, because the
-   * controller would reject the topic and groups would be unavailable.
+   * The configured factor is capped at the number of brokers. Stopped brokers count, because they will catch up later.
+   * Cordoned brokers do not count: they accept no new replicas, so the controller would reject the topic and groups
+   * would be unavailable.
    */
   private replicas(): number {
     const { image, config, world } = this.broker

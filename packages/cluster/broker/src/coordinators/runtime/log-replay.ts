@@ -18,8 +18,8 @@ import type { CoordinatedReplica } from './coordinated-replica.ts'
 /** The limit on a batch's decompressed size. Coordinators never write this much, so a larger batch may be an attack. */
 const MAX_INFLATED_BYTES = 512 * 1024 * 1024
 /**
- * The replay fails after this many consecutive empty reads. A read can be empty while compaction swaps segment files.
- * That must not be taken for the end of the log, or groups would lose their offsets.
+ * The replay fails after this many consecutive empty reads. Until then it retries, because a read can be empty while
+ * compaction swaps segment files. Treating an empty read as the end of the log would lose committed offsets.
  */
 const MAX_EMPTY_READS = 100
 
@@ -139,8 +139,8 @@ export class LogReplay {
 
   private replayRecord({ offset, key, value, headers }: RecordReader, producer: number): void {
     try {
-      // Copy the value, because the state machine retains slices of it, which would keep the whole read buffer in
-      // memory.
+      // Copy the value out of the read buffer. The state machine keeps slices of the value, and those would otherwise
+      // keep the whole buffer in memory.
       this.deps.replay(
         { key: key as Uint8Array, value: value === null ? null : new Uint8Array(value), headers },
         producer,

@@ -20,7 +20,7 @@ export interface LoaderDeps<Machine> {
   loaded(machine: Machine): void
 }
 
-/** Loads new state machines from the log of a shard. If this fails, it is retried with exponential backoff. */
+/** Builds a shard's state machine by replaying its log. A failed load is retried with exponential backoff. */
 export class ShardLoader<Machine extends CoordinatorMachine<never>> {
   private readonly deps: LoaderDeps<Machine>
   private readonly backoff: Backoff

@@ -29,8 +29,8 @@ export class ShardTimer {
   }
 
   /**
-   * Call this when the due time may have changed. The timer is only ever moved earlier, because every heartbeat
-   * postpones the due time. A timer that fires too early is simply restarted.
+   * Call this when the due time may have changed. The timer is rescheduled only if the due time has moved earlier.
+   * Every heartbeat moves it later, so it is cheaper to let the timer fire early and restart it then.
    */
   update(): void {
     const { dueMs, nowMs } = this.shard

@@ -30,8 +30,8 @@ const BRIEF_LOAD_US = 2_000_000
 /** A request to a coordinator, with the callbacks that receive its outcome. */
 export interface ShardRequest<Request, R> extends Requester<R> {
   /**
-   * Whether to wait some seconds while the shard is loading; otherwise the request fails with
-   * COORDINATOR_LOAD_IN_PROGRESS.
+   * Whether the request may wait a few seconds for a loading shard. If false, a loading shard fails the request
+   * immediately with COORDINATOR_LOAD_IN_PROGRESS.
    */
   readonly waitsForLoading?: boolean
   /** Creates the request for the state machine. */
@@ -66,15 +66,15 @@ type Call<Machine> = (machine: Machine, ...times: [nowMs: number, wallMs: number
  * |---|---|---|
  * | loading | the log is replayed, and its end is not committed yet | COORDINATOR_LOAD_IN_PROGRESS, or wait a while |
  * | active | the state machine decides; responses wait until records are committed | served |
- * | ended | another broker is leader, or none | NOT_COORDINATOR |
+ * | ended | this broker is no longer the leader | NOT_COORDINATOR |
  *
- * The state machine already contains the effect of the records that it returns. If they cannot be appended, the shard
- * therefore discards it, fails all open requests, and loads a new one from the log. It waits for all other appends
- * first. Otherwise:
+ * The state machine applies its records before they are appended, so a failed append leaves it ahead of the log. The
+ * shard then discards the state machine, fails all open requests, and rebuilds the state from the log. The rebuild must
+ * wait until all other appends have finished, or this could happen:
  *
  * 1. An offset commit is staged, and waits for a slow disk.
  * 2. A later append is rejected. The shard loads the log, which lacks the commit.
- * 3. The commit is written. This shard serves the old offset, and the next coordinator the new one.
+ * 3. The commit is written. This shard serves the old offset, but the next coordinator will serve the new one.
  */
 export class Shard<Request, Machine extends CoordinatorMachine<Request>> implements TimedShard {
   readonly replica: CoordinatedReplica
@@ -166,8 +166,8 @@ export class Shard<Request, Machine extends CoordinatorMachine<Request>> impleme
    * committed.
    */
   endTransaction(marker: TransactionMarker, done: (error: ErrorCode) => void): void {
-    // First run the requests that were waiting for the load. If one belongs to this transaction, running it after the
-    // marker would leave a hanging transaction.
+    // First run the requests that were queued while the shard was loading. If such a request belongs to this
+    // transaction, running it after the marker would leave a hanging transaction.
     this.runScheduled()
     const { current, replica } = this
     if (current === null) return done(ErrorCode.NOT_LEADER_OR_FOLLOWER)
@@ -290,8 +290,8 @@ export class Shard<Request, Machine extends CoordinatorMachine<Request>> impleme
   }
 
   /**
-   * Reloads the shard after an exception in the state machine. Unlike other broken invariants, this does not stop the
-   * node, or one bad group could crash every broker that coordinates it.
+   * Reloads the shard after an exception in the state machine. A broken invariant normally stops the node, but here
+   * that would let one bad group crash each broker in turn as it becomes the coordinator.
    */
   private machineFailed(error: unknown): void {
     this.host.world.log.error({ ...this.fields, error }, 'the coordinator failed; reloading its state from the log')
@@ -349,10 +349,11 @@ const NO_HEADERS = [] as const
 
 /**
  * Encodes the records of one decision as batches of at most `maxBytes` (the topic's `max.message.bytes`). There is
- * usually one batch. If there are several, a failure can leave only a prefix in the log.
+ * usually one batch. If there are several, a failure can leave only the first few in the log.
  *
- * An oversized record gets its own batch, up to {@link MAX_BATCH_BYTES}, which followers and readers accept. (Kafka
- * rejects it, so such a group can never finish a rebalance.) Returns null if a record is larger still.
+ * A record larger than `maxBytes` gets its own batch. (Kafka rejects such a record, so its group can never finish a
+ * rebalance.) Returns null if that batch would exceed {@link MAX_BATCH_BYTES}, the most that followers and readers
+ * accept.
  *
  * `options` identifies the producer if the records are transactional.
  */

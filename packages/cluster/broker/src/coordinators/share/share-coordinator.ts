@@ -11,8 +11,9 @@ import { ShareStateApi, type ShareStateRequest, type ShareStateResponse } from '
 /** The smallest segment size that a topic can have. */
 const MIN_SEGMENT_BYTES = 1024 * 1024
 /**
- * The ID under which all requests are submitted to a shard, because one request can span several share partitions. As a
- * result, each response waits for all earlier records to commit.
+ * The placeholder ID for all requests to a shard. One request can span several share partitions, so it has no single ID
+ * of its own. Because all requests share this ID, each response waits until all earlier records of the shard are
+ * committed.
  */
 const ANY_STATE = ''
 const WARNING_INTERVAL_US = 60_000_000
@@ -58,9 +59,9 @@ export class ShareCoordinator {
   }
 
   /**
-   * Serves a share state request. Two checks stop a delayed request from overwriting its sender's later writes.
-   * `BrokerRequests` drops it if a newer request has reached this broker, and the coordinator epoch check rejects it if
-   * the coordinator has moved since.
+   * Serves a share state request. A delayed request must not overwrite newer writes from the same sender. If those
+   * writes went to this broker, `BrokerRequests` has already dropped the delayed request. If they went to a new
+   * coordinator, the coordinator epoch check below rejects it.
    */
   private serve(request: ShareStateRequest, respond: (response: ShareStateResponse) => void): void {
     const { partition, coordinatorEpoch, operations } = request

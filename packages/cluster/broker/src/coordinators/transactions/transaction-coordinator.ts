@@ -26,8 +26,9 @@ export interface TransactionCoordinatorDeps {
 }
 
 /**
- * How long a response waits for its records to commit, just below the clients' default request timeout. With a short
- * timeout, slow commits would keep producers from ever starting, because each InitProducerId retry writes a new record.
+ * How long a response waits for its records to commit. This is just below the clients' default request timeout. If
+ * commits took longer than this timeout, producers could never start, because each InitProducerId retry writes a new
+ * record and waits again.
  */
 const COMMIT_TIMEOUT_MS = 25_000
 

@@ -22,6 +22,6 @@ export function appendDeadLetters(
 ): void {
   const replica = replicas.findById(topicId, partition)
   if (typeof replica === 'number') return respond({ errorCode: replica })
-  // Copy the batch, because the log retains it and it is a view of the network frame.
+  // Copy the batch out of the network frame, because the replica may keep a reference to the batch.
   replica.produced.append(new Uint8Array(batch), -1, (errorCode) => respond({ errorCode }))
 }

@@ -30,7 +30,8 @@ interface Job {
   /** The number of this job's dead letters that are committed. */
   written: number
   /**
-   * The error from reading the record at `next`. The job fails with it after the earlier dead letters are committed.
+   * The error from reading the record at offset `next`. The job first commits the dead letters of earlier records, and
+   * then fails with this error.
    */
   readError: ErrorCode
 }
@@ -43,9 +44,9 @@ interface Queue {
 }
 
 /**
- * Writes dead letters with acks=all. Each dead letter partition has its own queue and one batch in flight, so an
- * unavailable one does not delay the others. The queues take turns to fill their batches, which keeps only one batch of
- * original records in memory.
+ * Writes dead letters with acks=all. Each dead letter partition has its own queue with at most one batch in flight, so
+ * an unavailable partition does not delay the others. Only one queue builds a batch at a time, so only one batch of
+ * original records is in memory.
  */
 export class DeadLetterWriter implements ShareDeadLetters {
   private readonly deps: DeadLetterWriterDeps

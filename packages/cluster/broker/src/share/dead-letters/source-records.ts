@@ -42,8 +42,8 @@ export function readSourceRecords(
   const { error, offset: logStart } = replica.earliestOffset(-1)
   if (error !== ErrorCode.NONE) return done(error)
   if (offset < logStart) return found(logStart, [])
-  // Fail now and retry later, so that other groups are not blocked. Either a new leader does not yet know that the
-  // offset is committed, or the record is still being downloaded.
+  // The record is not readable yet: either it is still being downloaded, or a new leader does not yet know that it is
+  // committed. Fail and retry later, because waiting here would block the dead letters of other groups.
   if (replica.fetchState(offset, ONE_BATCH).availableBytes === 0) return done(ErrorCode.OFFSET_NOT_AVAILABLE)
   const read: Done<LogSlice> = (failure, slice) => {
     const batch = failure === null ? slice.parts[0] : undefined

@@ -21,8 +21,9 @@ const CALM = {
  * Simulates an operator who randomly stops, starts, moves and replaces nodes, in virtual time. The cluster has grown,
  * but the settings list only its initial nodes.
  *
- * The invariants: there is one cluster ID, committed entries are never lost, and there is a leader once all nodes are
- * running. Operations are limited to those that the nodes can detect; see `replaceDisk` and `startSecond`.
+ * It checks that there is only one cluster ID, that committed entries are never lost, and that there is a leader once
+ * all nodes are running. The operator replaces a disk or starts a duplicate node only when the cluster is able to
+ * detect it; see `replaceDisk` and `startSecond`.
  */
 export class OperatedCluster {
   readonly schedule: SimSchedule
@@ -125,8 +126,9 @@ export class OperatedCluster {
   }
 
   /**
-   * Replaces a node's disk, but only while all other nodes are running. A majority must keep its data, and an empty
-   * node whose settings list only itself can learn of the cluster only from its peers.
+   * Replaces a node's disk, but only while all other nodes are running. This ensures that a majority keeps its data. It
+   * also lets the peers contact the empty node, which could otherwise create a new cluster if its settings list only
+   * itself.
    */
   #replaceDisk(id: number): boolean {
     if (!this.#isWhole) return false
@@ -176,8 +178,8 @@ export class OperatedCluster {
   }
 
   /**
-   * Starts a duplicate node with copied settings and an empty disk. The original must be running for the conflict to be
-   * detected, and keeps its vote.
+   * Starts a duplicate node with copied settings and an empty disk, and checks that the original node keeps its vote.
+   * Does nothing unless all nodes are running, because the duplicate can be detected only while the original responds.
    */
   #startSecond(id: number): boolean {
     if (!this.#isWhole) return false

@@ -61,7 +61,10 @@ export class QuorumSimulation {
   #lastIndex = 0
   readonly #leaders = new Map<number, number>()
   #clusterIds = new Set<string>()
-  /** The last entry (index and term) that each identity acknowledged, remembered even after its disk is lost. */
+  /**
+   * For each identity (node ID and directory ID), the index and term of the entries that it has acknowledged. They are
+   * remembered even after its disk is lost.
+   */
   readonly #acknowledged = new Map<string, Map<number, number>>()
   #proposals = 0
   /** When a removal of a voter was last requested. */
@@ -167,7 +170,10 @@ export class QuorumSimulation {
     }
   }
 
-  /** Checks that a leader's confirmation never succeeds if a newer leader existed when it was requested. */
+  /**
+   * Asks a leader to confirm that it still leads. The confirmation must not succeed if a leader with a higher term had
+   * already been elected at the time of the request.
+   */
   #confirm({ id, machine, quorum, leadership }: SimNode): void {
     const isReplaced = leadership.term < Math.max(...this.#leaders.keys())
     const confirmed = (): void => {
@@ -293,7 +299,10 @@ export class QuorumSimulation {
     leader.change(change, (outcome) => this.#count(`addition ${outcome}`))
   }
 
-  /** Makes one disk lose data. Only one may do so at a time, because a majority must keep every committed entry. */
+  /**
+   * Makes one disk lose data. Only one member is affected at a time, because Raft requires that a majority keeps every
+   * committed entry.
+   */
   #lose(loss: (id: number) => void, name: string): void {
     if (this.size < 3 || !this.#whole()) return
     // Skip the disk loss while a voter removal may be pending, because no majority might remain.
@@ -308,7 +317,9 @@ export class QuorumSimulation {
     this.#count(name)
   }
 
-  /** Whether all members run, are voters with their present identity, and have applied all committed entries. */
+  /**
+   * Whether every member is running, is a voter under its current directory ID, and has applied all committed entries.
+   */
   #whole(): boolean {
     const leader = this.#leader()
     if (leader === null || this.nodes.size < this.size) return false
@@ -341,8 +352,8 @@ export class QuorumSimulation {
   }
 
   /**
-   * Checks that a message depends only on data on disk, and that a voter still has the committed entries that it
-   * acknowledged.
+   * Checks two invariants when a node sends a message. The state that the message reports must already be on the node's
+   * disk, and a voter must still have every committed entry that it has acknowledged.
    */
   #sent(node: SimNode, directoryId: string, frame: RaftFrame): void {
     if (frame.kind === 'formation' || frame.kind === 'preVote' || frame.kind === 'preVoteReply') return

@@ -17,7 +17,7 @@ export interface SimHooks {
   committed(node: SimNode, index: number, term: number, text: string): void
   restored(node: SimNode, index: number, state: SimState): void
   leadership(node: SimNode, state: Leadership): void
-  /** Called when the node sends a frame on the control lane, with its current directory ID. */
+  /** Called when the node sends a Raft frame on the control lane. `directoryId` is the node's current directory ID. */
   sent(node: SimNode, directoryId: string, frame: RaftFrame): void
 }
 

@@ -4,9 +4,15 @@ import type { ClientWorld } from '../../world.ts'
 
 /** The target duration of a batch in a `batches()` loop, well within the default timeout of `close`. */
 const LOOP_TARGET_MS = 5_000
-/** The target duration of a batch when records of another topic may be waiting for it. */
+/**
+ * The target duration of a batch if the consumer reads several topics. It is short, because the other topics' records
+ * have to wait until the batch is done.
+ */
 const SHARED_TARGET_MS = 500
-/** A batch's time budget is at least this multiple of the fixed cost per call, which smaller batches cannot reduce. */
+/**
+ * A batch may take at least this many times the fixed overhead of a handler call. Smaller batches would save little
+ * time, because the overhead stays the same.
+ */
 const CALL_COST_FACTOR = 4
 /** The maximum growth factor between batches, because a few fast records say little about the next ones. */
 const MAX_GROWTH = 16
@@ -22,14 +28,19 @@ interface Pace {
   size: number
   /** The estimated part of a call's duration that does not depend on its records. */
   callCostMs: number
-  /** The baseline for estimating `callCostMs`. It is compared with the next call of half or twice its size. */
+  /**
+   * An earlier handler call. When a later call has at least twice or at most half as many records, the two durations
+   * are compared to estimate `callCostMs`.
+   */
   reference: Call
   unmergedCalls: number
 }
 
 /**
- * Limits the duration of batches, so that other topics get their turn. A `batches()` loop is limited even with a single
- * topic: it cannot commit part of a batch, so a batch that outlasts a rebalance or a close would never be committed.
+ * Sizes batches so that handling one takes a limited time, which gives other topics their turn.
+ *
+ * In a `batches()` loop, the limit applies even with a single topic. Such a loop cannot commit part of a batch, so a
+ * batch that took longer than the rebalance or close timeout would never be committed.
  */
 export class BatchPace {
   private readonly clock: Pick<ClientWorld, 'now'>
@@ -61,7 +72,7 @@ export class BatchPace {
     this.paces.set(owner, pace)
   }
 
-  /** Lets the next batch be larger than this one, however long it took. It is called after `onHandled`. */
+  /** Lets the next batch be larger than this one, however long this one took. Call it after `onHandled`. */
   grow({ cursor, entry }: Task): void {
     const pace = this.paces.get(cursor.owner)
     if (pace !== undefined) pace.size = Math.max(pace.size, MAX_GROWTH * entry.count)

@@ -22,15 +22,17 @@ export interface RetryDeps {
   readonly commit?: 'handled' | 'manual'
 }
 
-/** The errors for an oversized record, which another attempt to schedule it would hit again. */
+/**
+ * The error codes for a record that is too large. Trying to schedule such a record again would fail in the same way.
+ */
 const TOO_LARGE: ReadonlySet<unknown> = new Set([ErrorCode.MESSAGE_TOO_LARGE, ErrorCode.RECORD_LIST_TOO_LARGE])
 
 const COLLISION_FIX =
   'On this cluster, groups whose names differ only in "." and "_" cannot both have a retry topic. Use retry.attempts in one of them.'
 
 /**
- * Schedules failed records for later delivery to the group's own retry topic. A waiting record holds no worker, lock or
- * partition.
+ * Schedules failed records for later delivery to the group's own retry topic. While a record waits, it does not occupy
+ * a worker, hold a lock or block its partition.
  */
 export class DelayedRetries {
   readonly topic: string
@@ -50,7 +52,8 @@ export class DelayedRetries {
   /** Returns null if `delays` is not set. Throws `MillraceError` CONFIG_INVALID for options that conflict with it. */
   static of(deps: RetryDeps, { delays, ...others }: RetryOptions = {}): DelayedRetries | null {
     if (delays === undefined) return null
-    // A handler that committed the offset of a retried record would rewind its partition.
+    // Manual commits are unsafe with delayed retries. A retried record has its original offset, so a handler that
+    // committed that offset would rewind the partition.
     if (deps.commit === 'manual')
       throw new MillraceError('CONFIG_INVALID', "retry.delays cannot be combined with commit: 'manual'", {
         fix: 'Remove the option commit.',
@@ -78,8 +81,8 @@ export class DelayedRetries {
   }
 
   /**
-   * Throws if a retried record comes from a topic that this consumer does not subscribe to. A member with a different
-   * subscription scheduled it, and this handler does not expect it.
+   * Throws if a retried record comes from a topic that this consumer does not subscribe to, because the handler does
+   * not expect such records. This happens if a member with a different subscription scheduled the retry.
    */
   checkOrigin({ record: { topic }, failures }: Retried): void {
     if (failures === 0 || isSubscribed(topic, this.subscription)) return
@@ -108,7 +111,7 @@ export class DelayedRetries {
     }
   }
 
-  /** Like `schedule`, but if the retry topic was deleted, it waits for the new one instead of rejecting. */
+  /** Like `schedule`, but if the retry topic was deleted, waits until it has been recreated and tries once more. */
   async scheduleOrRecreate(retried: Retried, thrown: unknown): Promise<boolean> {
     try {
       return await this.schedule(retried, thrown)

@@ -10,15 +10,15 @@ const { listOf, numberAtLeast, objectOf, oneOf, optional, integerAtLeast } = arg
 /** The context that a handler receives with each record. */
 export interface HandlerContext {
   /**
-   * The attempt number, starting at 1. In a group consumer, the count resets after a restart or when the record moves
-   * to another member. In a queue, it counts deliveries to all workers. With `retry.delays`, both count failed attempts
-   * instead.
+   * The attempt number, starting at 1. In a group consumer, the count resets after a restart or when the partition
+   * moves to another member. In a queue, the count includes deliveries to other workers. With `retry.delays`, only
+   * failed attempts raise the count, in both group consumers and queues.
    */
   readonly attempt: number
   /**
-   * Aborted when the result will be ignored, because the partition was assigned to another member, a queue has lost the
-   * record's lock, or the `close()` timeout has expired. The record is redelivered, and a handler error is ignored.
-   * Pass it to requests and timers.
+   * A signal to pass to the handler's requests and timers. It is aborted when the handler's result no longer matters:
+   * the partition was assigned to another member, a queue has lost the record's lock, or the `close()` timeout has
+   * expired. The record is then redelivered, and any error from the handler is ignored.
    */
   readonly signal: AbortSignal
 }
@@ -47,8 +47,8 @@ export interface RetryOptions {
   readonly maxDelayMs?: number
   /**
    * The delay before each retry, such as `['10s', '5m', '1h']`, as an alternative to the other retry options. The
-   * record waits in the cluster, so it holds no worker, lock or partition, and later records overtake it. Only `run`
-   * supports this option.
+   * record waits in the cluster, so it does not occupy a worker, hold a lock or block its partition. Later records are
+   * handled in the meantime. Only `run` supports this option.
    */
   readonly delays?: readonly Duration[]
 }
@@ -67,12 +67,12 @@ export interface RunOptions {
    */
   readonly retry?: RetryOptions
   /**
-   * The dead letter topic for records that failed at the last attempt, or that cannot be decoded. They are treated as
-   * handled once they are written there. Without it the consumer stops with the error.
+   * The dead letter topic for records that fail their last attempt or cannot be decoded. A record counts as handled
+   * once it is written to this topic. Without this option, such a record stops the consumer with the error.
    */
   readonly deadLetter?: string
   /**
-   * Closes the consumer when it is aborted, so that `run` resolves once the in-progress records are handled and
+   * Aborting this signal closes the consumer. `run` then resolves once the records in progress are handled and
    * committed.
    */
   readonly signal?: AbortSignal
@@ -116,8 +116,8 @@ export const RUN_OPTIONS = objectOf<RunOptions>('an options object', {
 })
 
 /**
- * The milliseconds until a failed record is delivered again, or null to stop the consumer with the error. `attempt` is
- * 1 after its first failure.
+ * Returns the delay in milliseconds before a failed record is delivered again, or null to stop the consumer with the
+ * error. `attempt` is 1 after the record's first failure.
  */
 export type RetryDelay = (error: unknown, attempt: number) => number | null
 
@@ -133,8 +133,8 @@ export interface RunBatchesOptions extends Pick<RunOptions, 'signal'> {
   /** The number of partitions that are handled concurrently. Default 1. */
   readonly concurrency?: number
   /**
-   * With `auto`, the default, a handler that returns has handled its whole batch. With `manual`, records that it has
-   * not marked are delivered again.
+   * With `auto` (the default), the whole batch counts as handled when the handler returns. With `manual`, the handler
+   * must call `markHandled`, and unmarked records are delivered again.
    */
   readonly mark?: 'auto' | 'manual'
   /**
@@ -143,8 +143,9 @@ export interface RunBatchesOptions extends Pick<RunOptions, 'signal'> {
    */
   readonly retry?: Omit<RetryOptions, 'delays'> | RetryDelay
   /**
-   * Called when the position advances past offsets without records, which may take it to the end of the partition. The
-   * callback is not awaited, but an error stops the consumer.
+   * Called when the position advances past offsets that have no records, such as transaction markers. The consumer can
+   * reach the end of a partition this way without a handler call. The callback is not awaited, but if it fails, the
+   * consumer stops.
    */
   readonly onSkipped?: (skipped: SkippedOffsets) => unknown
 }

@@ -8,7 +8,10 @@ import type { TopicPartition } from '../../records/topic-partition.ts'
 export interface PartitionBatch<K = Uint8Array, V = Uint8Array> extends TopicPartition {
   /** The records, at least one. Header values, and keys and values without a format, are `Buffer` instances. */
   readonly records: readonly ConsumedRecord<K, V>[]
-  /** The offset to commit when all records are handled. It is past the transaction markers that follow them. */
+  /**
+   * The offset to commit when all records are handled. If transaction markers follow the last record, this offset lies
+   * after the markers.
+   */
   readonly nextOffset: number
   /** The end of the partition according to the last fetch, including open transactions. */
   readonly highWatermark: number
@@ -18,14 +21,15 @@ export interface PartitionBatch<K = Uint8Array, V = Uint8Array> extends TopicPar
    */
   readonly interruption: 'close' | 'rebalance' | 'seek' | 'pause' | null
   /**
-   * Marks the records up to and including this offset as handled, so that they can be committed. The last record
-   * includes the transaction markers after it. The last call wins, and calls after the handler has ended do nothing.
-   * Throws `MillraceError` for an offset outside the batch.
+   * Marks the records up to and including this offset as handled, so that they can be committed. Marking the batch's
+   * last record also marks any transaction markers that follow it. Each call replaces the previous mark, and calls
+   * after the handler has ended do nothing. Throws `MillraceError` for an offset outside the batch.
    */
   readonly markHandled: (offset: number) => void
   /**
-   * Null if the handler may continue at once. Otherwise a promise to await, because the event loop needs a turn for
-   * heartbeats and fetches, or the session may have expired. Call it between records, then check `interruption`.
+   * Call this between records, and then check `interruption`. It returns null if the handler may continue at once. It
+   * returns a promise to await if heartbeats and fetches need a turn of the event loop, or if the group session may
+   * have expired.
    */
   readonly yieldIfNeeded: () => Promise<void> | null
 }

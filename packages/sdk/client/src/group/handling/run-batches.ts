@@ -36,7 +36,10 @@ export async function runBatches<K, V>(
   const { world } = cluster
   const { counts } = cluster.options.telemetry
   const retryDelay = typeof retry === 'function' ? retry : exponentialDelay(world, retry)
-  /** The first unhandled record of each partition whose last call has failed, and how often it has failed. */
+  /**
+   * For each partition whose last handler call failed: the offset of the first unhandled record, and how many times
+   * that record has failed.
+   */
   const lastFailures = new WeakMap<OwnedPartition, { readonly offset: number; readonly failures: number }>()
   const { maxBatchRecords } = fetchLoop.settings
   const pace = maxBatchRecords === undefined ? new BatchPace(world, fetchLoop.scheduler) : null
@@ -59,8 +62,8 @@ export async function runBatches<K, V>(
     counts.recordsHandled += handled
     if (failure === null) {
       if (handled > 0 || !cursor.isLive) return
-      // The handler marked no record, perhaps because it needs a larger batch, so raise the limit. Refetching also
-      // prevents a busy loop.
+      // The handler returned without marking any record, perhaps because it needs a larger batch, so raise the batch
+      // size. Fetch the records again, because redelivering them from memory at once could become a busy loop.
       pace?.grow(task)
       fetchLoop.refetch(cursor)
       return
@@ -72,7 +75,7 @@ export async function runBatches<K, V>(
     if (delayMs === null || !Number.isFinite(delayMs)) throw failure.error
     if (failed !== undefined) lastFailures.set(owner, { offset: failed.offset, failures })
     const hasSought = !cursor.isLive || owner.seeking !== null
-    // The handler may have changed the records, so the next attempt gets them from the log.
+    // The handler may have modified the records, so fetch them again for the next attempt.
     if (failed !== undefined && cursor.isLive) fetchLoop.refetch(cursor)
     if (hasSought) await fetchLoop.until(() => owner.state !== 'reading', delayMs)
     else if (failed !== undefined) void delayRetry(fetchLoop, owner.cursor, delayMs)

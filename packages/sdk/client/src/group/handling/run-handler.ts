@@ -24,7 +24,7 @@ export interface RunDeps<K, V> {
   /** Aborted when the consumer begins to close. */
   readonly signal: AbortSignal
   readonly fail: (error: unknown) => void
-  /** Closes the consumer. Rejects with the error that stopped it. */
+  /** Closes the consumer. If an error has stopped the consumer, rejects with that error. */
   readonly close: () => Promise<void>
 }
 
@@ -49,8 +49,8 @@ export async function runHandler<K, V>(
   let running = 0
 
   /**
-   * Handles a failed attempt. Resolves with the time of the next attempt, or with null if the record was scheduled for
-   * a delayed retry or dead-lettered. Rejects if neither is possible.
+   * Handles a failed attempt. Resolves with the time of the next attempt, or with null if the record was written to the
+   * retry topic or the dead letter topic. Rejects if the record can be neither retried nor dead-lettered.
    */
   const afterFailure = async (
     { cursor, entry }: Task,
@@ -58,8 +58,9 @@ export async function runHandler<K, V>(
     { error, given }: Failure,
   ): Promise<number | null> => {
     const { failures, record } = retried
-    // Report a `DecodingError` only once all earlier records are handled, because operators respond by skipping past
-    // its offset. With key order, earlier records may still be in progress.
+    // Hold back a `DecodingError` until all earlier records are handled. With key order, some may still be in progress.
+    // An operator reacts to this error by moving the group past the bad record, which would skip those earlier records
+    // too.
     const isUndecodable = error instanceof DecodingError && error.record === given
     if (isUndecodable && deadLetters === null && cursor.queue.entries.oldest !== entry)
       return world.now() + backoff({ world, ...AWAIT_EARLIER }, entry.failures)
@@ -111,12 +112,16 @@ export async function runHandler<K, V>(
   await deadLetters?.check().catch((error: unknown) => {
     if (!signal.aborted) deps.fail(error)
   })
-  // Keep dispatching while the consumer closes, because it may have records to drain.
+  // Keep dispatching while the consumer closes, because some records may still have to be handled before the final
+  // commit.
   void fetchLoop.until(begin)
   await closeWhenStopped(deps, [deadLetters, retries])
 }
 
-/** Closes the consumer first and the writers last, because records that fail during the drain still need them. */
+/**
+ * Once the consumer has stopped, closes it, and then the dead letter and retry writers. The writers are closed last
+ * because records can still fail while the consumer finishes its work.
+ */
 async function closeWhenStopped<K, V>(
   { fetchLoop, close }: RunDeps<K, V>,
   writers: readonly (DeadLetterWriter | DelayedRetries | null)[],

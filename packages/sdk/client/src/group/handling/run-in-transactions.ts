@@ -33,7 +33,9 @@ export interface TransactionDeps<K, V> {
 }
 
 const RETRY = { backoffMs: 50, backoffMaxMs: 1_000 }
-/** A transaction accepts further buffered batches for this long after its start. */
+/**
+ * For this long after a transaction has started, batches that are already buffered are added to the same transaction.
+ */
 const JOIN_MS = 100
 /**
  * For this long after an abort, each batch runs in its own transaction, so that a failing batch cannot abort others.
@@ -53,8 +55,8 @@ export async function handleInTransactions<K, V, OutK, OutV>(
   let failedAt = Number.NEGATIVE_INFINITY
   const sizes = new CallSizes(producer.transactionTimeoutMs)
   const attempts = new TransactionAttempts()
-  // Retry log batches one at a time, so that a handler that gives up on a failing batch does not drop its neighbors
-  // too.
+  // On a retry, pass the handler only one record batch from the log at a time. A handler that gives up after several
+  // attempts then drops only the failing batch, and not the batches around it.
   const targetRecords = ({ owner }: Cursor, offset: number): number =>
     attempts.next(owner, offset) > 1 ? 1 : sizes.next(owner)
   for await (const first of { [Symbol.asyncIterator]: () => loop.batches({ yieldsSkipped: true, targetRecords }) }) {
@@ -92,8 +94,9 @@ export async function handleInTransactions<K, V, OutK, OutV>(
       failedAt = world.now()
       sizes.reset()
       for (const call of calls) attempts.aborted(call)
-      // Wait for an unknown outcome only if it is this producer's. If the handler threw the error, it concerns another
-      // producer, and calling the handler again could duplicate that producer's records.
+      // If it is unknown whether this transaction committed, wait for the outcome. This does not apply if the handler
+      // itself threw the error. The error is then about another producer's transaction, and calling the handler again
+      // could duplicate that producer's records.
       if (isUndecided(error) && !hasHandlerFailed) {
         await awaitOutcome(producer, error, { world, signal: closed })
         continue
@@ -112,17 +115,18 @@ function offsetRange(records: readonly { readonly offset: number }[]): Pick<Call
 }
 
 /**
- * Preserves a seek made by a handler that then throws, so that its batch is skipped. The abort still undoes the seek if
- * earlier batches of the partition must be redelivered.
+ * A handler can skip its batch by seeking past it and then throwing. This function keeps the resulting abort from
+ * undoing that seek. If the transaction also contains earlier batches of the partition, the seek is undone anyway,
+ * because those batches must be redelivered.
  */
 function keepSeek({ owner, queue, isLive }: Cursor): void {
   if (!isLive && owner.firstUncommitted?.offset === queue.handled) owner.firstUncommitted = null
 }
 
 /**
- * Retries until the coordinator reports the outcome of the last transaction. The producer passes it to the consumer,
- * whose records are redelivered if it was aborted. Rejects with `undecided` if the outcome cannot be determined: the
- * consumer or the producer was closed, or the producer was fenced.
+ * Retries until the coordinator reports whether the last transaction committed. If the transaction was aborted, the
+ * producer makes the consumer redeliver its records. Rejects with `undecided` if the outcome cannot be determined,
+ * because the consumer or the producer was closed, or the producer was fenced.
  */
 async function awaitOutcome<K, V>(
   producer: Producer<K, V>,
@@ -145,8 +149,8 @@ async function awaitOutcome<K, V>(
 }
 
 /**
- * Whether the error of an aborted transaction stops the run. If a partition was lost meanwhile, most errors are
- * tolerated, because the loss may have caused them.
+ * Whether the error that aborted a transaction also ends `runInTransactions`. If the consumer lost a partition during
+ * the transaction, most errors are tolerated, because losing the partition may have caused them.
  */
 function stopsRun(error: unknown, calls: readonly Call[]): boolean {
   return isAccessError(error) || isUndecided(error) || (!isTransient(error) && calls.every(({ owner }) => owner.isHeld))

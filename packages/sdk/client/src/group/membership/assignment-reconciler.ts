@@ -28,8 +28,8 @@ export interface ReconcilerDeps {
 }
 
 /**
- * Reconciles the partitions that a member owns with its assignment: it revokes partitions before it starts new ones. A
- * newer assignment that arrives meanwhile replaces the target.
+ * Brings the partitions that a member owns in line with its target assignment. Partitions are revoked before new ones
+ * are started. If a newer assignment arrives in the meantime, it becomes the target.
  */
 export class AssignmentReconciler {
   private readonly deps: ReconcilerDeps
@@ -63,11 +63,12 @@ export class AssignmentReconciler {
   }
 
   /**
-   * Removes from the target what has not started yet. A classic member calls this before it rejoins. Otherwise:
+   * Removes the partitions that have not been started yet from the target assignment. A classic member calls this
+   * before it rejoins. Otherwise two members could read the same partition:
    *
    * 1. The member owns partition 0 and is assigned partition 1 instead. It waits for a slow handler of partition 0.
-   * 2. Another rebalance begins. Its JoinGroup lists only partition 0 as owned, so the leader gives partition 1 to
-   *    another member at once.
+   * 2. Another rebalance begins. The member's JoinGroup lists only partition 0 as owned, so the leader gives partition
+   *    1 to another member at once.
    * 3. The handler ends before the SyncGroup response arrives, and this member starts partition 1, too.
    */
   cancelPendingStarts(): void {

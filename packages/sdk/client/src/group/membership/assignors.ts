@@ -4,7 +4,9 @@ import type { Subscription } from './subscription-messages.ts'
 
 export interface AssignorMember extends Subscription {
   readonly memberId: string
-  /** The static member's ID, which keeps its position in the sort order stable across restarts. */
+  /**
+   * The instance ID of a static member, or null. Sorting by this ID gives the member the same position after a restart.
+   */
   readonly instanceId: string | null
 }
 
@@ -49,8 +51,9 @@ function assignRange(members: readonly AssignorMember[], partitionsOf: Partition
 }
 
 /**
- * Balances the partition counts and moves as few partitions as possible. A partition that another member still owns is
- * not assigned yet: its owner revokes it first, and the group assigns it in the next generation.
+ * Balances the partition counts and moves as few partitions as possible. A partition that must move is left unassigned
+ * in this generation, so that its current owner revokes it first. The new owner gets the partition in the next
+ * generation.
  */
 function assignCooperatively(
   members: readonly AssignorMember[],
@@ -107,8 +110,8 @@ interface Candidate {
 }
 
 /**
- * Makes the cheapest move of a partition to a member with at least two fewer partitions than its owner. Returns false
- * if there is no such move.
+ * Moves one partition to a member that has at least two partitions fewer than the current owner, preferring the move
+ * with the lowest cost. Returns false if there is no such move.
  */
 function moveOne(assignments: Assignments, candidatesOf: (partition: TopicPartition) => readonly Candidate[]): boolean {
   for (const partitions of [...assignments.values()].toSorted((a, b) => b.length - a.length)) {

@@ -37,7 +37,10 @@ const RETRY_MS = 500
 const UNANSWERED_COMMIT = 'an offset commit got no response'
 
 export interface ClassicDeps extends MembershipDeps {
-  /** Separate connections for requests that wait for other members, which would block any request behind them. */
+  /**
+   * Separate connections for the rebalance requests. Such a request waits for the other members, and would block every
+   * later request on its connection.
+   */
   readonly joinCoordinators: Pick<Coordinators, 'send'>
   /** The resources that the group assigns. Defaults to topic partitions. */
   readonly work?: SharedWork
@@ -79,7 +82,10 @@ export class ClassicProtocolMember implements Membership {
    * consumer.
    */
   private hasJoined = false
-  /** Why this member rejoins, for the broker logs (KIP-800); null if the group requested it. */
+  /**
+   * The reason for rejoining, which is sent for the broker's log (KIP-800). Null if the coordinator asked the member to
+   * rejoin.
+   */
   private reason: string | null = null
   private readonly leader: GroupLeader
   /** Set while the member is giving up its ID. */
@@ -197,7 +203,8 @@ export class ClassicProtocolMember implements Membership {
 
   private async stayOut(): Promise<void> {
     const { session, signal } = this.deps
-    // Confirm the session: the member has no partitions left to lose, and a handler may be awaiting confirmation.
+    // Treat the session as confirmed while the member stays out of the group. This is safe because the member has no
+    // partitions left to lose, and it unblocks any handler that is waiting for the confirmation.
     session.confirmed(session.now(), Number.POSITIVE_INFINITY)
     await this.wakeUp.wait(RETRY_MS, signal)
   }
@@ -333,8 +340,8 @@ export class ClassicProtocolMember implements Membership {
     const options = { timeoutMs: rebalanceTimeoutMs + responseTimeoutMs(this.deps.cluster), signal }
     const isNew = this.memberId === '' && instanceId === null
     if (!isNew) return joinCoordinators.send(groupId, JoinGroupApi, request, options)
-    // Remember the new member ID even if the consumer closes before the response arrives. The member needs the ID to
-    // leave, or the group would wait for it.
+    // Remember the new member ID even if the consumer closes before the response arrives. Without the ID, the member
+    // could not send LeaveGroup, and the group would keep waiting for this member.
     const sent = (response: Promise<JoinGroupResponse>): void => {
       const learn = ({ memberId }: JoinGroupResponse): void => void (this.memberId = memberId)
       this.idRequest = response.then(learn, () => undefined)

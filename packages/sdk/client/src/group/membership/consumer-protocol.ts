@@ -24,8 +24,8 @@ const JOIN = 0
 const LEAVE = -1
 const LEAVE_STATIC = -2
 /**
- * A lower bound for the session timeout, which the broker does not report. The timeout is also assumed to span several
- * heartbeat intervals.
+ * The assumed session timeout, because a KIP-848 coordinator does not report the real one. If three heartbeat intervals
+ * are longer than this, that time is assumed instead.
  */
 const MIN_SESSION_MS = 6_000
 /** The heartbeat interval until the first response reports the real one. */
@@ -54,8 +54,8 @@ export class ConsumerProtocolMember implements Membership {
   /** The code of the last warning about why this member cannot join. */
   private warned = ''
   /**
-   * An assignment with a topic that this client does not know yet. It is kept because the coordinator sends it only
-   * once.
+   * An assignment that could not be fully applied, because this client does not know one of its topic IDs yet. The
+   * assignment is kept because the coordinator sends it only once.
    */
   private unresolved: AssignedById | null = null
   /** The IDs of the topics that were assigned to this member, including topics that have since been deleted. */
@@ -86,7 +86,8 @@ export class ConsumerProtocolMember implements Membership {
   }
 
   /**
-   * Reports changed ownership in an immediate heartbeat, which the coordinator awaits before reassigning partitions.
+   * Triggers an immediate heartbeat to report which partitions this member now owns. The coordinator waits for that
+   * report before it reassigns revoked partitions.
    */
   onReconcileStep(): void {
     this.wakeUp.wake()
@@ -145,7 +146,8 @@ export class ConsumerProtocolMember implements Membership {
     const sentMs = this.deps.session.now()
     const { epoch } = this
     const response = await this.sendHeartbeat(epoch, this.deps.signal)
-    // Ignore a stale response: a rejected commit has meanwhile shown that the group no longer knows this member.
+    // Ignore the response if the epoch changed while the heartbeat was in flight. This happens when a rejected commit
+    // shows that the group has removed this member.
     if (this.epoch !== epoch) return 0
     const { errorCode, memberEpoch, heartbeatIntervalMs, assignment } = response
     if (errorCode === ErrorCode.UNRELEASED_INSTANCE_ID) return this.waitForInstanceId()
@@ -206,8 +208,8 @@ export class ConsumerProtocolMember implements Membership {
   }
 
   /**
-   * Builds a heartbeat with only the changed fields. After a lost response it includes all fields, because only a full
-   * request makes the coordinator resend the assignment.
+   * Builds a heartbeat request, normally with only the fields that have changed. If the previous response was lost, all
+   * fields are included, because only a full request makes the coordinator resend the assignment.
    */
   private request(epoch: number, version: number): ConsumerGroupHeartbeatRequest {
     const { group: groupId, instanceId, rebalanceTimeoutMs } = this.settings

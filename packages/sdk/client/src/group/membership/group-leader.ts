@@ -6,13 +6,16 @@ import { runAssignor } from './custom-assignors.ts'
 import { encodeAssignment } from './subscription-messages.ts'
 import { Subscriptions } from './subscriptions.ts'
 
-/** The inputs of the last assignment. `topics` covers all members, whose subscriptions may differ from the leader's. */
+/**
+ * The inputs of the last assignment. `topics` has the topics of all members, not only those that the leader subscribes
+ * to.
+ */
 interface AssignmentSnapshot {
   readonly topics: readonly string[]
   readonly partitions: string
   /**
-   * The partition counts in the cached metadata. A custom assignor that relies on the cache may have omitted a topic
-   * that was briefly missing from it.
+   * The partition counts that the metadata cache had at the time of the assignment. A custom assignor that reads the
+   * cache skips a topic that is briefly missing there, so the group must rebalance when one of these counts grows.
    */
   readonly cachedCounts: readonly (readonly [topic: string, count: number])[]
 }
@@ -37,7 +40,10 @@ export class GroupLeader {
     this.assignmentSnapshot = null
   }
 
-  /** Whether the group has to rebalance. It also refreshes stale metadata, which takes effect at a later call. */
+  /**
+   * Whether the topics' partitions have changed since the last assignment, in which case the group must rebalance.
+   * Stale metadata is refreshed in the background, so a later call sees the result.
+   */
   havePartitionsChanged(): boolean {
     if (this.assignmentSnapshot === null) return false
     const { topics, partitions, cachedCounts } = this.assignmentSnapshot
@@ -57,7 +63,8 @@ export class GroupLeader {
   ): Promise<{ memberId: string; assignment: Uint8Array }[]> {
     const { work, assignor } = this
     const isCustom = typeof assignor !== 'string'
-    // Decode only version 0 for custom assignors, which write their own version numbers or use another format.
+    // With a custom assignor, decode each subscription as version 0. The version field cannot be trusted, because such
+    // assignors write their own version numbers or use another format.
     const subscribed = this.subscriptions.read(members, isCustom ? 0 : undefined)
     const topics = [...new Set([...subscribed.flatMap((member) => member.topics), ...(isCustom ? ownTopics : [])])]
     await work.refresh(
@@ -82,7 +89,8 @@ export class GroupLeader {
 
   /**
    * Returns a fingerprint for detecting partition changes: each topic's partition count and highest partition number.
-   * Both are needed, because partitions known only from members' claims can leave gaps in the numbering.
+   * The count alone is not enough, because the numbering can have gaps when members own partitions that the metadata
+   * does not list.
    */
   private partitionsFingerprint(topics: readonly string[]): string {
     return topics

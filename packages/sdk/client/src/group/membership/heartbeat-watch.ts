@@ -1,8 +1,8 @@
 import type { ClientTimer, ClientWorld } from '../../world.ts'
 
 /**
- * A member without a heartbeat response gives up its work after this fraction of the session timeout, so that it has
- * stopped before other members take over.
+ * If a member gets no heartbeat response for this fraction of the session timeout, it gives up its work. It has then
+ * stopped by the time that other members take over.
  */
 const EXPIRY_FRACTION = 0.6
 const CHECKS_PER_SESSION = 20
@@ -22,9 +22,9 @@ export interface WatchedMember {
 }
 
 /**
- * Detects that the coordinator has not responded for too long, even if this machine was suspended. The watch sends its
- * own heartbeats, because the member's requests may be waiting for other members. Heartbeats may overlap, because a
- * response can take seconds on a busy machine.
+ * Detects that the coordinator has not responded for too long, even if this machine was suspended. This class sends
+ * heartbeats of its own, because the member's requests can be blocked in a rebalance. It does not wait for one
+ * heartbeat's response before sending the next, because a response can take seconds on a busy machine.
  */
 export class HeartbeatWatch {
   private readonly member: WatchedMember
@@ -68,8 +68,8 @@ export class HeartbeatWatch {
   }
 
   /**
-   * Expires the member if other members may already own its work. Callers need this after a process pause, when their
-   * code can run before the watch's timers.
+   * Expires the member immediately if the whole session timeout has passed, because other members may already own its
+   * work. The periodic check is not enough: after a process pause, application code can run before any timer fires.
    */
   checkSession(): void {
     if (this.silentMs >= this.member.sessionTimeoutMs) this.check()
@@ -89,8 +89,9 @@ export class HeartbeatWatch {
   }
 
   /**
-   * Checks for expiry. The regular check waits for pending I/O, because after a busy period a heartbeat response may be
-   * unread. If the whole session timeout has passed, the member expires at once, because others may own its work.
+   * The periodic check for expiry. It normally lets pending I/O run first, because after a busy period a heartbeat
+   * response may be waiting in the socket. If the whole session timeout has passed, the member expires at once, because
+   * other members may own its work.
    */
   private watch(): void {
     this.checkSession()

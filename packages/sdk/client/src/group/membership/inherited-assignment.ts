@@ -13,9 +13,11 @@ interface RestartedMember {
 }
 
 /**
- * Whether a static member of a classic group has to rejoin after its restart. Apache Kafka returns the previous
- * assignment without a rebalance, even if the member now has other topics, or partitions were added or revoked
- * meanwhile. Nobody would ever read those partitions. Resolves with true if the group cannot be checked.
+ * Whether a restarted static member of a classic group must rejoin to force a rebalance. Resolves with true if the
+ * group cannot be checked.
+ *
+ * Apache Kafka gives such a member its previous assignment without a rebalance. If the member's subscription has
+ * changed, or partitions were added or revoked in the meantime, some partitions would never be assigned to anyone.
  */
 export async function isAssignmentOutdated(
   { cluster, coordinators, signal }: MembershipDeps,
@@ -38,7 +40,10 @@ export async function isAssignmentOutdated(
 
 interface DescribedMember {
   readonly topics: readonly string[]
-  /** The member's assigned partitions, plus those it is revoking. It triggers a rebalance for the latter itself. */
+  /**
+   * The member's assigned partitions, plus those that it is revoking. The partitions being revoked are not orphaned,
+   * because the member triggers a rebalance once it has released them.
+   */
   readonly partitions: readonly TopicPartition[]
 }
 
@@ -48,7 +53,8 @@ async function stableMembers(connection: Connection, groupId: string): Promise<r
   const [group] = groups
   checkResponse(group, `group ${groupId}`)
   if (group?.groupState !== 'Stable') return []
-  // Custom assignors use the version 0 layout with their own version numbers, so decode only version 0.
+  // Decode the subscriptions as version 0 unless the assignor is `cooperative-sticky`. Custom assignors use the version
+  // 0 layout, but write their own version numbers.
   const maxVersion = group.protocolData === 'cooperative-sticky' ? undefined : 0
   return group.members.map(({ memberMetadata, memberAssignment }) => {
     const { topics, owned } = decodeSubscription(memberMetadata, maxVersion)

@@ -66,7 +66,8 @@ export class Member {
   }
 
   /**
-   * Null while the session is known to be valid, otherwise a promise that resolves when the coordinator has responded.
+   * Returns null if the session is known to be valid. Otherwise returns a promise that resolves when the coordinator
+   * has responded.
    */
   awaitConfirmation(wallMs: number): Promise<void> | null {
     return this.session === null ? null : this.session.awaitConfirmation(wallMs)
@@ -75,8 +76,8 @@ export class Member {
   async join(topics: readonly string[]): Promise<void> {
     this.topics = topics
     const { protocol, group } = this.settings
-    // Query the coordinator even if `protocol` is set, so that startup fails if it is unreachable. A running member
-    // would wait instead.
+    // Query the coordinator even if `protocol` is set explicitly, so that an unreachable coordinator makes startup
+    // fail. Once started, the member would just keep waiting for the coordinator.
     const isServed = await this.deps.coordinators.queryOne(group, async (connection) =>
       connection.supports(ConsumerGroupHeartbeatApi),
     )
@@ -94,9 +95,9 @@ export class Member {
   }
 
   /**
-   * Revokes all partitions and gives up the member ID, so that the coordinator fences that ID's commits before it
-   * reassigns the partitions. A new epoch would not be enough, because a KIP-848 coordinator can accept commits from
-   * earlier epochs. Resolves when the ID is released or the member leaves.
+   * Revokes all partitions and gives up the member ID. The coordinator then rejects any delayed commit that carries the
+   * old ID, before the partitions are assigned again. A new member epoch would not be enough, because a KIP-848
+   * coordinator can accept commits from earlier epochs. Resolves when the ID is released or the member leaves.
    */
   async replaceIdentity(): Promise<void> {
     if (this.hasRevokedAll) return
@@ -124,8 +125,9 @@ export class Member {
     const { reconciler, session, settings, topics } = this
     if (protocol === 'classic') {
       const joinCoordinators = new Coordinators(cluster, joinPool)
-      // Do not rejoin while a handler of a lost partition runs. It would block the new partitions, and a forced commit
-      // from it would carry a valid generation.
+      // Do not rejoin while a handler is still running for a lost partition. That handler would block the newly
+      // assigned partitions. Also, if it committed with `force`, the commit would carry the new generation and be
+      // accepted.
       const mayJoin = (): boolean => !this.deps.listener.hasLostBatches
       const deps = { cluster, coordinators, joinCoordinators, signal, reconciler, session, onMembership, mayJoin }
       this.membership = new ClassicProtocolMember(deps, settings, topics)
@@ -141,7 +143,8 @@ export class Member {
   }
 
   private failed(error: Error): void {
-    // Older brokers advertise the KIP-848 API even if the operator has not enabled it.
+    // Fall back to the classic protocol if KIP-848 turns out to be unsupported. Older brokers advertise the API even if
+    // the operator has not enabled it.
     const isUnsupported = error instanceof KafkaError && error.code === ErrorCode.UNSUPPORTED_VERSION
     if (isUnsupported && this.settings.protocol === 'auto' && this.membership instanceof ConsumerProtocolMember)
       return this.start('classic')

@@ -11,8 +11,8 @@ const RESPONSE_TIMEOUT_MS = 10_000
 const LEAVE_MS = 2_000
 
 /**
- * How long a member waits for a response. A coordinator only waits for replication, so a slower one is presumed dead.
- * Waiting longer would use up the session timeout.
+ * Returns how long a member waits for the coordinator's response. A healthy coordinator is delayed only by replication,
+ * so one that exceeds this timeout is presumed dead. Waiting longer would use up the session timeout.
  */
 export function responseTimeoutMs({ options }: Cluster): number {
   return Math.min(RESPONSE_TIMEOUT_MS, options.requestTimeoutMs)
@@ -22,7 +22,7 @@ export function responseTimeoutMs({ options }: Cluster): number {
 export type MemberIdentity = Omit<ConsumerGroupMetadata, 'instanceId'>
 
 /**
- * An event of a classic group member. `rebalancing` is emitted once between two joins, before partitions are released.
+ * An event of a classic group member. `rebalancing` is emitted once per rebalance, before any partitions are released.
  */
 export type MembershipEvent = { readonly memberId: string; readonly generation: number } & (
   | { readonly type: 'heartbeat' }
@@ -61,8 +61,8 @@ export interface Membership {
 }
 
 /**
- * Sends a closing member's leave request with a short timeout. If the coordinator is loading or unresponsive, the
- * partitions are reassigned only when the session expires. Never rejects.
+ * Sends a closing member's leave request with a short timeout, and never rejects. If the request times out because the
+ * coordinator is loading or unresponsive, the member's partitions are not reassigned until its session expires.
  */
 export async function leaveWithTimeout(cluster: Cluster, leave: (signal: AbortSignal) => Promise<void>): Promise<void> {
   const { world, signal } = cluster

@@ -3,14 +3,15 @@ import type { ClientTimer, ClientWorld } from '../../world.ts'
 const CHECK_INTERVAL_MS = 500
 
 /**
- * The period in which a member is certain to own its partitions. After it, the group may have reassigned them: this
- * process was paused, or it cannot reach the coordinator. It uses the wall clock, because monotonic clocks stop while
- * the machine is suspended.
+ * Tracks how long a member can be certain that it owns its partitions. If the process is paused or cannot reach the
+ * coordinator for a whole session timeout, the group may have reassigned them. Time is measured on the wall clock,
+ * because monotonic clocks stop while the machine is suspended.
  *
- * It counts from the time at which a heartbeat was sent, not from the response. With a session timeout of 45 s:
+ * The timeout counts from when a heartbeat was sent, not from when its response was read. This example, with a session
+ * timeout of 45 s, shows why:
  *
  * 1. The member sends a heartbeat, and its process is paused for 60 s. The successful response waits in the socket.
- * 2. The coordinator removes the member, and another one takes over its partitions.
+ * 2. The coordinator removes the member, and another member takes over its partitions.
  * 3. The process resumes and reads the response. If that renewed the session, both members would handle the same
  *    records.
  */
@@ -28,8 +29,8 @@ export class Session {
   private isClosed = false
 
   /**
-   * `onClosedUnconfirmed` is called if the signal is aborted while the session is unconfirmed, before
-   * `awaitConfirmation` resolves.
+   * If the signal is aborted while the session may have expired, `onClosedUnconfirmed` is called. That call happens
+   * before the promise from `awaitConfirmation` resolves.
    */
   constructor(signal: AbortSignal, world: Pick<ClientWorld, 'wallMs' | 'every'>, onClosedUnconfirmed: () => void) {
     this.world = world
@@ -45,7 +46,8 @@ export class Session {
   }
 
   /**
-   * Null while the session is known to be valid, otherwise a promise that resolves when the coordinator has responded.
+   * Returns null if the session is known to be valid. Otherwise returns a promise that resolves when the coordinator
+   * has responded.
    */
   awaitConfirmation(wallMs: number): Promise<void> | null {
     if (this.isClosed || (this.current === null && wallMs - this.confirmedMs <= this.lengthMs)) return null

@@ -11,7 +11,8 @@ import { sleep } from '../../world.ts'
  */
 const CHECK_INTERVAL_MS = 2_000
 /**
- * The discovery interval is at least this multiple of a listing's duration, so large clusters are listed less often.
+ * The pause between topic listings is at least this many times as long as a listing takes, so that large clusters are
+ * listed less often.
  */
 const INTERVAL_FACTOR = 50
 
@@ -59,8 +60,8 @@ export class SubscribedTopics {
   }
 
   /**
-   * Rejects with `AuthorizationError` if a named topic is denied: a classic group would assign no partitions of it, and
-   * report no error.
+   * Rejects with `AuthorizationError` if access is denied to a topic that is subscribed by name. Without this check, a
+   * classic group would silently leave that topic's partitions unassigned.
    */
   async checkAccess(group: string, signal: AbortSignal): Promise<void> {
     const names = this.given.filter((topic) => typeof topic === 'string')
@@ -91,7 +92,10 @@ export class SubscribedTopics {
     }
   }
 
-  /** Warns about topics that do not exist. The group waits for them silently, so they would just look idle. */
+  /**
+   * Warns about subscribed topics that do not exist. The group waits for such topics without an error, so the consumer
+   * would otherwise just look idle.
+   */
   private async warnOfMissing(signal: AbortSignal): Promise<void> {
     const { cluster, reported } = this
     for (const name of reported) if (cluster.cachedTopic(name) !== null) reported.delete(name)
@@ -137,8 +141,8 @@ export class SubscribedTopics {
 }
 
 /**
- * Adds the denied topics' names to a coordinator's authorization error, which omits them. Other errors are returned
- * unchanged.
+ * A coordinator's authorization error does not say which topics were denied. This function looks them up and adds their
+ * names to the error. Other errors are returned unchanged.
  */
 export async function withTopicNames<E>(
   cluster: Cluster,

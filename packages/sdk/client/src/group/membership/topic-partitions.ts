@@ -14,14 +14,17 @@ interface Topic {
   missing: readonly number[]
   /** The time since which `missing` has been non-empty. */
   missingSince: number | null
-  /** The missing partitions that the brokers did not confirm in time. Members' claims to own them are ignored. */
+  /**
+   * The partitions that stayed absent from the metadata for so long that they are assumed not to exist, even if a
+   * member claims to own them.
+   */
   refuted: ReadonlySet<number>
 }
 
 /**
- * The topic partitions that the leader of a classic group assigns. Stale metadata may omit a partition that a member
- * already reads, so the member keeps it until it has been missing for a while. A member's claim to own a partition does
- * not imply that any other partition exists.
+ * The topic partitions that the leader of a classic group assigns. The leader's metadata may be stale and lack a
+ * partition that a member already owns. Such a partition is still assigned, until it has been missing from the metadata
+ * for a while. Only the claimed partition is added: a claim to partition 7 does not add partitions 0 to 6.
  */
 export class TopicPartitions implements SharedWork {
   readonly protocolType = CONSUMER_PROTOCOL

@@ -10,7 +10,7 @@ export class WakeUp {
     this.world = world
   }
 
-  /** Interrupts the wait, or the next one if none is in progress. */
+  /** Ends the current wait early. If no wait is in progress, the next wait returns immediately. */
   wake(): void {
     if (this.waiting === null) this.isPending = true
     this.waiting?.abort()

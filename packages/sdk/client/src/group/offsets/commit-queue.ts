@@ -9,7 +9,7 @@ const MAX_IN_FLIGHT = 5
 
 interface Turn<Commit> {
   readonly partitions: Set<string>
-  /** The commits that share the request, or null if it belongs to one caller. */
+  /** The commits that are merged into this request, or null if the request cannot be shared. */
   readonly commits: Commit[] | null
   /** Sends the request. It must not reject. */
   readonly send: () => Promise<void>

@@ -26,7 +26,10 @@ export interface UncommittedOffset extends OffsetInTopic {
   readonly owner: OwnedPartition
 }
 
-/** One commit call. Several calls can share a request, but each succeeds or fails by its own partitions only. */
+/**
+ * One commit call. Several calls can share a request, but an error fails only the calls that include the affected
+ * partition.
+ */
 interface Commit extends PromiseWithResolvers<void> {
   readonly derive: () => readonly UncommittedOffset[]
   /** The partitions that a later call has already committed. A retry omits them, so that it cannot undo that commit. */
@@ -56,7 +59,10 @@ export class Committer {
     this.deps = deps
   }
 
-  /** The handled but uncommitted offsets of these partitions. If nothing is handled yet, that is the start position. */
+  /**
+   * Returns the offsets that these partitions have reached but not yet committed. A partition in which no record has
+   * been handled yet contributes its start position.
+   */
   uncommittedOffsets(owners: readonly OwnedPartition[]): readonly UncommittedOffset[] {
     return owners
       .filter(({ cursor, committed }) => cursor.range.unresolvedStart === null && cursor.queue.handled !== committed)
@@ -85,11 +91,12 @@ export class Committer {
   }
 
   /**
-   * Commits the start offsets of new partitions. If another commit reaches a partition first, the partition is skipped:
-   * its position may by then include records that only a transaction may commit.
+   * Commits the start offsets of newly assigned partitions. A partition is skipped if another commit for it has
+   * succeeded first. By then its position may have moved past records whose offsets only a transaction may commit.
    */
   commitStartOffsets(owners: readonly OwnedPartition[], mode: 'handled' | 'manual'): Promise<void> {
-    // Track unanswered commits for `fenceLateStart`. That matters only for transactions, which need manual commits.
+    // Remember how many commits have gone unanswered so far, so that `fenceLateStart` can tell whether this one did
+    // too. This matters only with transactions, which always use manual commits.
     if (mode === 'manual')
       for (const owner of owners)
         if (!this.unansweredAtStart.has(owner)) this.unansweredAtStart.set(owner, this.deps.offsets.unansweredCommits)
@@ -99,8 +106,9 @@ export class Committer {
   }
 
   /**
-   * Commits the given offsets regardless of what was handled, unless their topics are recreated meanwhile. With
-   * `force`, an offset is sent even if it equals this member's last commit, which another member may have overwritten.
+   * Commits the given offsets, regardless of which records were handled. An offset is dropped if its topic is recreated
+   * in the meantime. An offset that equals this member's last commit is normally skipped. `force` sends it anyway, in
+   * case another member has overwritten that commit.
    */
   commitOffsets(
     given: readonly (readonly [OwnedPartition, NewOffset])[],
@@ -130,8 +138,9 @@ export class Committer {
   }
 
   /**
-   * Recommits offsets that the group already has, while `isCurrent` is true. Resolves with false if no response
-   * arrived. `ended` does not wait for a renewal, because nothing is lost if it is rejected after a rebalance.
+   * Commits the group's stored offsets again so that they do not expire, skipping partitions for which `isCurrent` is
+   * false. Resolves with false if no response arrived. `ended` does not wait for this commit, because nothing is lost
+   * if a rebalance makes it fail.
    */
   renew(stored: readonly UncommittedOffset[], isCurrent: (owner: OwnedPartition) => boolean): Promise<boolean> {
     const { offsets, member } = this.deps
@@ -160,8 +169,9 @@ export class Committer {
   }
 
   /**
-   * Fences a start offset commit that received no response, because it could arrive after a transaction and undo it.
-   * Once the start offset is stored, the member rejoins with a new ID before it delivers the partition's first record.
+   * Called once a partition's start offset is committed. If an earlier attempt of that commit got no response, the
+   * request could still arrive later and overwrite an offset that a transaction has committed. To have such a request
+   * rejected, the member rejoins with a new ID before it delivers the partition's first record.
    */
   private fenceLateStart(owner: OwnedPartition): void {
     const { offsets, member } = this.deps
@@ -246,9 +256,9 @@ function createCommit(derive: Commit['derive']): Commit {
 }
 
 /**
- * Merges the pending calls into the offsets for the next attempt. The last call wins for each partition. Calls that
- * have nothing to commit or have lost a partition are settled and removed. Throws if the last remaining call has lost a
- * partition.
+ * Merges the offsets of the pending commit calls for the next attempt. For each partition, the latest call wins. A call
+ * with nothing to commit is resolved, a call that includes a lost partition is rejected, and both are removed from
+ * `open`. If the call to reject is the only one left, its error is thrown instead.
  */
 function mergeOffsets(open: OpenCommits): ReadonlyMap<string, UncommittedOffset> {
   const merged = new Map<string, UncommittedOffset>()
@@ -264,8 +274,8 @@ function mergeOffsets(open: OpenCommits): ReadonlyMap<string, UncommittedOffset>
     if (own.length === 0) open.delete(commit)
     else open.set(commit, own)
     for (const pending of own) {
-      // Treat the committed offset as unknown until the response, so that a later commit of the old value is not
-      // skipped.
+      // Treat the committed offset as unknown until the response arrives. Otherwise a later call that commits the
+      // previous offset again would be skipped as redundant.
       pending.owner.committed = UNKNOWN_OFFSET
       merged.set(partitionKey(pending), pending)
     }
@@ -283,8 +293,8 @@ function isOfPresentTopic({ owner, topicId }: UncommittedOffset): boolean {
 }
 
 /**
- * An offset may be committed only during the assignment in which it was read, because the coordinator validates the
- * member but not its partitions. Otherwise:
+ * Whether this member has owned the offset's partition ever since it read the offset. Throws if the partition was lost.
+ * The coordinator does not check who owns a partition, so this could otherwise happen:
  *
  * 1. A commit of offset 100 waits for a retry, and the member is fenced.
  * 2. Another member takes over the partition and commits 500.

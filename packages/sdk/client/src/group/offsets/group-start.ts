@@ -20,23 +20,27 @@ interface InitialTopic {
 }
 
 /**
- * Decides where a group starts in partitions without a committed offset. With `latest`, it starts at the end of the
- * partitions that existed when it began to read the topic. Partitions added later are read from the beginning, because
- * producers discover them before the group does. Kafka's own consumers skip the records written in between (KIP-1327).
+ * Decides where a group starts in partitions without a committed offset.
+ *
+ * `latest` applies only to the partitions that existed when the group began to read the topic. A partition that is
+ * added later is read from the beginning, because producers may write to it before the group discovers it. Kafka's own
+ * consumers skip those first records (KIP-1327).
  */
 export class GroupStart {
   private readonly cluster: Cluster
   private readonly offsets: GroupOffsets
   private readonly settings: Pick<GroupSettings, 'from' | 'topics' | 'commitStart'>
-  /** The topics as they were when this member started, by name. A missing topic was created later. */
+  /** The topics as they were when this member started, by name. A topic that is not in this map was created later. */
   private readonly initialTopics = new Map<string, InitialTopic>()
   /**
-   * When this member and the group began, in milliseconds since the Unix epoch. Recorded only if topics can be added.
+   * When this member and the group started, in milliseconds since the Unix epoch. The times are recorded only if the
+   * subscription can gain topics, because it has a pattern or names a topic that does not exist yet.
    */
   private since = { member: Number.POSITIVE_INFINITY, group: Number.POSITIVE_INFINITY }
   /**
-   * A checksum of the subscribed names and patterns. The group's start time applies only to this subscription, so an
-   * old topic that the application subscribes to later is not mistaken for a new topic.
+   * A checksum of the subscribed names and patterns. A stored group start time is used only if it was stored with the
+   * same checksum. Otherwise, adding an existing topic to the subscription would make it look newly created, and its
+   * old records would be read.
    */
   private readonly subscription: string
 
@@ -117,8 +121,9 @@ export class GroupStart {
   }
 
   /**
-   * Returns the start metadata to commit with an offset, for members that start later. The application's own metadata
-   * replaces it, but it only has to survive in one offset per topic.
+   * Returns offset metadata that tells later members when the group started and how many partitions the topic had then.
+   * If the application commits its own metadata, this text is overwritten. That is harmless as long as the text
+   * survives in one partition of the topic.
    */
   mark(topicPartition: IdentifiedPartition): { readonly metadata?: string } {
     const partitions = this.mustCommit(topicPartition.topic)
@@ -137,7 +142,10 @@ export class GroupStart {
     return isRetryTopic(topic) ? 'earliest' : forTopic(this.settings.from, topic)
   }
 
-  /** Returns a topic's partition count at the group's start. All partitions of a recreated topic count as new. */
+  /**
+   * Returns how many partitions a topic had when the group started. Returns 0 if the topic has been created or
+   * recreated since, so that all its partitions count as new.
+   */
   private initialPartitionCount({ topic, topicId }: IdentifiedPartition): number {
     const known = this.initialTopics.get(topic)
     if (known === undefined) return 0

@@ -19,8 +19,8 @@ export function knownLag(owners: readonly OwnedPartition[]): readonly ConsumerLa
 }
 
 /**
- * Keeps `knownLag` current for partitions that are paused, stuck or short of memory, until the signal is aborted. Never
- * rejects.
+ * Periodically looks up the end offsets of partitions that are not being fetched (because they are paused, stuck or
+ * short of memory), so that `knownLag` stays current. Runs until the signal is aborted, and never rejects.
  */
 export async function followLag(
   cluster: Cluster,
@@ -30,7 +30,8 @@ export async function followLag(
   for (;;) {
     await sleep(cluster.world, MAX_AGE_MS, options.signal)
     if (options.signal.aborted) return
-    // Query each leader separately, so that an unresponsive one does not hold up the rest. Fetches report any errors.
+    // Query each leader separately, so that an unresponsive one does not hold up the rest. Errors are ignored here,
+    // because fetches report them.
     const idle = owners().filter(({ cursor }) => !cursor.inFlight)
     const byLeader = Map.groupBy(idle, ({ topic, partition }) => cluster.leader(topic, partition))
     await Promise.allSettled(

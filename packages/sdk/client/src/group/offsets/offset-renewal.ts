@@ -11,8 +11,8 @@ import type { Committer } from './committer.ts'
 import type { GroupOffsets } from './group-offsets.ts'
 
 /**
- * The renewal interval. An offset can reach twice this age, which is still below the minimum
- * `offsets.retention.minutes`.
+ * How often offsets are renewed. An offset can go up to two intervals without a commit, which is still less than the
+ * lowest possible `offsets.retention.minutes`.
  */
 const INTERVAL_MS = 20_000
 /** How long a closing member waits for its last renewal. */
@@ -28,12 +28,12 @@ export interface OffsetRenewalDeps {
 }
 
 /**
- * Commits the unchanged offsets of a member's partitions again. Apache Kafka counts the retention of an offset from its
- * last commit, and deletes an older one as soon as no member subscribes to its topic. A restart would then lose the
- * position in each partition that was quiet or paused for a week.
+ * Periodically recommits a member's unchanged offsets, so that they do not expire. Apache Kafka counts an offset's
+ * retention from its last commit, and deletes an expired offset as soon as no member subscribes to the topic. Without
+ * renewal, restarting a consumer would lose its position in each partition that had been quiet or paused for a week.
  *
- * It renews what the coordinator has stored, not the member's position: the application may have committed another
- * offset, with its own metadata, or in a transaction that the consumer does not see.
+ * The offsets to renew are read from the coordinator, not taken from the member's position. The application may have
+ * committed a different offset, added its own metadata, or committed in a transaction that the consumer does not see.
  */
 export class OffsetRenewal {
   private readonly deps: OffsetRenewalDeps
@@ -42,7 +42,10 @@ export class OffsetRenewal {
     this.deps = deps
   }
 
-  /** Runs until the signal is aborted. Never rejects: the next round retries, and heartbeats report lasting errors. */
+  /**
+   * Renews offsets periodically until the signal is aborted. Errors are ignored, because the next round tries again,
+   * and a lasting problem also makes the heartbeats fail.
+   */
   async run(signal: AbortSignal): Promise<void> {
     const { cluster, fetchLoop } = this.deps
     for (;;) {
@@ -63,7 +66,8 @@ export class OffsetRenewal {
   private async renew(owners: readonly OwnedPartition[]): Promise<void> {
     const { cluster, group, offsets, committer, member } = this.deps
     const oldestMs = cluster.world.now() - INTERVAL_MS
-    // A partition stops being due if it is committed during the renewal, because the fetched offset is then obsolete.
+    // This is checked again after the stored offsets have been fetched. If a partition was committed in the meantime,
+    // its fetched offset is obsolete and must not be renewed.
     const isDue = (owner: OwnedPartition): boolean => owner.isHeld && committer.committedAt(owner) <= oldestMs
     const due = owners
       .filter((owner) => isDue(owner) && owner.cursor.range.unresolvedStart !== 'committed')

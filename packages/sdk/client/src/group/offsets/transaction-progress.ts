@@ -21,7 +21,7 @@ export interface ProgressDeps {
   readonly markCurrentHandled: () => void
 }
 
-/** What a loop has handled since the last transaction that committed its offsets. */
+/** Tracks the records that a consumer loop has handled since its offsets were last committed in a transaction. */
 export class TransactionProgress implements GroupProgress {
   private readonly deps: ProgressDeps
   private sent: readonly UncommittedOffset[] = []
@@ -50,8 +50,8 @@ export class TransactionProgress implements GroupProgress {
     }))
     return {
       group,
-      // Omit partitions that were recreated or are no longer owned. The request has only topic names, so the
-      // coordinator cannot detect either case.
+      // Omit partitions that this member no longer owns, or whose topic was recreated. The coordinator would accept
+      // both: it does not check ownership, and the request identifies topics only by name.
       get offsets() {
         named = sent.filter((pending) => pending.owner.isHeld && !cluster.isRecreated(pending))
         return named.map(withoutOwner)
@@ -83,7 +83,10 @@ export class TransactionProgress implements GroupProgress {
     fetchLoop.changed()
   }
 
-  /** Checks that no topic was recreated during the commit, which would have applied the offset to the new topic. */
+  /**
+   * Throws if a topic was recreated while its offsets were being sent. Committing the transaction would then apply the
+   * old topic's offsets to the new topic.
+   */
   private async checkTopics(offsets: readonly UncommittedOffset[]): Promise<void> {
     const { cluster } = this.deps
     await cluster.update([...new Set(offsets.map(({ topic }) => topic))])

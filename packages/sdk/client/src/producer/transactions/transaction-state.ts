@@ -40,7 +40,10 @@ const TRANSITIONS: Readonly<Record<TransactionPhase, readonly TransactionPhase[]
 /** The state of a producer's transactions. It sends nothing, and asserts each transition. */
 export class TransactionState {
   private current: TransactionPhase = 'needs-epoch'
-  /** The request counts of the latest transaction. Each transaction gets a new object, which serves as its identity. */
+  /**
+   * Counts the requests of the latest transaction. Each transaction gets a new object, so comparing references shows
+   * whether a newer transaction has begun.
+   */
   private requests = { writes: 0, commits: 0 }
 
   get phase(): TransactionPhase {

@@ -12,8 +12,8 @@ const { objectOf } = argument
 /** The interface between a group consumer and a transaction that commits its offsets. */
 export interface GroupProgress {
   /**
-   * The offsets after the records that were handled since the last transaction. Throws if the group has assigned their
-   * partitions to another member.
+   * Returns the offsets to commit for the records that were handled since the last transaction. Throws if the group has
+   * assigned any of their partitions to another member.
    */
   offsets(): TransactionOffsets
   /** Called when the transaction has committed the offsets. */
@@ -53,9 +53,11 @@ export interface Transaction<K = Data, V = Data> {
   /** Like `producer.cancel`, in the transaction. */
   cancel(cancellation: Cancellation, options?: SendOptions): Promise<void>
   /**
-   * Commits what a group consumer has handled, including the record or batch that its loop is handling now. If the
-   * transaction is aborted, the consumer redelivers all of them. The consumer needs `commit: 'manual'`. For offsets
-   * that the application keeps itself there is `{ group, offsets }`.
+   * Adds a group consumer's offsets to the transaction. They cover all handled records, including the record or batch
+   * that the consumer's loop is handling now. If the transaction is aborted, all these records are redelivered. The
+   * consumer needs `commit: 'manual'`.
+   *
+   * If the application tracks offsets itself, pass `{ group, offsets }` instead of a consumer.
    */
   commitOffsets(from: OffsetSource): void
 }
@@ -65,7 +67,9 @@ export type TransactionRecords<K, V> = Pick<Transaction<K, V>, 'send' | 'sendAll
 
 export class OpenTransaction<K, V> implements Transaction<K, V> {
   readonly consumers = new Set<GroupProgress>()
-  /** Rejects when the transaction must abort without waiting for its function. */
+  /**
+   * Rejects when the transaction must be aborted immediately, without waiting for the application's function to return.
+   */
   readonly broken: Promise<never>
   private readonly records: TransactionRecords<K, V>
   private readonly ending = new AbortController()
@@ -73,7 +77,7 @@ export class OpenTransaction<K, V> implements Transaction<K, V> {
   private readonly state: TransactionState
   private readonly isLatest: () => boolean
 
-  /** Opens a transaction. The cluster learns of it with the first records or offsets. */
+  /** Opens a transaction locally. Nothing is sent to the cluster until the transaction has records or offsets. */
   constructor(state: TransactionState, records: TransactionRecords<K, V>) {
     this.state = state
     this.isLatest = state.open()
@@ -136,8 +140,8 @@ export class OpenTransaction<K, V> implements Transaction<K, V> {
   }
 
   /**
-   * Runs a send, and fails the transaction if it rejects. The rejection is handled here, so the application need not
-   * await the returned promise.
+   * Runs a send, and fails the transaction if the send fails. The rejection is handled here, so the application need
+   * not await the returned promise.
    */
   private follow<T>(send: () => Promise<T>): Promise<T> {
     const failure = this.isOpen ? null : this.failure

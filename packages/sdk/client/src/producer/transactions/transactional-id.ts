@@ -111,8 +111,8 @@ export class TransactionalId implements ProducerIds {
     this.pool = new ConnectionPool(deps.cluster.options)
     this.coordinators = new Coordinators(deps.cluster, this.pool, { kind: 'transactional id', operation: 'write' })
     this.groups = new Coordinators(deps.cluster, this.pool)
-    // Initialize immediately, because an earlier instance's open transaction blocks consumers. `acquireEpoch` retries
-    // after an error.
+    // Initialize the producer immediately. This aborts any transaction that an earlier instance left open, which would
+    // block consumers. An error can be ignored here, because `acquireEpoch` tries again.
     this.first = this.init().catch(() => undefined)
   }
 
@@ -156,9 +156,9 @@ export class TransactionalId implements ProducerIds {
   }
 
   /**
-   * Commits or aborts the last transaction, unless it has already ended. Resolves with whether this call committed it.
-   * Rejects with PRODUCER_FENCED if another producer has the transactional ID. Any other error means that the
-   * coordinator has not confirmed the outcome, and the next call retries.
+   * Commits or aborts the last transaction, unless it has already ended. Resolves with true if this call committed the
+   * transaction. Rejects with PRODUCER_FENCED if another producer has the transactional ID. Any other error means that
+   * the coordinator has not confirmed the outcome, and the next call retries.
    */
   async end(): Promise<boolean> {
     const { state } = this
@@ -205,7 +205,8 @@ export class TransactionalId implements ProducerIds {
       this.ended(response)
       return true
     }
-    // If a retry was denied authorization, leave the outcome undecided, because an earlier attempt may have committed.
+    // A rejected commit normally leads to an abort. The exception is an authorization error on a retry: an earlier
+    // attempt may have committed, so the outcome stays undecided.
     if (!state.wasCommitRetried || errorCode !== DENIAL_CODES['transactional-id']) state.moveTo('aborting')
     if (!NOT_OPEN.has(errorCode)) throw responseError(response, this.name)
     await this.abort().catch(() => undefined)

@@ -125,8 +125,8 @@ export class Transactions<K, V> {
     const { id, records } = this.deps
     this.throwIfClosedOrAborted(signal)
     this.ready = this.becomeReady()
-    // Ignore the signal while the previous outcome is unknown. That outcome can rewind consumers, which must not happen
-    // after the caller has moved on.
+    // Ignore the abort signal while the outcome of the previous transaction is unknown. If that transaction turns out
+    // to be aborted, its consumers are rewound, and that must not happen after this call has returned.
     await unlessAborted(this.ready, this.undecided.length === 0 ? signal : undefined)
     this.throwIfClosedOrAborted(signal)
     this.deps.begin()
@@ -142,7 +142,8 @@ export class Transactions<K, V> {
       return result
     } catch (error) {
       for (const consumer of transaction.consumers) consumers.add(consumer)
-      // Check the state rather than `maybeCommitted`, because the function may have thrown another producer's error.
+      // Abort unless this transaction may have committed. The error's `maybeCommitted` cannot tell that, because the
+      // application's function may have thrown an error from another producer.
       throw id.state.isUndecided ? error : await this.abort(transaction, error)
     } finally {
       this.current = null
@@ -169,7 +170,8 @@ export class Transactions<K, V> {
     if (isCommitted) for (const consumer of consumers) consumer.committed()
     else if (consumers.length > 0) {
       for (const consumer of consumers) consumer.aborted()
-      // Fail the new transaction too, because the consumers have rewound and will redeliver its input records.
+      // The previous transaction was aborted, so its consumers have rewound. Fail the transaction that is about to
+      // start too, because its input records will be delivered again.
       throw Object.assign(this.deps.id.timedOut(), { retriable: false })
     }
   }
@@ -177,9 +179,11 @@ export class Transactions<K, V> {
   /** Runs the application's function, then flushes its records and offsets, ready for the commit. */
   private async prepare<T>(transaction: OpenTransaction<K, V>, work: Work<K, V, T>): Promise<T> {
     const result = await this.inside.run(transaction, async () => work(transaction))
-    // This transaction may have been aborted while its function ran, and another one may be open by now.
+    // Stop if this transaction was aborted while the application's function ran. The steps below could otherwise affect
+    // a newer transaction.
     transaction.signal.throwIfAborted()
-    // If a batch has failed, flush to obtain its error, which `sendAll` reports only once its other records complete.
+    // If a batch has failed, its error may not have been reported yet, because `sendAll` first waits for all its other
+    // records. Flush to get that error.
     if (!transaction.isOpen) await this.deps.flush()
     this.checkIntact(transaction)
     this.deps.id.state.moveTo('flushing')
@@ -214,7 +218,8 @@ export class Transactions<K, V> {
    */
   private async abort(transaction: OpenTransaction<K, V>, thrown: unknown): Promise<unknown> {
     const { id, discard, flush } = this.deps
-    // Note whether this transaction was healthy. If so, a thrown stale-epoch error concerns a different producer.
+    // Remember whether the transaction was still healthy. If it was, a stale-epoch error in `thrown` must come from a
+    // different producer, and does not mean that this transaction timed out.
     const wasIntact = transaction.isOpen
     transaction.fail(thrown as Error)
     discard(() => new MillraceError('REQUEST_REFUSED', 'the record was not sent, because its transaction was aborted'))

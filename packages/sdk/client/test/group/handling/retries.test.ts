@@ -143,7 +143,7 @@ describe('a record whose handler fails', () => {
     await expect.poll(() => failures).toBe(1)
     at.group.assign([1])
     await expect.poll(() => consumer.assignment).toEqual([{ topic: TOPIC, partition: 1 }])
-    // The record is redelivered as soon as the partition returns, although its retry delay has not elapsed.
+    // The record is redelivered as soon as its partition is assigned again, although the retry delay has not elapsed.
     at.group.assign([0, 1])
     await expect.poll(() => failures).toBe(2)
     await consumer.seek({ topic: TOPIC, partition: 0 }, { offset: 1 })

@@ -64,7 +64,8 @@ describe('a member of a classic group', () => {
     const running = consumer.run(() => undefined)
     await expect.poll(() => cluster.count(JoinGroupApi)).toBe(1)
     const closing = consumer.close()
-    // Yield before releasing the JoinGroup response, so that a client that fails to wait for it has time to disconnect.
+    // Yield before releasing the JoinGroup response. A faulty client that does not wait for the response then has time
+    // to disconnect, which fails the test.
     await new Promise(setImmediate)
     close()
     await closing
@@ -228,7 +229,8 @@ describe('the leader of a classic group', () => {
       await expect.poll(() => group.assigned.size).toBe(2)
       const given = (id: string): number[] =>
         decodeAssignment(group.assigned.get(id) as Uint8Array).partitions.map((assigned) => assigned.partition)
-      // The member keeps the partition that it claims for a while, because the broker's metadata may be stale.
+      // The other member claims a partition that the metadata does not list. It keeps that partition for now, because
+      // the metadata may be stale.
       expect(given('other')).toEqual([partition])
       expect(given('only')).toEqual([0, 1])
       await consumer.close()

@@ -5,8 +5,8 @@ import { FakeCluster } from '../../fake-cluster.ts'
 import { ClassicGroup } from '../classic-group.ts'
 
 /**
- * Responds to the first join as Apache Kafka does for a restarted static member, with its previous assignment:
- * partition 0 of `old`.
+ * Responds to the first join as Apache Kafka does when a static member restarts: the member gets its previous
+ * assignment back, here partition 0 of the topic `old`.
  */
 function returnPreviousAssignment(cluster: FakeCluster, topics: readonly string[]): void {
   const response = { throttleTimeMs: 0, errorCode: 0, protocolType: 'consumer', protocolName: 'cooperative-sticky' }

@@ -22,7 +22,10 @@ export const MODES = [
 export type Mode = (typeof MODES)[number]
 
 export const UNDECODABLE = 'no JSON'
-/** The wait limit. It exceeds the session timeout, for which a group stalls if a member could not leave. */
+/**
+ * How long a test waits for a condition. This must exceed the session timeout, because a group stalls for that long if
+ * a member fails to leave.
+ */
 const TIMEOUT_MS = 100_000
 
 export type NumberRecord = ConsumedRecord<Uint8Array, number>
@@ -39,8 +42,8 @@ export interface Instance {
 }
 
 /**
- * An application that consumes numbers in one of the modes. Its topic and group are named after it. In transactional
- * mode, it copies each number to a second topic.
+ * A test application that consumes numbers in the given `Mode`. Its topic and its group are both called `name`. In
+ * transactional mode, it copies each number to a second topic.
  */
 export class Application {
   readonly client: Client
@@ -86,7 +89,10 @@ export class Application {
     return { consumer, ended: outcome(this.consume(consumer, handle, run)), close: (how) => consumer.close(how) }
   }
 
-  /** The group's offset, once no transaction is changing it; 0 if it has none. */
+  /**
+   * Returns the group's committed offset, or 0 if there is none. Waits first for pending transactional commits to
+   * complete.
+   */
   async committed(partition = 0): Promise<number> {
     const { groups, shareGroups } = this.client.admin
     if (this.mode === 'runInTransactions')

@@ -19,8 +19,8 @@ import {
 
 const SESSION_MS = 6_000
 /**
- * Broker settings. Sessions and locks are short, because a member that misses its close deadline does not leave its
- * group.
+ * Broker settings with short session timeouts and record locks. A member whose `close` times out does not leave its
+ * group, so the test has to wait for its session and locks to expire.
  */
 export const PROGRAM_PROPERTIES = {
   ...QUICK_COORDINATORS,
@@ -54,8 +54,8 @@ export type ProgramEvent = (typeof EVENTS)[number]
 /** The only events that may cause a record to be delivered twice. */
 const REDELIVERING: readonly ProgramEvent[] = ['error', 'seek', 'deadline', 'disconnect']
 /**
- * Events that do not apply to queues. They cannot pause or seek, and the broker handles a share group's offset beyond
- * the log end.
+ * Events that do not apply to queues. A queue cannot pause or seek. And if a share group's offset is beyond the log
+ * end, it is the broker that reacts, not the client.
  */
 const NOT_IN_QUEUES: readonly ProgramEvent[] = ['pause', 'seek', 'above the log']
 const RECORDS_PER_PARTITION = 30
@@ -219,7 +219,8 @@ export class RandomProgram {
     member.sought.delete(partition)
     for (const record of records) {
       const event = this.takeEvent(record)
-      // The handler outlives the deadline, so its result must not count.
+      // Close with a short timeout that expires while this handler is still running. The records must then not count as
+      // handled.
       if (event === 'deadline') return member.instance.close({ timeoutMs: 20 })
       if (event !== null) await this.cause(event, member, record)
     }

@@ -17,7 +17,10 @@ interface Trial extends Instance {
 const GRACE_MS = 300
 const ALL = [0, 1, 2, 3, 4]
 
-/** Starts an instance, which commits the batch [0, 1]. `event` runs whenever it handles the number 3. */
+/**
+ * Starts an instance, and lets it consume and commit the numbers 0 and 1. The instance calls `event` whenever it
+ * handles the number 3.
+ */
 async function begin(
   application: Application,
   event: (signal?: AbortSignal) => unknown = () => undefined,
@@ -38,7 +41,10 @@ async function begin(
   return { ...instance, delivered }
 }
 
-/** Waits until the instance stops by itself or commits `end`, then closes it and returns what it observed. */
+/**
+ * Waits until the instance stops by itself or commits the offset `end`. Then closes the instance and returns the
+ * results of the trial.
+ */
 async function finish(application: Application, trial: Trial, end = 5): Promise<object> {
   let hasEnded = false
   void trial.ended.then(() => (hasEnded = true))
@@ -186,7 +192,7 @@ async function closeDeadline(application: Application): Promise<object> {
   const signal = await begun.promise
   if (!trial.delivered.includes(4)) await application.untilCommitted(3)
   await trial.close({ timeoutMs: 50 })
-  // A loop has no abort signal, so it ends only when its body is allowed to return.
+  // A `for await` loop gets no abort signal, so unblock its body to let the loop end.
   if (signal === undefined) mayEnd.resolve()
   return { ...(await finish(application, trial)), isAborted: signal?.aborted }
 }

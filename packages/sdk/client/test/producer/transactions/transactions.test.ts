@@ -166,8 +166,8 @@ describe('a transaction', () => {
   })
 
   /**
-   * Runs a transaction whose commit gets no response, and returns the notifications to its consumer. Later commits work
-   * normally.
+   * Runs a transaction whose EndTxn request gets no response. Later commits work normally. Returns a list that collects
+   * the outcomes (`committed` or `aborted`) that the producer reports to the consumer.
    */
   async function withoutAnswer(cluster: FakeCluster, producer: Producer): Promise<readonly string[]> {
     let isLost = true
@@ -329,8 +329,8 @@ describe('a transaction that waits for its coordinator', () => {
 
 describe('a consumer that runs in transactions', () => {
   /**
-   * Runs a consumer whose first commit has the given outcome, but gets no response until the client has timed out.
-   * Returns the handled batches.
+   * Runs a consumer whose first commit times out without a response, while on the broker the transaction ends with
+   * `outcome`. Returns the batches that the consumer handled.
    */
   async function handledAfter(outcome: 'committed' | 'aborted'): Promise<readonly string[]> {
     await using cluster = await coordinating(2)

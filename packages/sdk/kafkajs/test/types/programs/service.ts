@@ -1,5 +1,5 @@
 // oxlint-disable typescript/no-unsafe-enum-assignment -- programs pass plain numbers for the enums of kafkajs
-// A service that consumes, produces and observes. It is compiled, never run.
+// A sample service that consumes, produces and listens to events. It is only type-checked, never run.
 import {
   CompressionTypes,
   type ConsumerConfig,

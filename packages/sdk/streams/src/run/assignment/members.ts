@@ -32,7 +32,10 @@ export class Members {
   private ownId = ''
   /** The previous owner of each task that is being reassigned. */
   private readonly moving = new Map<string, Member>()
-  /** The parsed data of all members, cached because the group needs it for each task. */
+  /**
+   * A cache of the members' parsed metadata. Without it, the metadata would be parsed again for every task that is
+   * assigned.
+   */
   private readonly decoded = new Map<string, MemberData>()
 
   constructor(options: MembersOptions) {
@@ -60,7 +63,8 @@ export class Members {
     const members = all.map((encoded) => this.decode(encoded))
     const task = taskName(part)
     const last = this.ownerOf(task) ?? this.moving.get(task)
-    // A restarted worker counts as a new member, because it may now run a different version.
+    // Check whether the task's last owner is still in the group. A worker that has restarted does not count as the same
+    // owner, because it may now run a different application version.
     const isHere = members.some(
       (member) =>
         member.directory === last?.directory && member.address === last.address && member.start === last.start,
@@ -83,8 +87,8 @@ export class Members {
   }
 
   /**
-   * Returns the tasks for which this worker should keep a standby. A current standby (in `present`) is kept while its
-   * task is being reassigned.
+   * Returns the tasks for which this worker should keep a standby. `present` lists the standbys that it has now. Such a
+   * standby is also kept while its task is being reassigned and has no owner.
    */
   standbys(present: readonly string[]): ReadonlySet<string> {
     const stateful = this.options.stateful()
@@ -95,7 +99,10 @@ export class Members {
     return new Set([...standbyAssignment, ...moving])
   }
 
-  /** Whether the load is so uneven that this worker should take over a task for which it has a standby. */
+  /**
+   * Whether the task's owner has at least two more tasks than this worker. If so, this worker should take over the
+   * task, for which it has a standby.
+   */
   hasTooMany(task: string): boolean {
     const own = this.all.find(({ id }) => id === this.ownId)
     return (this.ownerOf(task)?.tasks.length ?? 0) >= (own?.tasks.length ?? Infinity) + 2
@@ -106,7 +113,10 @@ export class Members {
     return this.ownerOf(task)?.address ?? null
   }
 
-  /** False before the first assignment, and while this worker has lost its group membership. */
+  /**
+   * Whether this worker is in the group. False before the first assignment, and after losing membership until the
+   * worker rejoins.
+   */
   get isJoined(): boolean {
     return this.all.length > 0
   }

@@ -28,22 +28,26 @@ export interface Member extends MemberData {
 }
 
 /**
- * A copy of the state counts as caught up if it lags by at most this many changes (as in Kafka Streams), or by at most
- * 1%.
+ * The limits for treating a copy of a task's state as caught up. The copy may lag by 10,000 changelog records (as in
+ * Kafka Streams) or by 1%, whichever is more.
  */
 const MAX_LAG_RECORDS = 10_000
 const MAX_LAG_SHARE = 0.01
 
-/** The cost of giving a task to a worker of the wrong version. It exceeds the cost of any lag. */
+/**
+ * The cost of assigning a task to a worker that runs the wrong application version. It is higher than the cost for a
+ * worker whose state lags, however far.
+ */
 const OTHER_VERSION = 3
 
 /**
- * Returns the cost of moving a task to a worker, for `WorkGroup`.
+ * Returns the cost of assigning a task to a worker. `WorkGroup` uses the costs to place the tasks.
  *
- * With standbys, a running task moves only to a worker whose state is caught up. Without standbys no worker would ever
- * catch up, so the task moves anyway.
+ * If standbys are enabled, a running task moves only to a worker whose copy of the state is caught up. If they are
+ * disabled, no other worker ever has such a copy, so the task may move without one.
  *
- * During a rolling upgrade, a running task stays with its version, and an unassigned task goes to the newest version.
+ * During a rolling upgrade, a running task stays on workers of the application version that is running it. An
+ * unassigned task goes to a worker of the newest version.
  */
 export function costOfMove(
   task: string,
@@ -62,8 +66,9 @@ export function costOfMove(
 }
 
 /**
- * Assigns the standby replicas. It is deterministic, so the workers need no coordination. A standby stays where it is,
- * unless its worker has more than its share: that is how a new worker gets standbys, and then the tasks.
+ * Assigns standby replicas to workers. The result is deterministic, so each worker computes it without coordination. An
+ * existing standby moves only if its worker has more than a fair share of the load. A new worker thus first receives
+ * standbys, and takes over their tasks once it has caught up.
  */
 export function assignStandbys(
   tasks: readonly string[],

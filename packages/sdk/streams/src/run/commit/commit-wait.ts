@@ -3,7 +3,11 @@ import type { Task } from '../../task/task.ts'
 import type { RunSettings } from '../options.ts'
 import type { World } from '../world.ts'
 
-/** Limits how long new stragglers (unusually slow calls) can postpone a due commit, in multiples of their duration. */
+/**
+ * Keeps a series of unusually slow asynchronous calls from postponing a commit forever. The task keeps taking records
+ * during such a call only if the call began soon after the commit became due: within this multiple of the longest
+ * call's duration.
+ */
 const MAX_ROUNDS = 3
 
 export interface CommitWaitDeps {
@@ -14,11 +18,11 @@ export interface CommitWaitDeps {
 }
 
 /**
- * Holds a commit back until no row is in an asynchronous step. The task takes no new records meanwhile, or the steps
- * might never drain.
+ * Delays a commit until all asynchronous calls (`mapAsync`, `predict`) have completed. The task normally takes no new
+ * records meanwhile, because they would keep starting new calls.
  *
- * The exception is a straggler, an unusually slow call. The commit must wait for it anyway, so the task keeps its other
- * call slots busy.
+ * The exception is when one call is unusually slow (a straggler). The commit must wait for that call anyway, so the
+ * task uses the time to process more records.
  */
 export class CommitWait {
   private readonly deps: CommitWaitDeps
@@ -43,7 +47,10 @@ export class CommitWait {
     return since <= this.dueAt + MAX_ROUNDS * this.longestMs && !this.deps.ending.aborted
   }
 
-  /** Warns about calls that do not complete, and throws if the task has to stop without them. */
+  /**
+   * Checks for stuck asynchronous calls. It normally logs a warning, but throws if the task is stopping and can wait no
+   * longer.
+   */
   check(): void {
     const { world, settings, ending, dropped } = this.deps
     const { id, pending } = this.task

@@ -7,16 +7,16 @@ import type { WrittenTopics } from './written-topics.ts'
 import type { World } from '../world.ts'
 
 /**
- * Adds a task's watermark markers to its commits. They tell the readers of repartition topics how far event time has
- * advanced.
+ * Adds watermark markers to a task's commits. A marker is a record in a repartition topic that tells downstream tasks
+ * how far this task's event time has advanced.
  */
 export class MarkerWriter {
   private readonly world: Pick<World, 'wallMs'>
   private readonly counts: PartitionCounts
   private readonly written: Pick<WrittenTopics, 'limits'>
   /**
-   * The topics whose readers have been told that this task is active. Other readers may still consider it idle from an
-   * earlier run.
+   * The repartition topics in which this task's last marker said that the task is active. The set starts empty, because
+   * an earlier run of the task may have ended with an idle marker.
    */
   private readonly active = new Set<string>()
 
@@ -27,8 +27,9 @@ export class MarkerWriter {
   }
 
   /**
-   * Adds a marker to a commit. A task that was idle also sends a marker ahead of its records. Otherwise markers from
-   * other tasks could advance the watermark in between and make the remaining records late.
+   * Appends a watermark marker to a commit. If the task was idle, it also puts an "active" marker before its records.
+   * Readers leave idle tasks out of the watermark. Without that first marker, other tasks could advance the watermark
+   * while this commit is being read, making the rest of its records late.
    */
   add(records: CommitRecord[], topic: string, marker: Marker): void {
     if (!marker.isIdle && !this.active.has(topic) && records.some((record) => record.topic === topic))

@@ -37,7 +37,10 @@ export interface Refused {
 export class RefusedCommit extends Error {
   override readonly name = 'RefusedCommit'
   readonly fix: string | null
-  /** Returns the rejected records. It is a function so that they are not logged with the error. */
+  /**
+   * Returns the rejected records. This is a function rather than an array, so that logging the error does not print the
+   * records.
+   */
   readonly refused: () => readonly Refused[]
 
   constructor(cause: KafkaError, refused: readonly Refused[]) {
@@ -62,8 +65,8 @@ function explainError(error: unknown, records: readonly CommitRecord[]): unknown
     return outcome instanceof KafkaError && REJECTION_CODES.has(outcome.code) ? [{ record, outcome }] : []
   })
   if (found[0] === undefined) return error
-  // If an earlier attempt received no response, every record of the batch carries the same error, so none of them can
-  // be blamed.
+  // Do not blame records that are marked `maybeWritten`. After a send attempt without a response, all records of the
+  // batch get the same error, so it does not show which record was rejected.
   const blamed = found.filter(({ outcome }) => (outcome as Partial<SendError>).maybeWritten !== true)
   if (blamed.length === 0) return Object.assign(error, { retriable: true })
   const refused = blamed.map(({ record, outcome }) => ({ record: { headers: [], ...record }, code: outcome.code }))
@@ -71,8 +74,8 @@ function explainError(error: unknown, records: readonly CommitRecord[]): unknown
 }
 
 /**
- * The producer must not add trace headers: the task has already checked the record sizes, and it finds its own headers
- * by position.
+ * The options of a task's producer. The producer must not add trace headers, because the task has already checked the
+ * records' sizes, and because this library finds its internal headers by their position.
  */
 const PRODUCER = { lingerMs: 0, injectTraceContext: false }
 
@@ -143,8 +146,8 @@ export class AtLeastOnce implements Outputs {
     this.world = world
     this.group = group
     this.mayWrite = group.lease()
-    // This producer cannot be fenced, so it must stop when the task is lost. Otherwise it would overwrite the next
-    // owner's newer results and changes.
+    // A producer without transactions cannot be fenced, so it must stop by itself when this worker loses the task. Its
+    // late writes could otherwise overwrite the results and changelog records of the task's next owner.
     this.producer = client.producer({
       ...PRODUCER,
       deliveryTimeoutMs: DELIVERY_MS,
@@ -160,12 +163,13 @@ export class AtLeastOnce implements Outputs {
   }
 
   /**
-   * Writes the results, then the changelog records, then the offsets, awaiting each step. If they were sent together:
+   * Writes the results, then the changelog records, then the offsets, and waits for each to be acknowledged. Sending
+   * them together could lose a result:
    *
-   * 1. A window closes. The change that marks it as closed reaches the changelog, and the worker crashes before the
-   *    result is written.
-   * 2. The next owner restores that mark and processes the records again. They are late now, so the result is never
-   *    emitted.
+   * 1. A window closes. The changelog record that marks it as closed is written, but the worker crashes before the
+   *    window's result is written.
+   * 2. The task's next owner restores the window as closed, and reprocesses the input. The window's records now count
+   *    as late, so its result is never emitted.
    */
   async commit({ records, changes, offsets, check }: Commit): Promise<readonly SentRecord[]> {
     let sent: readonly SentRecord[] = []

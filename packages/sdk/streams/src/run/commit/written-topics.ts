@@ -19,8 +19,8 @@ import type { World } from '../world.ts'
 /** The producer's default batch size. */
 const BATCH_BYTES = 900_000
 /**
- * How long a limit inferred from a rejection is kept, since the topic's real limit may be raised. It is dropped at the
- * first commit after this time.
+ * How long to remember a topic limit that was inferred from a rejected record. The inferred limit must expire, because
+ * an operator may raise the real one. It is discarded at the first commit after this time.
  */
 const LEARNED_MS = 60_000
 /** How long a record may be in flight to the broker. */
@@ -38,10 +38,11 @@ export function writtenBy(
 }
 
 /**
- * Tracks the limits of the topics that a task writes to, reading their settings whenever the task starts.
+ * Tracks the limits, such as record size and timestamp range, of the topics that a task writes to. The limits are read
+ * from the topic configs whenever the task starts.
  *
- * A commit can still be rejected if the settings have changed or are unreadable, or if the clocks of worker and broker
- * differ. The limit is then inferred from the rejection, so that the next attempt can identify the offending record.
+ * A broker can still reject a commit if the configs have changed or are unreadable, or if its clock differs from the
+ * worker's. The limit is then inferred from the rejection, so that the next attempt can identify the offending record.
  */
 export class WrittenTopics {
   /**
@@ -75,8 +76,9 @@ export class WrittenTopics {
   }
 
   /**
-   * A batch size that all topics accept, since a transaction cannot split a rejected batch. It leaves a margin, because
-   * the producer only estimates the size of a batch's last record.
+   * The maximum size of a record batch that all written topics accept. The producer must stay below it, because an
+   * oversized batch cannot be split and resent within a transaction. The value includes a safety margin, because the
+   * producer only estimates the size of a batch's last record.
    */
   get maxBatchBytes(): number {
     const min = Math.min(...this.topics.map((topic) => this.limits(topic).maxBytes))
@@ -101,7 +103,8 @@ export class WrittenTopics {
           { error: outcome },
           'cannot read the limits of a topic, so each rejected result restarts the task',
         )
-        // Forget the cached limits. They may have been raised since, and a stale limit must not fail a record.
+        // The topic's limits can no longer be read, so forget the cached ones. If an operator has raised a limit, the
+        // cached value would fail records that the topic accepts.
         if (this.settings.delete(topic)) hasChanged = true
       }
       if (outcome instanceof Error) continue
@@ -147,8 +150,9 @@ export class WrittenTopics {
       change = batchBytes(record) <= known.maxBytes ? { maxBytes: batchBytes(record) - 1 } : null
     else if (known.refusedTimes?.has(timestamp) !== true) {
       const { beforeMs } = this.settings.get(topic) ?? NO_LIMITS
-      // If the record became too old in flight, add a margin. Otherwise the next records of a backlog would fail in the
-      // same way on every attempt.
+      // The record may have passed the age check here, and become too old on its way to the broker. If so, tighten the
+      // age limit by a safety margin. Without the margin, each retry would fail in the same way on the next records of
+      // a backlog.
       const margin =
         timestamp < this.world.wallMs() - beforeMs
           ? { beforeMs: beforeMs - Math.min(TRANSIT_MARGIN_MS, beforeMs / 2) }

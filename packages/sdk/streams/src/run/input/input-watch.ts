@@ -14,7 +14,10 @@ export interface InputWatchDeps extends OutageWatchDeps {
   /** How many partitions of a topic the worker reads; infinite if new ones do not matter. */
   readonly partitionCount: (topic: string) => number
   readonly log: Logger
-  /** Refreshes the partition counts. If it rejects, the next check calls it again. */
+  /**
+   * Called when partitions were added or the cluster was restored, to refresh the partition counts. If the callback
+   * rejects, it is called again at the next check.
+   */
   readonly changed: (change: 'grown' | 'restored') => Promise<void>
 }
 
@@ -23,11 +26,14 @@ export interface InputWatchDeps extends OutageWatchDeps {
  * backup.
  */
 export class InputWatch {
-  /** Whether the cluster has none of the topics, as when a replacement cluster has not been restored yet. */
+  /**
+   * Whether the cluster has none of the application's topics, as when a replacement cluster has not yet been restored
+   * from its backup.
+   */
   isClusterEmpty = false
   /**
-   * Detects outages for the whole worker. A task that is restarting or waiting for a commit would not notice them
-   * itself.
+   * Detects cluster outages on behalf of all tasks, because a task cannot notice an outage while it is restarting or
+   * waiting for a commit.
    */
   readonly outage: OutageWatch
   private readonly deps: InputWatchDeps
@@ -56,8 +62,8 @@ export class InputWatch {
   }
 
   /**
-   * As `look`, but rejects while the cluster is empty: a write could create a topic there, which would prevent the
-   * restore.
+   * Checks the inputs like `look`, and also rejects if the cluster has none of the application's topics. Such a cluster
+   * may be about to be restored from a backup. A write could auto-create a topic, which would block that restore.
    */
   async verify(maxAgeMs = 0): Promise<void> {
     await this.look(maxAgeMs)

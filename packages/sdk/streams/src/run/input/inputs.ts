@@ -14,8 +14,8 @@ export interface InputsDeps extends OutageWatchDeps {
 }
 
 /**
- * Interleaves the input partitions of a task by event time. A record therefore waits until any records available in the
- * other partitions have been fetched.
+ * Merges a task's input partitions in event time order. To keep that order, a record is held back while another
+ * partition has records on the broker that are not yet fetched.
  */
 export class Inputs {
   private readonly world: World
@@ -30,8 +30,8 @@ export class Inputs {
   /** The wall clock minus the monotonic clock, measured at `createdAt`. */
   private readonly startedAt: number
   /**
-   * Since when each input has been waiting for records that its partition already has. An open transaction may be
-   * holding them back.
+   * For each input that is behind its partition's end offset, the time at which it began waiting for the missing
+   * records. A long wait may mean that an open transaction is blocking them.
    */
   private readonly heldSince = new Map<Input, number>()
   private isFetchingEnds = false
@@ -39,7 +39,7 @@ export class Inputs {
   private isWoken = false
   private failure: { readonly error: unknown } | null = null
 
-  /** A partition is treated as idle for up to `idleMs` after it was last seen to have no more records. */
+  /** Creates the inputs. Once a partition is seen to have no more records, that finding is trusted for `idleMs`. */
   constructor(deps: InputsDeps, positions: readonly InputPosition[], idleMs: number) {
     const { world, client, settings, watch } = deps
     this.outages = { partitions: new OutageWatch(deps), cluster: watch.outage }
@@ -53,10 +53,11 @@ export class Inputs {
   }
 
   /**
-   * The clock that advances event time. It is monotonic, so that a wall clock correction cannot close windows early.
+   * Returns the time on the task's clock, which closes windows and fires timers while the inputs are idle. The clock is
+   * monotonic, so that a wall clock correction cannot close windows early.
    *
-   * It pauses while the task cannot tell whether its partitions are idle, as during an outage, because their next
-   * records may belong to open windows.
+   * The clock stands still while the task cannot confirm that its partitions are idle, as during an outage. Those
+   * partitions may have unread records that belong to open windows.
    */
   clock(): number {
     const now = this.world.now()
@@ -157,7 +158,8 @@ export class Inputs {
       const partitions = inputs.map(({ topic, partition }) => ({ topic, partition }))
       const ends = await this.outages.partitions.observe(admin.partitionOffsets(partitions, 'latest'))
       if (ends.includes(null)) this.outages.partitions.note()
-      // Wait for an open transaction only as long as for an idle input, then continue without its records.
+      // An open transaction can block an input. After the idle timeout, stop waiting for the transaction, and treat the
+      // last stable offset as the end of the partition.
       const limit = this.world.now() - 2 * this.idleMs
       const isOverdue = (input: Input): boolean => (this.heldSince.get(input) ?? Infinity) < limit
       const stable = inputs.some(isOverdue) ? await admin.partitionOffsets(partitions, 'last-stable') : ends
@@ -180,7 +182,10 @@ export class Inputs {
     }
   }
 
-  /** Runs a timer callback. An error has no caller to reach, so it is saved for `heads` to throw. */
+  /**
+   * Runs a timer callback and catches its error. A timer has no caller to throw to, so the error is saved and thrown by
+   * the next call to `heads`.
+   */
   private guard(run: () => void): void {
     try {
       run()

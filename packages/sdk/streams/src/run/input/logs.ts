@@ -2,7 +2,7 @@ import { MillraceError } from '@millrace/base'
 import type { Client, SentRecord, TopicMetadata } from '@millrace/client'
 import { changelogTopic, type SubTopology, type Topology } from '../../graph/topology.ts'
 
-/** A partition that a task reads or restores from, as it is now. */
+/** The current topic ID and offsets of one of a task's input or changelog partitions. */
 export interface Log {
   readonly topicId: string
   /** The number of partitions in the topic. */
@@ -36,8 +36,8 @@ export function describeLogs(
 }
 
 /**
- * Reads the current state of a task's logs. Inputs that lack the task's partition are omitted, since topics that are
- * not joined can have different partition counts.
+ * Fetches the current offsets of a task's input and changelog partitions. A topic is omitted if it has no partition
+ * with the task's number, which can happen because only joined topics need equal partition counts.
  */
 export async function readLogs(client: Client, task: TaskScope): Promise<Logs> {
   const { partition } = task
@@ -52,8 +52,8 @@ export async function readLogs(client: Client, task: TaskScope): Promise<Logs> {
 }
 
 /**
- * Throws while a changelog has an open transaction, which a worker without transactions cannot abort.
- * A restore ends at that transaction, and so would miss all changes that are written after it.
+ * Throws a retriable error if a changelog has an open transaction. Restoring the state would stop at that transaction
+ * and miss all later changes. A worker that runs without transactions cannot abort it, and so has to wait.
  */
 export function checkNoTransaction({ topology, subTopology }: TaskScope, logs: Logs): void {
   for (const topic of subTopology.stores.map((store) => changelogTopic(topology.name, store))) {

@@ -44,7 +44,8 @@ export async function* readMerged(
         records: [],
         at: 0,
       }))
-      // Check the signal too, because a closed consumer looks like one that has reached its end.
+      // Also check the abort signal. An abort closes the consumers, and a closed consumer cannot be told apart from a
+      // consumer that has read its whole partition.
       for (let open = await refill(cursors); open.length > 0 && !signal.aborted; open = await refill(open))
         yield takeOldest(open, world.wallMs())
     } finally {
@@ -75,8 +76,8 @@ async function refill(cursors: readonly Cursor[]): Promise<Cursor[]> {
 }
 
 /**
- * Takes the oldest records until the batch is full or a cursor runs empty. A record with an implausible timestamp is
- * taken first, so that it does not block its partition.
+ * Merges the cursors' buffered records in timestamp order, until the batch is full or a cursor runs out. A record with
+ * a timestamp far in the future is taken immediately, because it would otherwise block the rest of its partition.
  */
 function takeOldest(cursors: readonly Cursor[], now: number): ConsumedRecord[] {
   const nextTime = ({ records, at }: Cursor): number => {

@@ -13,8 +13,8 @@ import type { StatePosition } from '../state/state.ts'
 export type StoreStartOffsets = Readonly<Record<string, number>>
 
 /**
- * The start offset of a table that must be loaded from its source topic, because it is new or because an earlier
- * release kept no changelog for it.
+ * A special changelog start offset, which means that a table must be loaded from its source topic instead. It is used
+ * for new tables, and for tables for which an earlier library release kept no changelog.
  */
 export const FROM_SOURCE_TOPIC = -1
 
@@ -29,7 +29,10 @@ export type CommitOrigin = 'own' | 'set' | 'others' | 'none'
 
 /** What the last commits of a task record about its stores. */
 export interface CommittedStartOffsets {
-  /** The committed start offsets, or null if there is no commit or an earlier release made it. */
+  /**
+   * The changelog start offsets from the commit's metadata. Null if there is no commit, or if the commit was made by an
+   * earlier library release that did not record them.
+   */
   readonly startOffsets: ChangelogStartOffsets | null
   /** The stores of steps that were added after these commits. */
   readonly added?: readonly string[]
@@ -44,8 +47,9 @@ interface StoreFacts extends CommittedStartOffsets, TaskScope {
 }
 
 /**
- * Reads the start offsets from one partition's committed offsets. Each store is looked up separately, because an
- * earlier version may have spread these topics over several sub-topologies.
+ * Reads each store's changelog start offset from the metadata of the group's commits for one partition number. Stores
+ * are looked up one by one. An earlier application version may have had them in different sub-topologies, so they can
+ * be listed in different commits.
  */
 export function committedStartOffsets(
   subTopology: SubTopology,
@@ -84,8 +88,9 @@ export function committedStartOffsets(
 type TopicCommit = CommitMetadata & { readonly topic: string }
 
 /**
- * Returns the commit that determines a store's start offset: one that lists the store, or else one that would list it
- * if its step had existed then. `commits` is sorted newest first.
+ * Returns the commit from which to take a store's changelog start offset. This is normally the newest commit that lists
+ * the store. If no commit lists it, the result is a commit of the sub-topology's inputs, which shows that the store was
+ * added later. `commits` must be sorted newest first.
  */
 function decidingCommit(
   subTopology: SubTopology,
@@ -96,13 +101,13 @@ function decidingCommit(
     upstreamNodes(subTopology, step).flatMap((node) => (node.kind === 'source' ? node.topic : [])),
   )
   const has = ({ startOffsets = {} }: TopicCommit): boolean => id in startOffsets
-  // Trust an unversioned commit only if its topic still feeds the step. Otherwise it may belong to an earlier step with
-  // the same name.
+  // A commit without a version number could refer to a removed step that had the same name. Trust such a commit only if
+  // it is for a topic that feeds the current step.
   const found = commits.find((commit) => has(commit) && (commit.version !== undefined || feeding.has(commit.topic)))
   const own = subTopology.sources.map(({ topic }) => topic)
   if (found !== undefined || !commits.some(({ topic }) => own.includes(topic))) return found
-  // Earlier versions of this library wrote start offsets only with the first topic of the sub-topology, which the
-  // application may no longer read.
+  // If no topic that feeds the step has a commit, also check the topic after which the sub-topology is named, even if
+  // it is no longer read. Earlier library releases stored the start offsets only in the commit for that topic.
   const topics = commits.some(({ topic }) => feeding.has(topic))
     ? feeding
     : new Set([subTopologyName(subTopology), ...own])
@@ -110,10 +115,11 @@ function decidingCommit(
 }
 
 /**
- * Returns the newest commit that has one of the stores `ids` in common with `commit`.
+ * Takes the stores in `ids` that `commit` lists, and returns the newest commit that lists any of them.
  *
- * This detects a stale store of emitted rows, which the old commit of a former input topic may still list. The store is
- * stale if a newer commit lists its source tables but not the store itself.
+ * The caller passes the tables that feed an `EmittedRows` store, to find out whether that store is stale. An old
+ * commit, for a topic that is no longer read, may still list the store. If a newer commit lists the tables without the
+ * store, the tables have since been updated without it.
  */
 function latestCommit(
   ids: readonly string[],
@@ -141,20 +147,22 @@ export function resolveStartOffsets(facts: StoreFacts): StoreStartOffsets {
   return Object.fromEntries(facts.subTopology.stores.map((store) => [store.name, start(store)]))
 }
 
-/** Where a store starts if the committed offsets do not mention it. */
+/** Returns the changelog start offset for a store that is not listed in the task's commit metadata. */
 function defaultStartOffset({ topology, logs, position, added = [], committed }: StoreFacts, store: StoreSpec): number {
   const { begins: storeStarts = {}, changelogs, topicIds } = position
   const hasLocalState = changelogs[store.name] !== undefined
   const topic = changelogTopic(topology.name, store)
-  // Earlier releases do not update the store of emitted rows. After a commit by such a release, the store is stale, so
-  // treat it as new.
+  // Also treat an `EmittedRows` store (one with an `owner`) as new if the task's commit does not list it. That commit
+  // came from an earlier library release, which does not update such stores, so the store's content is stale.
   const isAdded = added.includes(store.name) || (store.owner !== undefined && committed === 'own')
-  // Load a new table from its topic, because the group may already have read past some of its records.
+  // Load a new table from its source topic. Normal processing would miss the records before the group's committed
+  // offset.
   if (isAdded && store.topic !== undefined) return FROM_SOURCE_TOPIC
   // The commit was made by an earlier version of this library.
   if (committed === 'own' && !isAdded) return store.seed === undefined ? 0 : FROM_SOURCE_TOPIC
   const { latest = 0, topicId } = logs.get(topic) ?? {}
-  // Skip the changelog's existing records. This step has committed nothing, so they belong to another step.
+  // Start at the end of the changelog. This step has never committed, so any existing records were written by an
+  // earlier step with the same name.
   if (isAdded || (committed === 'others' && !hasLocalState)) return latest
   const known = topicIds[topic] === topicId ? storeStarts[store.name] : undefined
   if (store.seed === undefined || (known !== undefined && latest > 0)) return known ?? 0
@@ -167,8 +175,8 @@ export function startOffsetsById(subTopology: SubTopology, storeStarts: StoreSta
 }
 
 /**
- * Maps each store to an ID that stays the same as long as its step is compatible. The IDs are short, because they are
- * committed with every partition.
+ * Maps each store's name to a short ID, which changes only if the store's step changes incompatibly. The IDs must be
+ * short, because they go into the metadata of every committed offset.
  */
 function storeIds({ nodes }: SubTopology): ReadonlyMap<string, string> {
   return new Map(

@@ -3,13 +3,13 @@ import type { NewOffset } from '@millrace/client'
 import type { ChannelTimes } from '../../task/event-time.ts'
 
 /**
- * Where the changes of a store start in its changelog, by store identity. A step can reuse the name and the changelog
- * of a dropped step, but not its state:
+ * The offset at which each store's records begin in its changelog, keyed by store ID. This keeps a new step from
+ * restoring the state of a dropped step that had the same name, and thus the same changelog:
  *
  * 1. Version 1 counts orders in the step `totals`, and writes offsets 0 to 99 of its changelog.
- * 2. Version 2 drops the step, and the topic stays. Version 3 adds a new `totals`, which must start empty.
- * 3. Its commits record the start offset 100. Otherwise the next owner of the task would restore the counts of version
- *    1.
+ * 2. Version 2 drops the step, but the changelog topic remains.
+ * 3. Version 3 adds a new step `totals`, which must start empty. It commits the start offset 100, so that the task's
+ *    next owner does not restore the counts of version 1.
  */
 export type ChangelogStartOffsets = Readonly<Record<string, number>>
 
@@ -20,11 +20,14 @@ export interface CommitMetadata {
   /** The time of the commit, in milliseconds since 1970. */
   readonly at?: number
   readonly startOffsets?: ChangelogStartOffsets | undefined
-  /** Whether the topic may have lost tombstones, so that its table must still be checked against it. */
+  /**
+   * Set if tombstones may have disappeared from the topic before the task read them. The table must then be compared
+   * with the topic, to find the keys that were deleted.
+   */
   readonly isUnchecked?: true
   /**
-   * The stores that still lack the rows emitted by an earlier release (see `StepContext.adopting`). Earlier releases do
-   * not write this field.
+   * The `EmittedRows` stores that are still being backfilled after a library upgrade (see `StepContext.adopting`).
+   * Library releases from before these stores existed do not write this field.
    */
   readonly adopting?: readonly string[] | undefined
   /** Identifies the schema with which the topic's stored table rows were read. See `TableSchemas`. */
@@ -41,11 +44,11 @@ export interface CommitMetadata {
 type StoredMetadata = Omit<CommitMetadata, 'startOffsets'> & { readonly lives?: ChangelogStartOffsets | undefined }
 
 /**
- * Hashes that identify the changelogs of some steps. `steps` covers the step names, and `ids` the topic ID of each
- * step's first changelog.
+ * Hashes that reveal whether a changelog downstream of an input topic has been recreated. `steps` is a hash of the step
+ * names, and `ids` is a hash of the topic IDs of each step's first changelog.
  *
- * The optional hashes cover the names and IDs of further changelogs, such as those of timers. Earlier releases neither
- * write nor read them.
+ * `further` and `furtherIds` hash the names and topic IDs of the steps' other changelogs, such as those for timers.
+ * Earlier library releases neither write nor read these two.
  */
 export type ChangelogHashes = readonly [steps: string, ids: string, further?: string, furtherIds?: string]
 
@@ -60,18 +63,18 @@ const SHORT = '@short'
 const MAX_METADATA = 4096
 
 /**
- * Encodes offset metadata. It is compressed, because it must fit in 4096 bytes even when hundreds of tasks write to a
- * repartition topic.
+ * Encodes the metadata of a committed offset. The result is compressed to fit the limit of 4096 bytes. For a
+ * repartition topic it holds a watermark per upstream task, and there can be hundreds of those.
  */
 export function encodeMetadata(own: SourceTimes, { startOffsets, ...others }: CommitMetadata): string {
   const details: StoredMetadata = { ...others, lives: startOffsets }
-  // Use the first form that fits. Earlier releases can read only the first, but it can be too long with hundreds of
-  // partitions.
+  // Try increasingly compact encodings until one fits the metadata size limit. The plain encoding comes first, because
+  // earlier library releases can read no other. It can be too long with hundreds of partitions.
   const forms = [
     () => own,
     () => own.map(([name, all]) => [SHORT, [name, deltaEncode(all)]]),
-    // As a last resort, keep only the watermark, which suffices to detect late records. Upstream tasks will report
-    // their times again.
+    // As a last resort, keep only the combined watermark, which is enough to detect late records. The individual
+    // watermarks of the upstream tasks are dropped, and those tasks will send them again.
     () => own.map(([name, { '': reached }]) => [name, reached === undefined ? {} : { '': reached }]),
   ]
   let metadata = ''
@@ -101,8 +104,8 @@ export function wasSetManually(committed: NewOffset): boolean {
 }
 
 /**
- * The newest application version that has committed offsets of these topics. Infinity if the group's offsets do not
- * record it.
+ * Returns the newest application version that has committed offsets for these topics. Returns Infinity if the version
+ * is unknown, because there are no offsets or they were set manually.
  */
 export function findLastActiveVersion(all: readonly NewOffset[], topics: readonly string[]): number {
   const committed = all.filter(({ topic }) => topics.includes(topic))

@@ -9,15 +9,15 @@ import type { CommitRecord } from '../commit/outputs.ts'
  */
 export interface ProcessedOffset extends NewOffset {
   /**
-   * The topic IDs of the changelogs that reflect the records before this offset. The offset does not apply to
-   * changelogs created later.
+   * The topic IDs of the changelogs that contain the effects of all input records before this offset. If a changelog is
+   * recreated, it gets a new ID, and this offset no longer says anything about its content.
    */
   readonly states: readonly string[]
 }
 
 /**
- * The topic of the processed offsets. A task may have to read all of it, so its segments are small and are compacted
- * early.
+ * Describes the compacted topic that holds the backups of the committed offsets (see `ProcessedOffset`). A task may
+ * have to read the whole topic, so small segments are used to let compaction start early.
  */
 export function processedTopic(application: string): NewTopic {
   const configs = { 'cleanup.policy': 'compact', 'segment.bytes': String(8 * 1024 * 1024), ...ANY_TIME }
@@ -30,8 +30,9 @@ export function processedRecord(application: string, offset: ProcessedOffset, ti
 }
 
 /**
- * Reads a task's processed offsets, keyed by input topic. All tasks share one partition, so another task's open
- * transaction can hide the last commit. In that case it rejects with a retriable error.
+ * Reads the backups of a task's committed offsets, keyed by input topic. All tasks write their backups to one
+ * partition, so another task's open transaction can block the reading of this task's latest backup. The function then
+ * rejects with a retriable error.
  */
 export async function readProcessed(client: Client, task: TaskScope): Promise<Map<string, ProcessedOffset>> {
   const topic = processedTopic(task.topology.name).name

@@ -26,20 +26,27 @@ export interface Progress extends CommittedStartOffsets {
   /** The application version that runs the task. */
   readonly version?: number
   readonly committed: CommitOrigin
-  /** Whether the task's commit for some input is missing from the group's offsets or from the processed offsets. */
+  /**
+   * Whether the task should commit again, because the offset of some input is missing from the group or from the backup
+   * topic (see `ProcessedOffset`).
+   */
   readonly isCommitMissing?: boolean
-  /** The time of the last commit, in milliseconds since 1970; null if an earlier version made it. */
+  /**
+   * The time of the last commit, in milliseconds since 1970. Null if no time is recorded, as in the commits of earlier
+   * library releases.
+   */
   readonly committedAt: number | null
   /**
-   * Topics that may have lost tombstones before their tables saw them, such as recreated topics. Every commit records
-   * them until the tables have been checked, in case the task stops first.
+   * The table topics from which tombstones may have disappeared before the task read them, such as recreated topics.
+   * Their tables must be checked for deleted keys. Until that is done, every commit includes this list, so that a
+   * restarted task still performs the check.
    */
   readonly unchecked: readonly string[]
 }
 
 /**
- * The offsets to commit. Their metadata has the watermark of each source, so that a late record is late for the next
- * worker, too.
+ * Builds the offsets to commit. Their metadata includes each source's watermark, so that the task's next owner treats
+ * the same records as late.
  */
 export function offsetsToCommit(
   { sources }: SubTopology,
@@ -59,8 +66,8 @@ export function offsetsToCommit(
       adopting: progress.adopting,
       offset,
       changelogs: progress.changelogs?.[topic],
-      // The start offsets are stored with every topic, because the next application version may read only one of the
-      // topics.
+      // Store the changelog start offsets in the commit of every input topic, because the next application version may
+      // keep only one of these inputs.
       ...(startOffsets ? { at, startOffsets } : {}),
       ...(unchecked.includes(topic) ? { isUnchecked: true } : {}),
     })
@@ -68,7 +75,10 @@ export function offsetsToCommit(
   })
 }
 
-/** What the offsets of a group record about a task, apart from where it resumes. */
+/**
+ * Reads what a task has stored in the metadata of its committed offsets, such as watermarks and changelog start
+ * offsets.
+ */
 export function committedState(
   subTopology: SubTopology,
   partition: number,
@@ -88,8 +98,9 @@ export function committedState(
 }
 
 /**
- * Returns the committed watermarks of a topic's sources. Sources are numbered, so adding or removing one can rename the
- * others. A renamed source starts from the topic's lowest watermark.
+ * Returns the committed watermarks of the source nodes that read a topic. Node names contain a sequence number, so
+ * adding or removing a source can rename other sources. A source whose name is not in the commit gets the lowest
+ * watermark committed for the topic.
  */
 function timesOfSources({ sources }: SubTopology, committed: NewOffset): (readonly [string, ChannelTimes])[] {
   // Discard the watermark if a tool has rewound the offset but kept its metadata. Otherwise the replayed records would

@@ -1,6 +1,7 @@
-// A cluster that is restored from a backup keeps its topic IDs, and reuses the offsets after the restore point for
-// other records. Even an offset before that point can belong to a transaction that the restore has aborted. So nothing
-// that was derived from the cluster before a restore is used after it.
+// Detects that the cluster was restored from a backup. Topic IDs do not reveal a restore, because they stay the same.
+// Yet offsets after the restore point are reused for different records, and even an earlier offset can belong to a
+// transaction that the restore aborted. Any data that was derived from the cluster before the restore must therefore be
+// discarded.
 import { restoreCount } from '@millrace/base'
 import type { TopicMetadata } from '@millrace/client'
 
@@ -12,8 +13,8 @@ export function restoreCounts(topics: readonly TopicMetadata[]): RestoreCounts {
 }
 
 /**
- * Whether the cluster was restored since a copy of its data was made. Copies of earlier releases have only topic IDs,
- * and count as made before any restore.
+ * Whether the cluster was restored from a backup after `copy` (local state or a snapshot) was written. Earlier library
+ * releases did not record restore counts, so their copies are assumed to predate every restore.
  */
 export function predatesRestore(
   copy: { readonly restores?: RestoreCounts; readonly topicIds?: Readonly<Record<string, string>> },

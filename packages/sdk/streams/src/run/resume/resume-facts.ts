@@ -44,8 +44,9 @@ export async function readResumeFacts(client: Client, task: Known): Promise<Resu
 }
 
 /**
- * Checks that the group still has no offsets for these inputs, and throws a retriable error otherwise. A concurrent
- * undelete can restore the offsets. One check suffices, because the undelete is complete once the partition responds.
+ * Throws a retriable error if the group now has offsets for these inputs, which had none a moment ago. This happens if
+ * a topic was being undeleted, because that also restores its group offsets. One recheck is enough: the partition has
+ * already responded, so the undelete is complete.
  */
 async function checkStillMissing({ admin }: Client, task: Known, inputs: readonly string[]): Promise<void> {
   const committed = await admin.groups.offsets(task.topology.name)

@@ -1,12 +1,14 @@
-// Decides where a task resumes. Its progress is recorded in three places, any of which can be missing:
+// Decides where a task resumes. A task's progress is recorded in three places, any of which can be missing:
 //
-// 1. The group's offsets are authoritative. But an operator can set or delete them, and they expire.
-// 2. The position of the local state replaces missing offsets, if that state is caught up with the changelogs.
-// 3. The processed offsets, a copy of each commit in a compacted topic, are a lower bound: resuming earlier would count
-//    records twice. They are not authoritative, because earlier releases commit without writing them.
+// 1. The group's committed offsets. They are authoritative, but they can expire, and an operator can change or delete
+//    them.
+// 2. The input offsets saved with the local state. They are used if the group's offsets are missing and the local state
+//    is caught up with the changelogs.
+// 3. The "processed offsets": a backup of each commit in a compacted topic. Resuming before them would count records
+//    twice. They are only a lower bound, because earlier library releases commit without writing the backup.
 //
-// Each applies only to the topic IDs that it names. Local state that predates a cluster restore has already been
-// deleted at this point (`restore-counts.ts`).
+// All three record topic IDs, and do not apply to a topic that has since been recreated. Local state from before a
+// cluster restore has already been deleted when this code runs (see `restore-counts.ts`).
 import { hash } from 'node:crypto'
 import { MillraceError } from '@millrace/base'
 import type { NewOffset } from '@millrace/client'
@@ -37,13 +39,19 @@ export interface ResumeFacts extends TaskScope {
   readonly logs: Logs
   /** The topic IDs of the task's inputs, its internal topics and all changelogs downstream of it, by name. */
   readonly ids: ReadonlyMap<string, string>
-  /** The topics that a migration has copied. They have new IDs, but the copied commits name the former ones. */
+  /**
+   * The origin of each topic that was migrated from another cluster. It is needed because a migrated topic has a new
+   * ID, while the migrated commits still refer to the old ID.
+   */
   readonly origins: ReadonlyMap<string, TopicOrigin | null>
   /** The offsets of the whole group. */
   readonly committed: readonly NewOffset[]
   readonly processed: ReadonlyMap<string, ProcessedOffset>
   readonly position: StatePosition
-  /** The name of a changelog that is ahead of the local state's input offsets, or null if there is none. */
+  /**
+   * The name of a changelog with changes that the local state's input offsets do not account for, or null if there is
+   * no such changelog.
+   */
   readonly unapplied: string | null
 }
 
@@ -58,7 +66,10 @@ interface Input extends Log {
   readonly commit: NewOffset | undefined
   /** Whether the group's offset is missing or was set by an operator. */
   readonly isLost: boolean
-  /** The last commit of this input that the state reflects. It may refer to a deleted topic with the same name. */
+  /**
+   * The backup of this input's last commit, if the state still reflects that commit. If the input topic was recreated,
+   * the backup may refer to the deleted topic.
+   */
   readonly last: ProcessedOffset | undefined
   /** The stateful steps that this input feeds. */
   readonly steps: readonly NodeDescription[]
@@ -68,7 +79,7 @@ const SET_OFFSETS =
   'Set the offsets of the group to where the application should resume, for example with admin.groups.alterOffsets.'
 const START_OVER = 'the group and all internal topics of the application: it then starts over.'
 
-/** Decides where a task resumes. Throws if it would count records twice, or would miss records or state. */
+/** Decides where a task resumes. Throws if resuming would count records twice, skip records or lose state. */
 export function decideResumption(facts: ResumeFacts): Resumption {
   const { subTopology, partition, committed, since, ids } = facts
   const inputs = inputTopics(subTopology).flatMap((topic) => describeInput(facts, topic) ?? [])
@@ -97,7 +108,8 @@ export function decideResumption(facts: ResumeFacts): Resumption {
     topicIds: Object.fromEntries(topics.map((topic) => [topic, ids.get(topic) ?? ''])),
     changelogs: Object.fromEntries(inputs.map(({ topic }) => [topic, changelogHashes(facts, topic)])),
     states: feedsState ? new Map(inputs.map(({ topic, steps }) => [topic, changelogIds(facts, steps)])) : null,
-    // After a migration, commit again with this cluster's topic IDs, because a later migration will know only those.
+    // After a migration, the commits still hold the old cluster's topic IDs. Commit again with the new IDs, because a
+    // second migration could trace the topics back only to this cluster.
     isCommitMissing: migrated.length > 0 || inputs.some(({ isLost }) => isLost) || (feedsState && isOfEarlierRelease),
   }
 }
@@ -136,20 +148,21 @@ function describeInput(facts: ResumeFacts, topic: string): Input | undefined {
   const steps = facts.lineage.fedBy([topic])
   const own = steps.filter(({ name }) => facts.subTopology.steps.some((step) => step.name === name))
   const copy = facts.processed.get(topic)
-  // A processed offset no longer applies once its changelogs are deleted. Check the task's own changelogs, or the
-  // downstream ones if it has none.
+  // Use the backup of the committed offset only if the changelogs that it refers to still exist. Check the task's own
+  // changelogs, or those of downstream tasks if this input feeds none of its own.
   const last = (own.length > 0 ? own : steps).some((step) => hasReached(facts, copy?.states, step)) ? copy : undefined
   return log && { ...log, topic, commit, steps, last, isLost: commit === undefined || wasSetManually(commit) }
 }
 
 /**
- * Returns the offsets of the local state. Returns none if the user has deleted the group and all internal topics in
- * order to start over.
+ * Returns the input offsets that are saved with the local state. Returns no offsets if the user has deleted the group
+ * and all internal topics in order to start over.
  */
 function localOffsets(facts: ResumeFacts, inputs: readonly Input[]): StatePosition['offsets'] {
   const { topology, subTopology, partition, position, since, ids, unapplied } = facts
-  // The task may have run before even if the group has offsets only for other tasks. Treat it as new only if all its
-  // stateful steps were added by later versions, because their changelogs may hold another step's state.
+  // Decide whether this task may have run before and lost its offsets. It counts as new only if other tasks still have
+  // offsets, it has no local state, and all its stateful steps were added after the first application version. A new
+  // task skips the checks below, because its changelogs may hold records of dropped steps with the same names.
   const mayHaveRun =
     facts.committed.every((commit) => commit.partition !== partition) ||
     Object.keys(position.changelogs).length > 0 ||
@@ -177,8 +190,9 @@ function findStart(
 ): { readonly offset: number; readonly isUnchecked: boolean } {
   const { topology, subTopology, position, ids } = facts
   const { topic, topicId, commit, isLost, last } = input
-  // Detect a recreated input. Its group offsets were deleted with it, so compare with the topic ID in the local state.
-  // That ID is usable only if the local state comes from this cluster.
+  // Detect whether the input topic was recreated. Deleting a topic also deletes its committed offsets, so if there is
+  // no commit, compare the current topic ID with the ID saved in the local state. That comparison is valid only if the
+  // local state was written against this cluster.
   const changelog = subTopology.stores[0] && changelogTopic(topology.name, subTopology.stores[0])
   const isOfCluster = changelog !== undefined && position.topicIds[changelog] === ids.get(changelog)
   const localId = commit === undefined && isOfCluster ? position.topicIds[topic] : undefined
@@ -211,8 +225,8 @@ function withinLog(facts: ResumeFacts, input: Input, wanted: number, isRecreated
 }
 
 /**
- * Recovers the commit that the group has lost. Throws if resuming at the start offset would make a step count records
- * twice.
+ * Recovers an input's last commit from its backup, after the group's offset was lost or changed. Throws if resuming at
+ * `start.offset` would make a step count records twice.
  */
 function recallCommit(facts: ResumeFacts, start: Input & { readonly offset: number }): NewOffset | undefined {
   const { partition, position, since } = facts
@@ -220,7 +234,8 @@ function recallCommit(facts: ResumeFacts, start: Input & { readonly offset: numb
   const copy = facts.processed.get(topic)
   const bounds =
     copy && !isOfDeletedTopic(facts, copy) ? [{ ...copy, version: readCommitMetadata(copy).version ?? 0 }] : []
-  // The local state is a lower bound too. It is ahead of the processed offsets if an earlier release last ran the task.
+  // The task must not resume before the local state's offset either. That offset can be ahead of the backup in
+  // `facts.processed`, because earlier library releases commit without writing the backup.
   const states = Object.values(position.topicIds)
   if (position.topicIds[topic] === topicId)
     bounds.push({ topic, partition, offset: position.offsets[topic] ?? 0, states, version: 0 })
@@ -241,8 +256,9 @@ function recallCommit(facts: ResumeFacts, start: Input & { readonly offset: numb
 }
 
 /**
- * Throws if replayed records would be late for steps downstream of a repartition topic. A new repartition topic is
- * safe, because it has no watermark until this task commits.
+ * Throws if replaying a topic would send its records through a repartition topic to a step that depends on event time.
+ * The repartition topic's watermark never moves back, so that step would treat the records as late. An unused
+ * repartition topic is safe, because it has no watermark yet.
  */
 function checkRepartitions({ topology, lineage, committed }: ResumeFacts, topic: string): void {
   const steps = topology.parts.flatMap((subTopology) => subTopology.steps)
@@ -287,7 +303,8 @@ function checkChangelogs(facts: ResumeFacts, commit: NewOffset, steps: readonly 
 }
 
 /**
- * Throws if a recreated input has fewer partitions than the state. `checkTopics` handles the case of more partitions.
+ * Throws if a recreated input has fewer partitions than the changelogs, because keys would no longer map to the
+ * partition that holds their state. `checkTopics` covers an input with more partitions.
  */
 function checkPartitionCount(facts: ResumeFacts, topic: string, inputs: readonly Input[]): void {
   const tasks = Math.max(...inputs.map(({ partitionCount }) => partitionCount))
@@ -308,8 +325,9 @@ function isMigrated(facts: ResumeFacts, { topicId, commit }: Input): boolean {
 }
 
 /**
- * Throws if a migration may be incomplete. A mirror topic is known to have all records only once it is promoted. After
- * a failover, offsets and changelogs end at different points in time.
+ * Throws if the migration from another cluster may be incomplete. There are two such cases. A mirror topic that is not
+ * yet promoted may still lack records. And after a failover, the copied offsets and changelogs may end at different
+ * points in time.
  */
 function checkMigration(facts: ResumeFacts, { topic, commit, isLost, last }: Input): void {
   const mirror = ownTopics(facts).find((name) => facts.origins.get(name)?.isPromoted === false)

@@ -16,11 +16,14 @@ import { resolveStateDir } from './task-state.ts'
 import { sleep } from '../world.ts'
 
 /**
- * How often the global tables are checked against their topics, which is the only way to confirm that they are
- * complete.
+ * How often the worker compares its position in the global tables' topics with their end offsets. Only this comparison
+ * can confirm that the tables are up to date.
  */
 const COMPARE_MS = 600_000
-/** The key suffix under which the state stores each partition's end offset as of the last check of its table. */
+/**
+ * A suffix for keys in the state's offset map. The entry with this suffix holds the end offset that the partition had
+ * when the table was last compared with its topic.
+ */
 const COMPARED = ' compared'
 
 interface GlobalTablesDeps extends Omit<TaskDeps, 'global'> {
@@ -58,7 +61,8 @@ export class GlobalTables {
       idleMs,
       cacheBytes: CACHE_BYTES,
       writers: {},
-      // Validate values as they are set, so that an unstorable value fails only its own record.
+      // Unless errors stop the worker, validate each value when it is stored. A value that cannot be encoded then fails
+      // only the record that it came from.
       checksState: settings.onError !== 'fail',
       host: {
         read: (store, key) => state.get(store, key),
@@ -75,7 +79,10 @@ export class GlobalTables {
     })
   }
 
-  /** Resolves when the tables have caught up with their topics. `failed` is called if one cannot be read later. */
+  /**
+   * Opens the global tables, and resolves when they have caught up with their topics. `failed` is called if reading a
+   * topic fails after that.
+   */
   static async open(deps: GlobalTablesDeps, failed: (error: Error) => void): Promise<GlobalTables> {
     const tables = new GlobalTables(deps, await openFree(deps))
     const { sources } = deps.topology.globals
@@ -108,7 +115,7 @@ export class GlobalTables {
     while (!this.isLoaded && !signal.aborted) await once(this.events, 'loaded', { signal }).catch(() => undefined)
   }
 
-  /** Compares the tables with their topics again, and loads what they lack. */
+  /** Triggers a new comparison of the global tables with their topics, which loads any missing records. */
   restart(): void {
     this.isLoaded = this.deps.topology.globals.sources.length === 0
     this.restarting.abort()
@@ -139,8 +146,9 @@ export class GlobalTables {
   }
 
   /**
-   * Reads the topics to their ends, and resolves with their partitions. After partitions are added, a key can have
-   * values in two of them, so the records are applied in timestamp order.
+   * Reads the global tables' topics to the end, and returns the partitions that it read. Records are applied in
+   * timestamp order across partitions, because adding partitions can leave a key's old and new value in different
+   * partitions.
    */
   private async catchUp(): Promise<readonly Backlog[]> {
     const { signal } = (this.restarting = new AbortController())
@@ -179,8 +187,8 @@ export class GlobalTables {
   }
 
   /**
-   * Applies the batches. Restarts the load after a long outage or suspension, because compaction may have removed
-   * tombstones in the meantime.
+   * Applies batches of records to the tables. Restarts loading if too much time has passed since `comparedAt`, as after
+   * a long outage or a suspended process. Compaction may by then have removed tombstones that were not yet read.
    */
   private async apply(batches: AsyncIterable<readonly ConsumedRecord[]>, comparedAt: number): Promise<void> {
     for await (const records of batches) {
@@ -190,16 +198,16 @@ export class GlobalTables {
   }
 
   /**
-   * Returns the offsets to resume from. A table is rebuilt if its topic was recreated or restored, or may have lost
-   * tombstones that the state has not seen.
+   * Returns the offsets at which to resume reading. A table is cleared and read from the start if its topic was
+   * recreated or restored, or if compaction may have removed tombstones that the table has not yet applied.
    */
   private async positions(now: number): Promise<Backlog[]> {
     const { state } = this
     const { signal } = this.closing
     const { topology, client } = this.deps
     const topics = topology.globals.sources.map(({ topic }) => topic)
-    // Clear the tables that this version does not read. All tables share `completeAt`, so these would wrongly look up
-    // to date after a rollback.
+    // Clear the global tables that this application version no longer reads. There is a single `completeAt` time for
+    // all tables, so after a rollback a table that was not being updated would appear to be current.
     for (const topic of Object.keys(state.position.changelogs)) if (!topics.includes(topic)) await state.clear(topic)
     const found: Backlog[] = []
     for (const described of await client.admin.describeTopics(topics, { signal })) {
@@ -217,8 +225,9 @@ export class GlobalTables {
         if (offset === undefined) return true
         return offset >= (earliest[at] ?? 0) && offset <= end && (offset === end || !isTooOld(completeAt, now))
       })
-      // A table is also rebuilt when its reader schema changes, or after an undelete, which reuses the offsets of lost
-      // records. Both are tracked as extra entries among the topic IDs.
+      // A table must also be rebuilt when its reader schema changes, or when its topic is undeleted, which can reuse
+      // the offsets of lost records. Store the schema ID and the undelete count as if they were topic IDs, so that one
+      // comparison detects all three changes.
       const ids = {
         [topic]: topicId,
         [`${topic}/schema`]: tableSchemas(topology.globals)[topic] ?? '',
@@ -236,7 +245,8 @@ export class GlobalTables {
         const others = Object.entries(offsets).filter(([name]) => !name.startsWith(`${topic}/`))
         state.position = { ...state.position, offsets: Object.fromEntries(others) }
       }
-      // A global table has no changelog. Its changelog position only marks that clearing the table has finished.
+      // A global table has no changelog. The dummy changelog offset written here only shows that any clearing of the
+      // table has completed.
       await state.write([], { changelogs: { [topic]: 0 }, topicIds: ids, restores })
       for (const [at, topicPartition] of topicPartitions.entries()) {
         const offset = state.position.offsets[partitionKey(topicPartition)] ?? earliest[at] ?? 0
@@ -247,8 +257,9 @@ export class GlobalTables {
   }
 
   /**
-   * Rewinds to the last comparison if partitions were added. Adding partitions also moves keys between existing
-   * partitions, so `tail` may have applied a key's old and new value in the wrong order.
+   * If partitions were added, rewinds to the offsets that the last `catchUp` reached, so that the later records are
+   * reapplied in timestamp order. Adding partitions moves keys to other partitions, including existing ones. `tail`
+   * does not order records across partitions, so it may have applied a key's old value after its new value.
    */
   private async rewindIfGrown(partitions: readonly string[]): Promise<void> {
     const { offsets } = this.state.position
@@ -284,7 +295,8 @@ const REPLACED: ReadonlySet<number> = new Set([
 ])
 
 /**
- * Whether the error means that a topic was deleted or recreated. The tables keep their values until it exists again.
+ * Whether the error means that a topic was deleted or recreated. While the topic is missing, its global table keeps its
+ * current values.
  */
 function isReplaced(error: unknown): boolean {
   return [error, (error as Error).cause].some(

@@ -20,7 +20,10 @@ export interface LostTombstonesDeps {
 
 const PAGE_SIZE = 5_000
 
-/** Returns the topics that may have lost tombstones which their tables have not seen. See `Progress.unchecked`. */
+/**
+ * Returns the table topics from which tombstones may have disappeared before the task read them. See
+ * `Progress.unchecked`.
+ */
 export async function uncheckedTopics(deps: Omit<LostTombstonesDeps, 'partition'>): Promise<string[]> {
   const { subTopology, state, progress } = deps
   const { committed, committedAt, unchecked } = progress
@@ -35,8 +38,8 @@ export async function uncheckedTopics(deps: Omit<LostTombstonesDeps, 'partition'
 }
 
 /**
- * Yields tombstones for keys that a table has but its topic no longer does. This happens if the topic was recreated, or
- * if the task was down for over a day and compaction removed tombstones meanwhile.
+ * Yields a tombstone for each key that is still in a table but is gone from the table's topic. Such keys remain if the
+ * topic was recreated, or if the task was down for over a day and compaction removed the real tombstones meanwhile.
  */
 export async function* lostTombstones(deps: LostTombstonesDeps): AsyncGenerator<ConsumedRecord> {
   const { subTopology, progress } = deps
@@ -47,8 +50,8 @@ export async function* lostTombstones(deps: LostTombstonesDeps): AsyncGenerator<
 }
 
 /**
- * Whether a topic is compacted. Only then does a missing key prove a deletion, because retention also removes live
- * keys.
+ * Whether a topic's cleanup policy is exactly `compact`. In such a topic, a missing key must have been deleted. In any
+ * other topic, retention may have removed a key that is still valid.
  */
 async function isCompacted({ client }: Pick<LostTombstonesDeps, 'client'>, topic: string): Promise<boolean> {
   const configs = await client.admin.topicConfigs(topic)
@@ -80,8 +83,8 @@ async function* findTombstones(
 }
 
 /**
- * Decodes the key of a topic record, since the state may use another encoding. Returns undefined for an undecodable
- * key, which no table can contain.
+ * Decodes the key of a record from a table's topic. The raw bytes cannot be compared with the state, which may encode
+ * keys differently. Returns undefined if the key cannot be decoded, in which case it cannot be in the table either.
  */
 async function decodeKey(
   { topic, key: format }: SourceNode,

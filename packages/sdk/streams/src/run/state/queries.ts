@@ -37,15 +37,15 @@ interface ReadContext {
 const TICK_MS = 20
 
 /**
- * Finds the state for an interactive query, on this worker or another one. A query waits for a task that is starting
- * here, or that is unassigned. It never reads state that is still being restored. A null task stands for the global
- * tables.
+ * Locates the state for interactive queries. A query waits while the task that owns the state is unassigned or is
+ * starting on this worker, so it never reads partly restored state. In the methods below, a `task` of null means the
+ * global tables.
  */
 export class Queries {
   private readonly deps: QueriesDeps
   /** The next retry tick, shared by all waiting queries. */
   private tick: Promise<void> | null = null
-  /** Null until the worker stops. `cause` is the error that stopped it, if any. */
+  /** Set once the worker has stopped. `cause` is the error that stopped the worker, if any. */
   private end: { readonly cause: Error | undefined } | null = null
 
   constructor(deps: QueriesDeps) {
@@ -109,14 +109,14 @@ export class Queries {
     return taskId(subTopology, partitionOfKey(format.encode(wanted, context), this.deps.counts.get(topic) ?? 1))
   }
 
-  /** The subset of these tasks that this worker owns, once all of them are running. */
+  /** Returns those of the given tasks that this worker owns, after waiting until they are all running. */
   private async ownTasks(store: string, tasks: readonly string[]): Promise<readonly string[]> {
     const { members } = this.deps
     // A worker that was closed has handed its tasks over.
     if (this.end !== null && this.end.cause === undefined) return []
     let starting: string | null = null
     for await (const _ of this.attempts()) {
-      // While the worker is out of its group, any of these tasks may still be assigned to it.
+      // While the worker is not in its group, its assignment is unknown, so assume that it may own any of the tasks.
       const own = tasks.filter((task) => !members.isJoined || members.isOwn(task))
       starting = own.find((task) => this.stateOf(task) === null) ?? null
       if (starting === null) return own
@@ -124,7 +124,10 @@ export class Queries {
     throw this.unavailable(store, starting)
   }
 
-  /** Reads one page. The state is looked up again for each page, because a task that restarts opens a new instance. */
+  /**
+   * Reads one page of a store's entries. The task's `State` is looked up for each page, because a task restart replaces
+   * that object.
+   */
   private async read({ store, task, elsewhere }: ReadContext, range: KeyRange): Promise<readonly StateEntry[]> {
     const { members } = this.deps
     for await (const _ of this.attempts()) {
@@ -141,8 +144,8 @@ export class Queries {
   }
 
   /**
-   * Yields at once, and then after each tick, until the timeout or until the worker stops. A delayed tick counts once,
-   * so a stall does not use up the timeout.
+   * Paces the attempts of a query: yields immediately and then every `TICK_MS`, until the query times out or the worker
+   * stops. The timeout is counted in ticks, so that a process pause does not use it up.
    */
   private async *attempts(): AsyncGenerator<void, void> {
     for (let waitedMs = 0; this.end === null; waitedMs += TICK_MS) {
@@ -206,8 +209,8 @@ function movedAway(store: string, address: string): MillraceError {
 function findSource({ nodes }: SubTopology, store: string): SourceNode {
   let node = nodes.find((candidate) => storesOf(candidate).some(({ name }) => name === store))
   while (node !== undefined && node.kind !== 'source') {
-    // For a foreign-key join, follow the second input. The first input carries the join's responses, which are
-    // partitioned like the second.
+    // For a foreign-key join, follow input 1, the left table, which determines how the results are partitioned. Input 0
+    // carries the responses from the right table, which are just routed to the left row's partition.
     const input = inputsOf(node)[node.kind === 'step' && node.settings['by'] === 'foreign key' ? 1 : 0]
     node = nodes.find(({ name }) => name === input?.node)
   }

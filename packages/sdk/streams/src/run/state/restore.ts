@@ -12,8 +12,8 @@ import type { State, StatePosition } from './state.ts'
 import type { World } from '../world.ts'
 
 /**
- * How long tombstones can be relied on to exist, with an hour's margin. State that misses a tombstone would keep the
- * entry forever.
+ * How long tombstones are sure to remain in a changelog: the delete retention, minus a margin of one hour. Local state
+ * that is older than this could miss a tombstone, and would keep the deleted entry forever.
  */
 const TOMBSTONES_KEPT_MS = DELETE_RETENTION_MS - 3_600_000
 
@@ -68,8 +68,8 @@ interface Missing extends Changelog {
 /** Restores the state of a task to its last commit, by replaying the changelog records that it lacks. */
 export async function restore(context: RestoreContext): Promise<void> {
   const { subTopology, state, progress } = context
-  // Clear the stores that only other versions use. They would waste disk space, and their changes would make every new
-  // standby appear to lag.
+  // Clear the local stores that this application version does not use. They waste disk space. They also count toward
+  // this copy's number of applied changes, so a new standby, which lacks them, would never appear to be caught up.
   for (const store of Object.keys(state.position.changelogs))
     if (subTopology.stores.every(({ name }) => name !== store)) await state.clear(store)
   if (subTopology.stores.length === 0) return
@@ -111,14 +111,17 @@ async function prepare(context: RestoreContext, now: number): Promise<Missing[]>
     topicIds: Object.fromEntries(missing.map(({ topic, topicId }) => [topic, topicId])),
     begins: context.storeStarts,
     ...(hasCleared ? { offsets: null } : {}),
-    // No tombstones can be missing now: the stores that were kept are complete, and the cleared ones are replayed from
-    // the beginning.
+    // Reset `completeAt`, because the state is no longer at risk of missing tombstones. Each store was either already
+    // up to date, or has been cleared and will be replayed from the start.
     ...(mayMissTombstones ? { completeAt: now } : {}),
   })
   return missing
 }
 
-/** Returns an upper bound on the changes that a store is missing, or null if it must be restored from scratch. */
+/**
+ * Returns an upper bound on the number of changelog records that a store still has to apply, or null if the store must
+ * be restored from scratch.
+ */
 function restoreLag(
   { isTransactional }: Pick<RestoreContext, 'isTransactional'>,
   { store, topic, topicId, start, earliest, end }: Changelog,
@@ -180,7 +183,8 @@ function toChange({ name: store }: StoreSpec): ReadChange {
 }
 
 /**
- * Converts a record of a table's source topic to a store change. Records that the task skipped are skipped here too.
+ * Returns a function that converts a record of a table's source topic to a store change. It skips the same records that
+ * the running task would skip, such as undecodable ones.
  */
 function tableChange(
   subTopology: SubTopology,
@@ -198,7 +202,8 @@ function tableChange(
       const value = row.value === null ? null : format.encode(row.value, { topic, part: 'value' })
       return [{ store, key, value, timestamp: row.timestamp }]
     } catch (error) {
-      // Do not skip the record: it will be readable once the schema registry responds.
+      // Rethrow errors such as an unavailable schema registry. The record itself may be fine, so it must not be
+      // skipped.
       if (isEnvironmentError(error)) throw error
       return []
     }

@@ -19,11 +19,11 @@ export interface SeedContext extends TaskScope {
 }
 
 /**
- * Writes tables that were loaded from their source topics to their changelogs. This applies to new tables, and to
- * tables from earlier releases, which had no changelog.
+ * Fills the changelog of each table that was loaded from its source topic. This applies to new tables, and to tables
+ * from earlier library releases, which had no changelog.
  *
- * Only the final commit records the changelog start offsets, so a task that crashes earlier loads the source topic
- * again.
+ * This can take several commits, and only the last one records the changelog start offsets. If the task crashes before
+ * that commit, it starts over from the source topic.
  */
 export async function seedTables(context: SeedContext): Promise<StoreStartOffsets> {
   const { world, topology, subTopology, partition, state, outputs, progress, storeStarts, logs, signal } = context

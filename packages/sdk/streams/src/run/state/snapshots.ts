@@ -7,8 +7,8 @@ import { restoreLogger } from '../worker-log.ts'
 import type { World } from '../world.ts'
 
 /**
- * A file of a snapshot. Its content is an object named after its SHA-256, so that an SSTable is uploaded once for all
- * snapshots.
+ * A file in a snapshot. Its content is stored under its SHA-256 hash, so an SSTable that is part of several snapshots
+ * is uploaded only once.
  */
 interface SnapshotFile {
   readonly name: string
@@ -51,7 +51,10 @@ export class Snapshots {
   uploaded: Promise<void> = Promise.resolve()
   private readonly closing = new AbortController()
   private readonly signal: AbortSignal
-  /** The SSTables uploaded for earlier snapshots, by file name. LevelDB never reuses a name within a database. */
+  /**
+   * The SSTables that were uploaded for earlier snapshots. The file name is a safe key, because LevelDB never reuses a
+   * name within a database.
+   */
   private readonly tables = new Map<string, SnapshotFile>()
 
   constructor(options: SnapshotsOptions) {
@@ -68,7 +71,8 @@ export class Snapshots {
   async begin(): Promise<void> {
     try {
       const [last] = await this.manifests()
-      // Cap the snapshot's time at now, in case the clock of the worker that took it was ahead.
+      // Schedule the next snapshot relative to the last one. If the last snapshot is dated in the future, because its
+      // worker's clock was ahead, count from now instead.
       this.dueAt = last === undefined ? 0 : Math.min(manifestTime(last), this.world.wallMs()) + this.options.everyMs
     } catch (error) {
       this.dueAt = this.world.wallMs() + RETRY_MS
@@ -77,8 +81,9 @@ export class Snapshots {
   }
 
   /**
-   * Copies the state, which takes milliseconds, and uploads the copy in the background. Nothing may use the state until
-   * the promise resolves. `isComplete` checks with the cluster, so that a zombie worker takes no snapshot.
+   * Takes a snapshot: copies the state, which takes milliseconds, and uploads the copy in the background. The state
+   * must not be used until the promise resolves. `isComplete` confirms that the state has all changelog records, which
+   * keeps a zombie worker from uploading stale state.
    */
   async take(state: State, isComplete: () => Promise<boolean>): Promise<void> {
     const { log, directory: task, everyMs } = this.options
@@ -106,8 +111,8 @@ export class Snapshots {
   }
 
   /**
-   * Aborts an upload without waiting long: another worker may need the task. The next snapshot reuses what was
-   * uploaded.
+   * Aborts any upload in progress. It waits only briefly for the upload to stop, because another worker may be waiting
+   * for the task. The next snapshot reuses the files that were already uploaded.
    */
   async close(): Promise<void> {
     this.closing.abort()
@@ -118,8 +123,9 @@ export class Snapshots {
   }
 
   /**
-   * Creates a state directory from the newest complete snapshot, if `isUsable` confirms that the changelogs still have
-   * all later changes. Otherwise it does nothing, and the state is restored from the changelogs alone.
+   * Creates a state directory from the newest usable snapshot. `isUsable` checks that the changelogs still have all
+   * changes made since a snapshot. If no snapshot is usable, this does nothing, and the state is restored from the
+   * changelogs alone.
    */
   async restore(path: string, isUsable: (position: StatePosition) => boolean): Promise<void> {
     const names = await this.manifests().catch((error: unknown) => {
@@ -211,7 +217,8 @@ export class Snapshots {
     const content = await this.options.storage.get(`${this.options.directory}/files/${hash}`)
     if (content === null) throw new Error(`the object ${hash} is missing`)
     if (sha256(content) !== hash) throw new Error(`the object ${hash} is damaged`)
-    // The write is synced: LevelDB trusts its SSTables, so they must be complete even after a power failure.
+    // `writeFile` syncs the file to disk. This matters because LevelDB assumes that its SSTables are complete, even
+    // after a power failure.
     await this.world.disk.writeFile(path, content)
   }
 

@@ -12,11 +12,14 @@ export interface StandbyDeps extends Omit<TaskStateDeps, 'signal'> {
   readonly completed: () => void
 }
 
-/** How far a standby may lag: it polls for new records at this interval. */
+/** How often a standby polls its changelogs for new records. */
 const INTERVAL_MS = 2_000
 const RETRY_MS = 1_000
 
-/** A standby replica of the state of a task that another worker runs. It follows the changelogs. */
+/**
+ * A standby replica: a local copy of the state of a task that runs on another worker. It is kept up to date by reading
+ * the task's changelogs.
+ */
 export class Standby {
   /** How many changelog records the standby lags behind. */
   recordsToRestore = 0
@@ -72,7 +75,8 @@ export class Standby {
         position: state.position,
         ...committedState(subTopology, partition, committed),
       }),
-      // Stop at the committed offsets, so that a table is not ahead of its task if the task moves here.
+      // Read a table's source topic only up to the committed offset. If the task moves to this worker, it resumes at
+      // that offset, and the table must not already contain later records.
       offsets: new Map(
         committed.filter((commit) => commit.partition === partition).map(({ topic, offset }) => [topic, offset]),
       ),

@@ -2,7 +2,10 @@ import { join } from 'node:path'
 import type { ClientTimer } from '@millrace/client/internal'
 import { SUFFIX_SEPARATOR, State, type StateDeps } from './state.ts'
 
-/** How long unused state is kept, so that a worker that regains a task soon can reuse it. */
+/**
+ * How long the local state of a task that has moved away is kept. If the task returns within this time, the state is
+ * reused.
+ */
 const UNUSED_MS = 10 * 60_000
 const POLL_INTERVAL_MS = 60_000
 const LEFTOVER_MS = 24 * 3_600_000
@@ -78,9 +81,9 @@ export class StateCleaner {
 }
 
 /**
- * Deletes unused global table state, or the leftovers of an interrupted snapshot, download or deletion. A database is
- * deleted only if no process has it open: its directory can look old while in use, because writes do not update the
- * mtime.
+ * Deletes an old directory: unused global table state, or the remains of an interrupted snapshot, download or deletion.
+ * For a database, age alone is not enough, because writes do not update the directory's mtime. A database is therefore
+ * deleted only if no process has it open.
  */
 async function deleteLeftover(deps: StateDeps, path: string): Promise<void> {
   const { world } = deps

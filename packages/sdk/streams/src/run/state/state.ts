@@ -5,11 +5,11 @@ import type { RestoreCounts } from '../resume/restore-counts.ts'
 import { type Database, type DatabaseChange, type KeyRange, sleep, type World } from '../world.ts'
 import { countWrites, linkWrite } from './write-chain.ts'
 
-/** The position of a task's state. It is written in the same batch as the data. */
+/** Records which input and changelog offsets a task's local state reflects. It is written atomically with the data. */
 export interface StatePosition {
   /**
-   * For each input topic, the offset after the last record that the state reflects. It is empty once newer changelog
-   * records have been applied.
+   * For each input topic, the offset after the last record that the state reflects. The map is cleared when the state
+   * is updated from its changelogs, because the matching input offsets are then unknown.
    */
   readonly offsets: Readonly<Record<string, number>>
   /** For each store, the changelog offset after the last change that the state contains. */
@@ -17,11 +17,14 @@ export interface StatePosition {
   /** The IDs of the input and changelog topics, because offsets are meaningless in a recreated topic. */
   readonly topicIds: Readonly<Record<string, string>>
   /**
-   * The changelog offset at which each store starts (`StoreStartOffsets`). Stores that start at the beginning have no
-   * entry, and earlier releases do not write this field.
+   * The offset at which each store's records begin in its changelog (see `StoreStartOffsets`). A missing entry means
+   * the start of the changelog. Earlier library releases do not write this field.
    */
   readonly begins?: Readonly<Record<string, number>>
-  /** The counts of restores from backup, as of when the state was last opened. Earlier releases omit this field. */
+  /**
+   * How many times each topic had been restored from a backup when this state was last opened. Earlier library releases
+   * omit this field.
+   */
   readonly restores?: RestoreCounts
   /** When the state was last caught up with its changelogs, in milliseconds since 1970. */
   readonly completeAt: number
@@ -30,7 +33,10 @@ export interface StatePosition {
 type PositionChange = Partial<Omit<StatePosition, 'offsets'> & { readonly offsets: StatePosition['offsets'] | null }>
 
 const NOTHING: StatePosition = { offsets: {}, changelogs: {}, topicIds: {}, completeAt: 0 }
-/** The database key of the position. It cannot collide with an entry, because no store has an empty name. */
+/**
+ * The database key under which the `StatePosition` is stored. Other keys start with a store name followed by a zero
+ * byte, so a key that starts with a zero byte cannot collide with them.
+ */
 const POSITION = Buffer.from('\0position')
 const TIMESTAMP_BYTES = 8
 const PAGE_SIZE = 2_000
@@ -38,8 +44,8 @@ const REOPEN_TRIES = 50
 const REOPEN_MS = 20
 
 /**
- * Marks the names of directories that do not hold task state. Task directories are named after topics, and topic names
- * cannot contain this character.
+ * A character used in the names of auxiliary directories, such as snapshot copies, to tell them apart from task
+ * directories. Task directories are named after topics, and topic names cannot contain it.
  */
 export const SUFFIX_SEPARATOR = '@'
 
@@ -84,7 +90,10 @@ export class State implements AsyncDisposable {
     }
   }
 
-  /** Opens the directory as `find` does. If there is no state, it is created with `fill`, or else empty. */
+  /**
+   * Opens the state in a directory, like `find`, but creates it if it is missing. `fill` can supply the initial files,
+   * for example from a snapshot. Without `fill`, new state starts empty.
+   */
   static async open(deps: StateDeps, path: string, fill?: FillDirectory): Promise<State> {
     const found = await State.find(deps, path)
     if (found !== null) return found
@@ -212,8 +221,9 @@ export class State implements AsyncDisposable {
   }
 
   /**
-   * Creates a checkpoint of the state in a new directory, with hard links to its SSTables. LevelDB has a consistent set
-   * of files only while it is closed, so nothing may read or write meanwhile, apart from queries, which wait.
+   * Creates a checkpoint of the state in a new directory, with hard links to its SSTables. The database is closed
+   * meanwhile, because only then are LevelDB's files consistent. The caller must not read or write the state until this
+   * resolves. Interactive queries wait automatically.
    */
   async checkpoint(directory: string): Promise<void> {
     this.pause = this.copyTo(directory)
@@ -274,7 +284,10 @@ export class State implements AsyncDisposable {
     return result.finally(() => this.queries.delete(result))
   }
 
-  /** Wraps a database error. Corruption is retriable, because damaged state is deleted on close and then restored. */
+  /**
+   * Wraps a database error. Corruption is marked as retriable: the damaged state is deleted when it is closed, and the
+   * next attempt restores it from the changelogs.
+   */
   private failure(what: string, error: unknown): MillraceError {
     this.isDamaged ||= errorCode(error) === 'LEVEL_CORRUPTION'
     return stateError(this.path, what, error, this.isDamaged)

@@ -60,7 +60,10 @@ export class WorkerStore<K, V> {
     return undefined
   }
 
-  /** The entries on this worker, partition by partition, each in the byte order of its keys. */
+  /**
+   * Yields the entries that are stored on this worker, one partition at a time. Within a partition, entries are sorted
+   * by their key bytes.
+   */
   async *entries(range: StoreRange<K> = {}): AsyncGenerator<StoredEntry<K, V>, void> {
     for (const read of await this.partitions.all()) yield* this.scan(read, range, false)
   }
@@ -94,8 +97,9 @@ export class WorkerStore<K, V> {
   }
 
   /**
-   * Decodes a key, or returns null if it is outside the range. A byte range can include such entries, because window
-   * starts are appended to keys of varying length.
+   * Decodes a stored key, and returns null if the key is outside the requested range. Scans of windowed stores need
+   * this extra filter. Their stored keys consist of a variable-length key followed by the window start, so a byte range
+   * can also cover unwanted entries.
    */
   private decodeKey(
     bytes: Uint8Array,

@@ -1,9 +1,10 @@
-// Detects lost writes. The state is written without fsync. After a power failure, LevelDB skips the log pages that did
-// not reach the disk but applies later ones, so the stored position could cover missing changes.
+// Detects lost writes in a task's state, which is written without fsync. After a power failure, LevelDB skips the log
+// pages that did not reach the disk, but still applies later pages. The stored offsets could then claim changes that
+// are missing.
 //
-// To reveal such a gap, each write adds a numbered entry and deletes the previous write's entry. The first write also
-// adds a permanent entry 0. After a gap, there is either a third entry or no entry 0. Earlier releases ignore these
-// entries.
+// To reveal such a gap, write N adds a marker entry N and deletes marker N - 1. The first write also adds marker 0,
+// which is never deleted. An intact database therefore has two markers: 0 and the latest. A lost write leaves either an
+// extra marker or no marker 0. Earlier library releases ignore the markers.
 import type { Database, DatabaseChange } from '../world.ts'
 
 /** This prefix cannot collide with the keys of a store, because no store has an empty name. */
@@ -19,7 +20,7 @@ export function linkWrite(number: number): DatabaseChange[] {
 }
 
 /**
- * Resolves with the number of the last write. It rejects with the code `LEVEL_CORRUPTION` if an earlier one is lost.
+ * Returns the sequence number of the last write. Rejects with the code `LEVEL_CORRUPTION` if an earlier write was lost.
  */
 export async function countWrites(database: Database): Promise<number> {
   const entries = await database.entries({ gte: Buffer.from(PREFIX), lt: Buffer.from(`${PREFIX}:`), limit: 3 })

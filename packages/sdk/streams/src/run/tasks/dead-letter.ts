@@ -17,15 +17,15 @@ export interface DeadLetterTopic {
 }
 
 /**
- * The lengths to which an error message is truncated if its dead letter is too large. A message can quote a whole
- * record.
+ * The lengths to which the error message is cut, in turn, until a dead letter fits its topic. Error messages can be
+ * long, because they may quote the whole record.
  */
 const MESSAGE_LENGTHS = [2000, 200, 0]
 
 /**
- * Builds the dead letter for a failed record, with the step and the error in its headers. If the record has to be
- * adjusted to fit the topic's limits, `isChanged` is true. Throws `MillraceError` CONFIG_INVALID if not even the
- * record's position fits.
+ * Builds the dead letter for a failed record, with the step and the error in its headers. `isChanged` is true if the
+ * record had to be altered to fit the dead letter topic's limits. Throws `MillraceError` CONFIG_INVALID if the topic
+ * would not even accept a minimal dead letter with just the record's topic, partition and offset.
  */
 export function deadLetter(
   error: StepError,
@@ -38,7 +38,8 @@ export function deadLetter(
   const position = input === null ? {} : { topic: input.topic, partition: input.partition, offset: input.offset }
   const details = (text: string): RecordHeader[] =>
     buildHeaders({ step, error: text, ...position, ...(hasTime ? {} : { timestamp: time }) })
-  // A compacted topic needs a key. Derive it from the position, so that dead letters do not replace each other.
+  // A compacted topic rejects records without a key. Build a fallback key from the record's topic, partition and
+  // offset, so that compaction does not remove other dead letters.
   const ownKey = limits.isCompacted
     ? Buffer.from(Object.values(input === null ? [step, time] : position).join('-'))
     : null

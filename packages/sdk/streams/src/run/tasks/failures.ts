@@ -23,8 +23,8 @@ export class Failures {
   /** Whether a record was dropped or changed since the last commit because of the limits of a topic. */
   private dependsOnLimits = false
   /**
-   * The input records that already have a dead letter. A record can fail several times, for example after `flatMap`,
-   * and duplicate dead letters would each be sent back.
+   * The input records for which a dead letter has been written. One input record can fail several times, for example
+   * after `flatMap`. It must get only one dead letter, or a redrive would process the record several times.
    */
   private readonly deadLettered = new WeakSet<ConsumedRecord>()
 
@@ -59,8 +59,8 @@ export class Failures {
   }
 
   /**
-   * Before a commit, rechecks the topic limits that made records fail. If one has been raised, this rejects, so that
-   * the records are reprocessed instead of lost.
+   * Called before a commit. If any records failed because they exceeded a topic's limits, rereads those limits, and
+   * rejects if they have changed. The task then reprocesses the records, which the topic may now accept.
    */
   async confirm(): Promise<void> {
     if (!this.dependsOnLimits) return

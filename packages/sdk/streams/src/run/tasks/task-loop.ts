@@ -59,14 +59,18 @@ export interface LoopCounts {
   failedRecords: number
 }
 
-/** The size of one cache generation. Each store has two, so it caches up to twice this size. */
+/**
+ * The size of one generation of a store's cache. The cache has two generations, so a store uses up to twice this much
+ * memory.
+ */
 export const CACHE_BYTES = 2 << 20
 /** The approximate maximum size of a transaction. */
 const RECORDS_IN_COMMIT = 20_000
 const BYTES_IN_COMMIT = 16 << 20
 const MAX_CHANGES = { count: RECORDS_IN_COMMIT, bytes: 32 << 20 }
 /**
- * How often a task without records checks whether the watermark has advanced: more often if other tasks wait for it.
+ * How often a task without new records checks whether its watermark has advanced. The shorter interval is used if
+ * downstream tasks depend on that watermark through a repartition topic.
  */
 const POLL_INTERVAL_MS = 1_000
 const REPARTITION_POLL_MS = 200
@@ -76,7 +80,8 @@ const CLOCK_MS = 50
 const PURGE_MS = 20_000
 
 /**
- * Runs a task from one commit to the next. After an error it is discarded, and a new loop resumes from the last commit.
+ * The main loop of a task, which processes records and commits periodically. After an error, the loop is discarded, and
+ * a new loop resumes from the last commit.
  */
 export class TaskLoop implements Disposable {
   readonly counts: LoopCounts = { records: 0, commits: 0, failedRecords: 0 }
@@ -97,14 +102,14 @@ export class TaskLoop implements Disposable {
   private progress: Progress
   private hasProcessed = false
   /**
-   * True while a commit waits for asynchronous steps. Timers do not fire meanwhile, or they could keep feeding those
-   * steps forever.
+   * True while a commit waits for the asynchronous steps to drain. Timers do not fire during that time, because they
+   * could keep starting new calls and delay the commit forever.
    */
   private isSettling = false
   private committedAt: number
   /**
-   * Starts at -Infinity so that the first commit purges repartition topics. A worker that restarts often would
-   * otherwise never purge.
+   * When the repartition topics were last purged. The initial value makes the first commit trigger a purge, because a
+   * worker that restarts often would otherwise never purge them.
    */
   private purgedAt = -Infinity
 
@@ -132,8 +137,8 @@ export class TaskLoop implements Disposable {
       idleMs,
       commitMs: settings.commitMs,
       ...(deps.sizes ?? { cacheBytes: CACHE_BYTES }),
-      // Include only the topics that this task reads. A repartition topic may have fewer partitions than another input,
-      // and a task without one must not wait for its markers.
+      // Expect watermark markers only from topics in which this task has a partition. A repartition topic can have
+      // fewer partitions than the other inputs, so some tasks never receive its markers.
       writers: Object.fromEntries(progress.offsets.map(({ topic }) => [topic, writers[topic] ?? []])),
       gracePeriods: deps.gracePeriods,
       checksState: written.checksState,
@@ -156,8 +161,9 @@ export class TaskLoop implements Disposable {
   }
 
   /**
-   * Processes the tombstones reconstructed for inputs that may have lost some. Returns true if all were processed, and
-   * the next commit then marks those inputs as checked. If the task stops first, its next owner repeats the check.
+   * Processes the tombstones from `lostTombstones`, which stand in for tombstones that disappeared from the input
+   * topics. Returns true if all were processed, and the next commit then records that the tables have been checked.
+   * Returns false if the task is stopping, in which case its next owner repeats the check.
    */
   async add(records: AsyncIterable<ConsumedRecord>): Promise<boolean> {
     for await (const record of records) {
@@ -212,8 +218,9 @@ export class TaskLoop implements Disposable {
     await task.jobs.loaded()
     const schemas = tableSchemas(deps.subTopology)
     const { adopting = [], schemas: stored = {} } = this.progress
-    // Finish recording the rows that an earlier release emitted, before a new reader schema changes their stored
-    // values.
+    // If a reader schema has changed, first finish backfilling the `EmittedRows` stores (see `StepContext.adopting`).
+    // The backfill reconstructs earlier output from the stored table values, and rereading the tables below changes
+    // those values.
     if (adopting.length > 0 && Object.keys(schemas).some((topic) => schemas[topic] !== stored[topic]))
       await this.runJobsUntil(() => task.jobs.isFinished)
     if (deps.ending.aborted) return
@@ -351,7 +358,10 @@ export class TaskLoop implements Disposable {
     await deps.saveState()
   }
 
-  /** Resolves when no row is in an asynchronous step. The clock advances until then, because calls can time out. */
+  /**
+   * Waits until all asynchronous calls have completed. It keeps advancing the task's clock meanwhile, so that the
+   * calls' timeouts can fire.
+   */
   private async settle({ mayProcess }: { readonly mayProcess: boolean }): Promise<void> {
     const { pending } = this.task
     const wait = new CommitWait(this.deps, this.task)
@@ -370,8 +380,8 @@ export class TaskLoop implements Disposable {
   }
 
   /**
-   * Purges a repartition topic up to the committed offsets. It has no other consumers, and retains its records until
-   * they are deleted.
+   * Deletes the records before the committed offsets from the task's repartition topics. These topics have unlimited
+   * retention, and no other consumer needs their records.
    */
   private purge(committed: readonly InputPosition[]): void {
     if (this.deps.world.now() - this.purgedAt < PURGE_MS) return

@@ -28,7 +28,7 @@ export interface TaskStatus {
   readonly state: 'starting' | 'restoring' | 'running'
   /** How many changelog records must still be restored before the task can run. */
   readonly recordsToRestore: number
-  /** The error that made the task restart, until it is running again. */
+  /** The error that made the task restart. It is cleared once the task is running again. */
   readonly error: Error | null
 }
 
@@ -47,7 +47,10 @@ export interface RunnerDeps extends TaskDeps, Versions, TaskScope {
 }
 
 const PAUSE_MS = { first: 100, max: 5_000 }
-/** A task commits only if it has checked for a cluster restore within this time. No restore completes this quickly. */
+/**
+ * A task commits only if the last check for a cluster restore is at most this old. Restoring a cluster takes longer
+ * than this, so no restore can fit between the check and the commit.
+ */
 const CHECKED_MS = 1_000
 
 /** Returns the delay before the next attempt. `failures` does not count the latest failure. */
@@ -126,8 +129,8 @@ export class TaskRunner {
           return log[denial === null ? 'info' : 'warn']({ task: id, error }, 'task stopped without a commit')
         if (await this.isFatal(error)) return this.deps.failed(error)
         log.warn({ task: id, error }, 'restarting task')
-        // Do not reset the backoff after an access denial: a task that the schema registry denies reaches `running` on
-        // every attempt.
+        // Reset the backoff if the task reached `running`, unless it failed because access was denied. The schema
+        // registry denies access only once the task is running, so the backoff would never grow in that case.
         if (this.status.state === 'running' && denial === null) failures = 0
         this.status = { id, state: 'starting', recordsToRestore: 0, error }
         await sleep(this.deps.world, backoffMs(failures), signal)
@@ -136,8 +139,8 @@ export class TaskRunner {
 
   private async isFatal(error: Error): Promise<boolean> {
     if ((await this.written.learnFrom(error)) || isTransient(error)) return false
-    // Check for a cluster restore before giving up, because a restored cluster may not know the task's producer or
-    // topics.
+    // Before treating the error as fatal, check whether the cluster was restored from a backup. A restore could explain
+    // the error, because the restored cluster may not know the task's producer or topics.
     await this.deps.watch.look()
     return !this.dropping.signal.aborted && !this.deps.watch.isClusterEmpty
   }
@@ -174,8 +177,9 @@ export class TaskRunner {
   }
 
   /**
-   * Wraps `outputs` so that each commit writes the processed offsets after its changes. Also prevents results computed
-   * before a cluster restore from being committed after it.
+   * Wraps `outputs` so that each commit also writes a backup of its offsets (see `ProcessedOffset`), after the
+   * changelog records. The wrapper also fails the commit if the cluster has been restored from a backup since the
+   * results were computed.
    */
   private withProcessedOffsets(outputs: Outputs, { states, topicIds }: Resumption): Pick<Outputs, 'commit'> {
     const { world, client, topology, watch } = this.deps
@@ -228,11 +232,12 @@ export class TaskRunner {
     })
     const storeStarts = await seedTables({ ...restoreContext, outputs, progress: found, signal })
     const progress = { ...found, startOffsets: startOffsetsById(subTopology, storeStarts) }
-    // Commit missing offsets right away, in two cases:
-    // - Without transactions, a crash could leave changes but no offsets, which would look as if the offsets had
-    //   expired.
-    // - If the offsets have expired, only this disk has them. Neither the task's next owner nor the next version, which
-    //   may read only a new input, can rely on it.
+    // If the task's committed offsets are missing, commit them before processing anything, in two cases:
+    //
+    // - The task has state and runs without transactions. A crash could leave changelog records but no offsets, which
+    //   the next start would mistake for expired offsets.
+    // - The offsets have expired, and were recovered from the local disk. The task's next owner may not have that disk.
+    //   The next application version cannot rely on the disk either, because it may read a different input.
     const mustCommit = (!isTransactional && found.states !== null) || found.offsets.some(({ offset }) => offset > 0)
     if (mustCommit && found.isCommitMissing === true)
       await outputs.commit({
@@ -270,8 +275,8 @@ export class TaskRunner {
 }
 
 /**
- * Errors after which the task can resume from the last commit: another worker has owned it for a while, or the group or
- * the topic has changed.
+ * Errors after which the task restarts from its last commit. They occur if another worker temporarily owned the task,
+ * or if the group or a topic has changed.
  */
 const TRANSIENT_ERRORS: ReadonlySet<number> = new Set([
   ErrorCode.PRODUCER_FENCED,
@@ -281,14 +286,15 @@ const TRANSIENT_ERRORS: ReadonlySet<number> = new Set([
   ErrorCode.REBALANCE_IN_PROGRESS,
   ErrorCode.GROUP_ID_NOT_FOUND,
   ErrorCode.OFFSET_OUT_OF_RANGE,
-  // All topics existed when the worker started, so an unknown topic has been deleted and may still be undeleted.
+  // All topics existed when the worker started, so an unknown topic must have been deleted since. Keep retrying,
+  // because an operator can undelete it.
   ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
   ErrorCode.UNKNOWN_TOPIC_ID,
 ])
 
 /**
- * Follow-on errors that the remaining records receive once their transaction is aborted, for example after one record
- * timed out.
+ * Errors that are only a consequence of an aborted transaction. For example, after one record has timed out, the
+ * transaction's other records fail with these codes.
  */
 const AFTER_THE_END: ReadonlySet<number> = new Set([
   ErrorCode.TRANSACTION_ABORTABLE,

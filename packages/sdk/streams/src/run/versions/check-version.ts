@@ -23,16 +23,18 @@ import { WarningLog } from '../worker-log.ts'
 export interface VersionCheck {
   readonly application: string
   /**
-   * - `go-on`: all stateful steps are unchanged.
-   * - `migrate`: it starts, with `changes`.
-   * - `refuse`: it does not start, because of `refusals`.
+   * What would happen if this version were started:
+   *
+   * - `go-on`: it starts, and all stateful steps are unchanged.
+   * - `migrate`: it starts, and `changes` lists what is different.
+   * - `refuse`: it does not start, and `refusals` lists the reasons.
    */
   readonly outcome: 'go-on' | 'migrate' | 'refuse'
   /** The number of the version that was started last; null if the application has never run. */
   readonly storedVersion: number | null
   /**
-   * One sentence for each step that is added, changed or dropped, and one if the inputs are divided into different
-   * tasks.
+   * The differences from the previous version, with one sentence for each added, changed or dropped step. A further
+   * sentence is included if the inputs are now divided among tasks differently.
    */
   readonly changes: readonly string[]
   readonly refusals: readonly Incompatibility[]

@@ -7,10 +7,12 @@ import { unsortedTopics } from '../../task/sorted-keys.ts'
 import { findTopics } from '../topics.ts'
 
 /**
- * Finds the steps whose object keys would move away from the partitions that hold their state. Object keys are
- * partitioned with their fields sorted, unless they are joined with an input topic.
+ * Finds the steps that would lose their state because a new join changes how object keys are partitioned. A key's
+ * fields are normally sorted before its partition is chosen. In a topic that is joined with an input topic they are not
+ * sorted, so adding such a join can move keys to other partitions.
  *
- * A format does not reveal whether its keys are objects, so this samples the first keys of each changelog.
+ * Only object keys are affected. The key format does not show whether keys are objects, so this samples the first keys
+ * of each changelog.
  */
 export async function findMovedKeys(
   client: Client,

@@ -17,11 +17,12 @@ export interface RolloutDeps extends Versions {
 }
 
 /**
- * Prevents two versions from running at once if they assign the same topics to different tasks. Such tasks do not fence
- * each other, so both would process the same records.
+ * Prevents two application versions from running at the same time if they assign a topic to different tasks. Those
+ * tasks would not fence each other, so both would process the same records.
  *
- * The old workers continue until a new worker is assigned a task. Then they all yield their tasks, while the new
- * workers wait. If the last new worker stops, the old workers take the tasks back.
+ * The old version's workers keep running until a worker of the new version is assigned a task. All old workers then
+ * give up their tasks, and the new workers start only after that. If all new workers stop, the old workers take the
+ * tasks back.
  */
 export class Rollout {
   private readonly deps: RolloutDeps
@@ -48,10 +49,11 @@ export class Rollout {
   }
 
   /**
-   * Returns the task count of a sub-topology, for the group leader.
+   * Returns how many tasks the group leader should assign for a sub-topology.
    *
-   * A sub-topology that exists only in a newer version has no tasks until this worker yields or a newer worker leads.
-   * One that exists only in an older version keeps its tasks until that version yields, so that its topics are still
+   * During an upgrade, a sub-topology may exist in only one application version. If it exists only in a newer version,
+   * the count is 0 until this worker gives up its tasks or a newer worker becomes the leader. If it exists only in an
+   * older version, it keeps its count until the older workers give up their tasks, so that its topics continue to be
    * read.
    */
   taskCount(work: string): number {

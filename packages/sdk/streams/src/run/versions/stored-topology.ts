@@ -30,8 +30,8 @@ import { createTopics, findTopics } from '../topics.ts'
 const KEY = 'topology'
 const SUFFIX = '-topology'
 /**
- * The header that holds the version history. It cannot go in the description, because earlier releases treat unknown
- * fields there as a topology change.
+ * The record header that holds the application's version history. The history is not part of the topology description,
+ * because earlier library releases would mistake an unknown field for a topology change.
  */
 const HISTORY = 'millrace-history'
 
@@ -47,7 +47,10 @@ export interface Versions {
 export interface StartOptions {
   readonly dropState: readonly string[]
   readonly log: Logger
-  /** Called when the version may start. If it rejects, the version is not stored. */
+  /**
+   * Called after the compatibility check has passed, and before the new version is stored. If the callback rejects, the
+   * version is not stored.
+   */
   readonly prepare?: (stored: Description | undefined) => Promise<void>
 }
 
@@ -61,10 +64,12 @@ export interface Comparison {
 }
 
 /**
- * Compares this topology with the one that wrote the state. Rejects if they are incompatible, and otherwise stores the
- * new one. The topology is stored in a topic, because the state may be on other workers.
+ * Checks that this topology is compatible with the topology that wrote the existing state, and then stores it as the
+ * current version. Rejects if it is incompatible. Topologies are stored in a topic, because the state may be on other
+ * workers.
  *
- * A worker of an older version may restart while newer workers run. Each of its tasks then checks compatibility itself.
+ * The check is skipped if a worker of an older version restarts while newer workers are running. Each of that worker's
+ * tasks then does its own check.
  */
 export async function checkTopology(client: Client, given: Topology, options: StartOptions): Promise<Versions> {
   const { dropState, log, prepare } = options
@@ -92,8 +97,8 @@ export async function checkTopology(client: Client, given: Topology, options: St
 }
 
 /**
- * Adds the key formats to a description that an earlier release stored without them, so that the next version can be
- * checked against them.
+ * Adds the key formats to the stored description if they are missing, as in descriptions from earlier library releases.
+ * A change of key format in the next application version can then be detected.
  */
 async function addKeyFormats(client: Client, stored: StoredVersion, { keyFormats }: Description): Promise<void> {
   if (keyFormats !== undefined && stored.description.keyFormats === undefined)
@@ -101,8 +106,8 @@ async function addKeyFormats(client: Client, stored: StoredVersion, { keyFormats
 }
 
 /**
- * Stores a running version again, if the cluster was restored to a point before its first start. Rejects if the restore
- * has lost its state.
+ * Stores the running application version again after a cluster restore, if the backup predates that version. Rejects if
+ * the application's state was lost in the restore.
  */
 export async function storeAgain(client: Client, { topology, version, history }: Versions): Promise<void> {
   const { stored, description } = await compareWithStored(client, topology)
@@ -115,8 +120,9 @@ export async function storeAgain(client: Client, { topology, version, history }:
 }
 
 /**
- * Detects state that was lost in a cluster restore, when no version is stored. Topics outside the backup come back
- * empty but with the same IDs, so tasks would not notice the loss.
+ * Detects a cluster restore whose backup did not include the application's internal topics. Call it when no stored
+ * version is found. Topics that were not backed up are restored empty, but with their old IDs, so the tasks would not
+ * notice that their state is gone.
  */
 async function lostInRestore(client: Client, { application, internalTopics }: Description): Promise<Incompatibility[]> {
   const [topic] = await findTopics(client, [`${application}${SUFFIX}`])
@@ -128,8 +134,9 @@ async function lostInRestore(client: Client, { application, internalTopics }: De
 }
 
 /**
- * Returns the topology's existing version number, or undefined if it must replace the stored version. An older version
- * replaces the stored one only if no worker is running, or if it drops the state of a newer step.
+ * Returns the topology's existing version number, or undefined if the topology must be stored as a new version. A
+ * topology that ran earlier keeps its old number while other workers are running. It becomes a new version (a rollback)
+ * if no worker is running, or if `dropState` names a step of the newer version.
  */
 async function knownVersion(
   client: Client,
@@ -159,8 +166,9 @@ export async function compareWithStored(client: Client, given: Topology): Promis
 }
 
 /**
- * Checks that the user can see the offsets of all inputs, including inputs that the new version no longer reads. These
- * offsets record which state belongs to which step, and brokers silently omit those of unauthorized topics.
+ * Checks that the user is authorized for all input topics, including those that the new version no longer reads.
+ * Brokers silently omit a group's offsets for unauthorized topics, and the metadata of those offsets is needed to tell
+ * which state belongs to which step.
  */
 async function checkOffsetsVisible(client: Client, { parts, internalTopics }: Description): Promise<void> {
   if (internalTopics.length === 0) return
@@ -234,8 +242,8 @@ async function hasUnread(client: Client, group: string, topic: string): Promise<
  * Rejects if an internal topic or transactional ID collides with another application's. For example, application `shop`
  * with store `eu-totals` collides with application `shop-eu` with store `totals`.
  *
- * Transactional IDs are checked only at the first start, because applications that already share them may not use them
- * (`atLeastOnce`).
+ * Transactional IDs are checked only at an application's first start. Existing applications with colliding IDs may be
+ * running fine, because `atLeastOnce` does not use the IDs.
  */
 export async function checkNames(client: Client, topology: Topology, log: Logger): Promise<void> {
   const topics = (await client.admin.listTopics()).map(({ name }) => name)
@@ -247,7 +255,8 @@ export async function checkNames(client: Client, topology: Topology, log: Logger
     const canClash = topic === `${other}${SUFFIX}` && [...own].some((name) => name.startsWith(`${other}-`))
     if (!canClash || other === topology.name) continue
     const stored = await readTopic(client, topic).catch((error: unknown) => {
-      // A topic that does not contain JSON is not a stored topology, so it needs no warning.
+      // Do not warn about invalid JSON. It means that this is an unrelated topic whose name only resembles that of a
+      // topology topic.
       if (!(error instanceof SyntaxError))
         log.warn({ error }, `cannot check whether ${other} uses the same internal topics`)
       return null
@@ -266,8 +275,9 @@ export async function checkNames(client: Client, topology: Topology, log: Logger
 }
 
 /**
- * Rejects if the internal topics already have records at the first start. They may belong to an application whose
- * topology this user cannot see, as when `shop-eu` finds topics of `shop`.
+ * At an application's first start, checks for a name collision with an application whose stored topology this user may
+ * not see. For example, the internal topics of `shop-eu` could already belong to `shop`. Rejects if such a collision
+ * cannot be ruled out and the internal topics already have records.
  *
  * Empty topics are accepted, because an administrator or another starting worker may have created them.
  */
@@ -286,7 +296,8 @@ async function checkHiddenOwner(client: Client, topology: Topology, log: Logger)
       partitions.map((_, partition) => ({ topic, partition })),
     )
     const ends = await client.admin.partitionOffsets(partitions, 'latest')
-    // The records may be from another worker of this application. If so, it has stored the topology by now.
+    // Another worker of this application may have just started and written the records. That worker would have stored
+    // the topology first, so check for the topology topic again.
     if ((await findTopics(client, [`${name}${SUFFIX}`])).length > 0) return
     const used = partitions.find((_, at) => ends[at] !== 0)
     if (used === undefined)

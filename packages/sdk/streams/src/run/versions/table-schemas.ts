@@ -40,8 +40,9 @@ export interface RereadDeps {
 }
 
 /**
- * Decodes a table's rows again after its reader schema has changed, using the records that its topic still has. It
- * emits nothing, and yields after each batch so that the task can commit.
+ * Rereads a table's topic after the reader schema has changed, and replaces the stored values with newly decoded ones.
+ * Rows whose records are no longer in the topic stay as they are. Nothing is emitted downstream. Yields after each
+ * batch, so that the task can commit.
  */
 export async function* rereadTables(
   { client, subTopology, progress, ending: signal }: RereadDeps,
@@ -64,7 +65,8 @@ export async function* rereadTables(
         await prepare?.(record)
         const row = orNothing(() => readRow(source, record, 0)).value
         if (row === null) continue
-        // If several records of a key have the same timestamp, the last one wins, as it did originally.
+        // Replace the stored value only if it came from this record, judging by the timestamp. If several records of a
+        // key share that timestamp, the last record wins, as it did when they were first processed.
         const { value, timestamp } = store.entry(row.key)
         if (value !== undefined && timestamp === row.timestamp && !isDeepStrictEqual(value, row.value))
           store.set(row.key, row.value, timestamp)

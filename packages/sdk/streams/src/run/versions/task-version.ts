@@ -27,8 +27,9 @@ export interface TaskVersion {
 }
 
 /**
- * Rejects if the task cannot resume from its last commit. A newer version may have run the task since this worker
- * checked its topology at startup. `fence` aborts any transaction that another task has left open.
+ * Checks that the task can resume from its last commit, and rejects if it cannot. The worker's check at startup is not
+ * enough, because a newer application version may have run the task since then. The callback `fence` aborts any open
+ * transaction of the named task.
  */
 export async function checkTask(deps: TaskVersionDeps, fence: (task: string) => Promise<void>): Promise<TaskVersion> {
   const { client, topology, subTopology, partition, version } = deps
@@ -60,8 +61,8 @@ function lastCommittedVersion({ subTopology, partition }: TaskVersionDeps, commi
 }
 
 /**
- * Returns the other sub-topologies that read this task's inputs in the version that last ran it. Their tasks must be
- * fenced, because one may be stalled in an open transaction.
+ * Returns the names of other sub-topologies that were reading this task's input topics under the application version
+ * that committed last. Their tasks must be fenced, because a stalled task may still have an open transaction.
  */
 function otherReaders({ subTopology, history }: TaskVersionDeps, last: number, newer: StoredVersion | null): string[] {
   const readers =

@@ -1,4 +1,5 @@
-// An application on a test cluster: its topics, its real workers, and what an operator can do to them.
+// A test harness for one application on a test cluster. It manages the application's topics and real workers, and
+// performs operator actions such as resetting offsets.
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { json, type NewOffset } from '@millrace/client'
@@ -132,7 +133,8 @@ export class Deployment implements AsyncDisposable {
     )
     if (tasks.length < 2 * Math.min(...versions.map(({ parts }) => parts.length))) return false
     if (tasks.some(({ state }) => state !== 'running')) return false
-    // Skip internal topics while two versions run, because a sub-topology may not have its tasks yet.
+    // Do not wait for repartition topics to be consumed while two application versions are running. The sub-topology
+    // that reads such a topic may have no tasks until the upgrade completes.
     const internal = versions.length === 1 ? versions.flatMap(({ internalTopics }) => internalTopics) : []
     const between = internal.filter(({ kind }) => kind === 'repartition').map((topic) => topic.name)
     return (

@@ -1,4 +1,5 @@
-// The model: which records each step must have processed, and which it may have.
+// The reference model. For each step, it tracks which records must appear in the step's results, and which records are
+// merely allowed to.
 import { hasState, type InputName, type Program, type Result, type Step } from './programs.ts'
 
 export interface Sent {
@@ -26,7 +27,10 @@ export interface KeyedResult {
 export class Ledger {
   private readonly accounts = new Map<number, Account>()
 
-  /** Notes a record that was sent while these versions were running. Any of them may process it. */
+  /**
+   * Adds a sent record to the model. `versions` lists the application versions that were running at the time, any of
+   * which may process the record.
+   */
   add({ id, input, isOutside }: Sent, versions: readonly Program[]): void {
     const readers = versions.map((program) => program.filter(({ inputs }) => inputs.includes(input)))
     for (const step of readers.flat()) {
@@ -50,8 +54,8 @@ export class Ledger {
   }
 
   /**
-   * Returns the problems in the results. Only the steps of `last` must be complete, since the others may not have had
-   * time to finish.
+   * Compares the results with the model, and returns the discrepancies. Missing results count only for the steps of the
+   * final program, `last`. A step that was removed earlier may not have had time to emit everything.
    */
   faultsOf(results: readonly KeyedResult[], last: Program): string[] {
     return [...this.accounts.values()].flatMap(({ step, must, may, mayRepeat }) => {

@@ -199,7 +199,10 @@ class Lifetime {
     return 'on another disk'
   }
 
-  /** Sends a round of records. The last round is followed by later records that close its windows. */
+  /**
+   * Sends a round of records, and waits until they are processed. After the last round, it sends extra records with
+   * later timestamps to close the open windows.
+   */
   private async work({ isLast = false } = {}): Promise<void> {
     await this.settle()
     await this.send()

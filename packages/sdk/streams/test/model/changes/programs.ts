@@ -15,7 +15,10 @@ export interface Step {
   readonly inputs: readonly InputName[]
   readonly via: 'direct' | 'keyBy' | 'repartition'
   readonly late: number
-  /** Whether a direct copy reads each input separately, so that the inputs can be in different sub-topologies. */
+  /**
+   * Whether a `copy` step with `via: 'direct'` reads each input as a separate stream, which allows the inputs to be in
+   * different sub-topologies.
+   */
   readonly isApart?: boolean
 }
 

@@ -1,5 +1,5 @@
-// Checks that an upgrade either gives the same state as recomputing from scratch, or is refused. The fix that a refusal
-// suggests must work.
+// Checks that an application upgrade either produces the same state as a recomputation from scratch, or is rejected. If
+// it is rejected, the fix in the error message must work.
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -90,7 +90,8 @@ class Upgrades {
   private readonly orders = new Map<string, number>()
   private readonly dropState: string[] = []
   /**
-   * Whether the output topic is checked. A join added by a later version cannot know which rows that topic already has.
+   * Whether to check the output topic. This is not possible once a later version has added the join, because the new
+   * join cannot retract rows that are already in that topic.
    */
   private checksOutput = true
   private version: Version
@@ -127,15 +128,16 @@ class Upgrades {
     for (let left = UPGRADES; left > 0 && report.faults.length === 0; left--) {
       await this.changeInputs()
       await this.upgrade()
-      // Rewrite all keys if a function reads headers, because such rows are recomputed only when they are written.
+      // If a user function reads headers, send new records for all keys. The state has no headers, so such rows cannot
+      // be recomputed in the background.
       await this.work(PRESENT, this.version.readsHeaders ? KEYS : this.someKeys())
     }
     return report
   }
 
   /**
-   * Adds or removes an input. A removed input's offsets stay in the group, and an added input's offsets are set as an
-   * operator would.
+   * Adds or removes the input `views`. Removing it leaves its committed offsets in the group. When it is added, its
+   * offsets are normally set to 0 by hand, as an operator would do.
    */
   private async changeInputs(): Promise<void> {
     if (!this.changesInputs) return
@@ -143,7 +145,7 @@ class Upgrades {
     const hasViews = !this.version.hasViews
     this.version = { ...this.version, hasViews }
     const offsets = [0, 1].map((partition) => ({ topic: `${name}.views`, partition, offset: 0 }))
-    // The second time that the input is added, it resumes from its old offsets instead.
+    // Do not set the offsets when the input is added for the second time, to test resuming from its old offsets.
     if (hasViews && ++this.additions !== 2) await cluster.client.admin.groups.alterOffsets(name, offsets)
   }
 
@@ -183,7 +185,10 @@ class Upgrades {
       }
   }
 
-  /** Runs a version, writes these keys while it starts, and compares its state with the recomputed one. */
+  /**
+   * Starts the current application version, writes records for `keys` during startup, and checks that the resulting
+   * state equals a recomputation from scratch.
+   */
   private async work(library: Library, keys: readonly string[]): Promise<void> {
     const { cluster, report, options, dropState } = this
     if (this.random.chance(0.3)) this.disk++

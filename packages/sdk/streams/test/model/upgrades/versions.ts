@@ -26,8 +26,8 @@ export const SCHEMAS: readonly object[] = [1, 2, 3].map((length) => ({
 }))
 
 /**
- * A step between the table and its consumers. Its function captures `n`, so it can change without a change in its
- * source text.
+ * A step that is applied to the table. The step's function captures `n` in a closure, so that a version can change the
+ * function's behavior without changing its source text.
  */
 interface Stage {
   readonly kind: 'filter' | 'map' | 'join' | 'left join'
@@ -53,7 +53,7 @@ export interface Version {
   readonly readsHeaders: boolean
   /** Whether the aggregate of the stream, which has object keys, is joined with a table. */
   readonly isLimited: boolean
-  /** Whether a stream looks the items up, which gives their tasks one more input. */
+  /** Whether the `views` stream is joined with the `items` table, which adds an input to that table's tasks. */
   readonly hasViews: boolean
   /** How often each step was renamed. */
   readonly names: Readonly<Record<StepName, number>>

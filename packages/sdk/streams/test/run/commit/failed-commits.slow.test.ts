@@ -14,8 +14,8 @@ const aborted = refusal(ErrorCode.TRANSACTION_ABORTABLE)
 afterEach(() => void vi.restoreAllMocks())
 
 /**
- * Runs a worker whose first commits fail with `errors`. Returns the batch sizes of its producers once it has written a
- * second record.
+ * Runs a worker whose first commits fail with `errors`, until it has written two records. Returns the maximum batch
+ * size of each producer that the worker created.
  */
 async function batchSizesAfter(errors: readonly Error[]): Promise<unknown[]> {
   await using cluster = await startCluster({ topics: { in: { records: [{ value: '1' }] }, out: {} } })

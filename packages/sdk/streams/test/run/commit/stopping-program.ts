@@ -1,5 +1,5 @@
-// Counts visits with `atLeastOnce`. When run as a program, it suspends itself at the visit "stop" until it receives
-// SIGCONT.
+// An application that counts visits with `atLeastOnce`. When this file runs as a process, the record "stop" suspends
+// the process until it receives SIGCONT.
 import { writeSync } from 'node:fs'
 import { type ConnectionOptions, text } from '@millrace/client'
 import { type App, count, type Stream, streams } from '@millrace/streams'

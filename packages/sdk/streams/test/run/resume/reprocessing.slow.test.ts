@@ -21,7 +21,10 @@ async function results(cluster: TestCluster, topic: string): Promise<unknown[]> 
   return records.map(({ value }) => JSON.parse(value ?? '') as unknown)
 }
 
-/** Runs the application, then rewinds its input. Like some tools, it keeps the offset metadata. */
+/**
+ * Runs the application, then resets its input offsets to 0. The offset metadata is left in place, as some reset tools
+ * do.
+ */
 async function runAndRewind(cluster: TestCluster, app: App): Promise<void> {
   await using worker = await startWorker(cluster, app, { stateDir: await stateFolder() })
   await results(cluster, 'first')

@@ -124,7 +124,8 @@ it.each(['exactlyOnce', 'atLeastOnce'] as const)(
     await loseCluster(cluster)
     await expect.poll(() => events.join(), LONG_WAIT).toContain('has none of the topics')
     await cluster.client.admin.restoreCluster(started.url, { at })
-    // A worker that has not rejoined yet cannot commit, so with `atLeastOnce` its orders would count twice.
+    // With `atLeastOnce`, wait until both workers have rejoined the group. A worker cannot commit before it rejoins, so
+    // any orders that it processed would be counted twice.
     const isReady = async (): Promise<boolean> =>
       guarantee === 'exactlyOnce' || haveRejoined(cluster, [first, second], events)
     await expect.poll(isReady, LONG_WAIT).toBe(true)

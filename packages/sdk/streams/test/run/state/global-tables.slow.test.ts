@@ -25,7 +25,7 @@ it('tasks and queries wait while a global table is rebuilt', async () => {
   await using worker = await startWorker(cluster, shop({ ...text, prepareDecode }), { stateDir: await stateFolder() })
   using _ = { [Symbol.dispose]: released.resolve }
   await expect.poll(() => worker.tasks).toMatchObject([{ state: 'running' }])
-  // Hide the recreated topic from the worker until it has its record.
+  // Make the worker's topic lookups fail until the topic has been recreated and the new record is written.
   const { admin } = worker['deps'].client
   const hidden = vi
     .spyOn(admin, 'describeTopics')

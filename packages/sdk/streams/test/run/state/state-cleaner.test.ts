@@ -9,7 +9,10 @@ import { openState, stateFolder } from '../workers.ts'
 
 const { log } = runSettings(PROCESS, { bootstrap: ['localhost:9092'], stateDir: 'state' }, 'app')
 
-/** Sets a directory's mtime back by two days. Writes to its files do not update it. */
+/**
+ * Makes a directory look two days old. A directory that is in use can look this old too, because writing to its files
+ * does not update its mtime.
+ */
 async function age(path: string): Promise<void> {
   const before = new Date(Date.now() - 2 * 86_400_000)
   await utimes(path, before, before)

@@ -1,4 +1,5 @@
-// Earlier releases have emitted the rows of tables without recording them. This release adopts those rows.
+// Earlier releases emitted table rows without recording in a store which rows they had emitted. These tests check that
+// the current release adopts those rows after an upgrade.
 import { json, text } from '@millrace/client'
 import { schemaRegistry } from '@millrace/registry'
 import { type App, count, streams, sum } from '@millrace/streams'

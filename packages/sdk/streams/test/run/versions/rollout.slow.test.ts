@@ -28,7 +28,8 @@ it('a worker of the old version can start again, and leaves the tasks to the new
   expect(again.tasks).toEqual([])
   await again.close()
   await next.close()
-  // With no new worker running, starting the old version is a rollback that would lose the new table's state.
+  // The workers of the new version have all stopped, so starting the old version is now a rollback. The start is
+  // rejected, because the new version's table would lose its state.
   await expect(startWorker(cluster, version(false), { stateDir })).rejects.toThrow('latest loses its state')
 })
 
@@ -141,8 +142,8 @@ it.each(['separates', 'joins'])(
   },
 )
 
-// Test both topic orders. The merged sub-topology is named after its first topic, so in one order the old worker keeps
-// its only task.
+// The new version merges two sub-topologies into one, which is named after its first topic. Test the topics in both
+// orders, because in one order the merged sub-topology's only task stays with the old worker.
 it.each([
   ['orders', 'refunds'],
   ['refunds', 'orders'],

@@ -134,7 +134,7 @@ function parseType({ type }: Query): Type {
   return type !== undefined && Object.hasOwn(TYPES, type) ? (type as Type) : 'topic'
 }
 
-/** Reads the ACL from the form. Returns null until it has a user, an operation and a resource name. */
+/** Parses the ACL in the form. Returns null if the user, operation or resource name is still missing. */
 function parseAcl(query: Query): AclGroup | null {
   const type = parseType(query)
   const { user = '', name = '', host = '' } = query
@@ -156,7 +156,10 @@ export function isSame(one: Acl, other: Acl): boolean {
   return (Object.keys(one) as (keyof Acl)[]).every((key) => one[key] === other[key])
 }
 
-/** The ACL in a form or URL; null if it is invalid. The client validates its values. */
+/**
+ * Decodes an ACL from a form field or URL parameter, or returns null if the text is malformed. Validating the field
+ * values is left to the admin client.
+ */
 export function decodeAcl(text: string | undefined): AclGroup | null {
   try {
     const acl = JSON.parse(text ?? '') as AclGroup

@@ -4,7 +4,7 @@ import type { Acl } from '@millrace/client'
 /** The resource pattern of an ACL. */
 export type Resource = Pick<Acl, 'resourceType' | 'resourceName' | 'patternType'>
 
-/** ACLs that differ only in their operations. Users think of them as one. */
+/** A set of ACLs that differ only in their operation. Users think of such a set as a single ACL. */
 export interface AclGroup extends Omit<Acl, 'operation'> {
   readonly operations: readonly Acl['operation'][]
 }

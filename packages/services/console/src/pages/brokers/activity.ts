@@ -19,8 +19,8 @@ const MAX_ROWS = 20
 type ShownActivity = Pick<BrokerActivity, 'spanMs' | 'phases' | 'traffic'>
 
 /**
- * Returns a broker's recent activity, limited to the topics that the visitor may see, or null if the broker reports
- * none.
+ * Returns a broker's recent activity, limited to the topics that the user may see. Returns null if the broker does not
+ * report its activity.
  */
 export function visibleActivity(broker: number, { history, snapshot }: PageRequest): ShownActivity | null {
   const activity = history.activity(broker)

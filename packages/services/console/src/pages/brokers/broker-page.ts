@@ -17,7 +17,7 @@ const MAX_PARTITIONS = 20
 const ANSWER_MS = 1_000
 const WORKING_MS = 2_000
 
-/** A broker: its latency, traffic, replicas and disks, and the form to drain it. */
+/** The page for one broker, with its latency, traffic, replicas and disks, and a form to drain the broker. */
 export const brokerPage: Page = {
   path: '/brokers/:broker',
   menuItem: 'brokers',

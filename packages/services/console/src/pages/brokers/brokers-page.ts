@@ -13,7 +13,7 @@ import { progressPart } from './moves/progress.ts'
 const PLANNED_PARTITIONS = 2_000
 const WORKING_MS = 2_000
 
-/** All brokers and controllers, and how partitions are spread over them. */
+/** The page that lists all brokers and controllers, and shows how partitions are spread over the brokers. */
 export const brokersPage: Page = {
   path: '/brokers',
   menuItem: 'brokers',

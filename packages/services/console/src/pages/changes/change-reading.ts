@@ -28,8 +28,8 @@ export interface ReadOptions {
   /** Only changes before this time are read. Null reads all of them. */
   readonly beforeMs: number | null
   /**
-   * The `earlierEnds` of the previous page. Paging uses offsets rather than `beforeMs`, because changes can share a
-   * timestamp and clocks can be wrong.
+   * The offsets at which to stop reading, taken from the previous page's `earlierEnds`. Paging uses offsets rather than
+   * `beforeMs`, because changes can share a timestamp and clocks can be wrong.
    */
   readonly ends?: readonly number[] | undefined
   readonly signal: AbortSignal

@@ -8,7 +8,7 @@ const MB = 1e6
 /** Selects the default quota. */
 const OTHERS = '*'
 
-/** The limits of the form, with the unit in which users type them. */
+/** The quota fields of the form, each with the unit in which users enter its value. */
 const FIELDS = [
   { name: 'producer_byte_rate', field: 'writes', text: 'Produce rate', unit: 'MB/s', size: MB },
   { name: 'consumer_byte_rate', field: 'reads', text: 'Consume rate', unit: 'MB/s', size: MB },
@@ -31,8 +31,8 @@ export function typedEntity({ user, clientId }: QuotaEntity): { readonly user?: 
 export function quotaPanel(all: readonly ClientQuotas[], { query, visitor }: PageRequest): Markup {
   const entity = parseEntity(query)
   const now = all.find((quota) => isSame(quota.entity, entity))?.quotas ?? {}
-  // `set` marks a submitted form, which is needed because empty fields are omitted. An unsubmitted form shows the
-  // current limits.
+  // Empty fields are omitted from the URL, so the `set` parameter is needed to tell whether the form was submitted.
+  // Until it is submitted, the form shows the current quotas.
   const wanted = query['set'] === '1' ? typedQuotas(query) : null
   const difference = wanted === null ? {} : diffQuotas(now, wanted)
   const isWhole = Object.keys(entity).length > 0 && Object.keys(difference).length > 0

@@ -16,7 +16,10 @@ const FIRST_TRIES = 60
 const TRY_MS = 500
 /** How long a page waits for the nodes' metrics. Slower results appear with the next refresh. */
 const MAX_WAIT_MS = 400
-/** The pause after a reading is at least this many times its duration, which bounds the load. */
+/**
+ * The minimum pause between traffic readings, as a multiple of the time that the last reading took. This limits the
+ * load on the nodes.
+ */
 const REST = 10
 /** How many nodes are queried concurrently. */
 const CONCURRENCY = 8
@@ -57,7 +60,10 @@ interface Sample {
 
 const meters = new WeakMap<ConsoleCluster, TrafficMeter>()
 
-/** Client traffic in the last minutes, as far as it was sampled; null if the nodes do not report it. */
+/**
+ * Returns the client traffic that was sampled in the last few minutes, or null if the nodes do not report client
+ * traffic.
+ */
 export async function readTraffic(cluster: ConsoleCluster, nodes: readonly number[]): Promise<Traffic | null> {
   if (cluster.nodes === null || (await cluster.nodes.haveAny?.()) === false) return null
   const meter = meters.get(cluster) ?? new TrafficMeter(cluster.nodes)
@@ -135,7 +141,7 @@ export class TrafficMeter {
     if (first === undefined || last === undefined) return { spanMs: 0, clients: [], silent: [] }
     const sums = new Map<string, ClientTraffic>()
     for (const [node, counts] of last.nodes) {
-      // Use each node's own first reading as its baseline, since it may have missed the earliest readings.
+      // A node may be missing from the earliest readings, so its baseline is the first reading that includes the node.
       const before = first === last ? undefined : this.readings.find(({ nodes }) => nodes.has(node))?.nodes.get(node)
       for (const [key, now] of counts) {
         const sum = sums.get(key) ?? emptyTraffic(now)
@@ -150,8 +156,8 @@ export class TrafficMeter {
 const FIELDS = ['written', 'read', 'requests', 'busySeconds', 'timed', 'throttledSeconds'] as const
 
 /**
- * Adds the growth of a client's counters to `sum`. Counters start from 0 again if the node restarted or had aggregated
- * the client with others.
+ * Adds the increase in a client's counters between `before` and `now` to `sum`. The counters may have been reset to 0
+ * in between, because the node restarted or temporarily counted this client together with other clients.
  */
 function addDifference(sum: ClientTraffic, now: ClientTraffic, before: ClientTraffic | undefined): void {
   const isReset = before === undefined || before.requests > now.requests

@@ -17,7 +17,10 @@ import { causesTable, recordsTable } from './tables.ts'
 const RUNNING_MS = 1_000
 const REFRESH_MS = 10_000
 
-/** The dead letters of a topic by cause, the records of one cause, and a pane that sends them back. */
+/**
+ * The page that groups a topic's dead letters by cause. It lists the records of the selected cause, and has a pane for
+ * sending them back to their original topic.
+ */
 export const deadLettersPage: Page = { path: '/dead-letters/:topic', menuItem: 'dead-letters', show: view }
 
 interface Chosen {

@@ -10,8 +10,8 @@ const STEPS = [
 ] as const
 
 /**
- * Charts the dead letters of the last 60 minutes, hours or days, using the shortest span that contains any. Returns
- * null if all are empty.
+ * Charts the dead letters of the last 60 minutes, 60 hours or 60 days, whichever is the shortest span that contains a
+ * dead letter. Returns null if there are no dead letters in any of these spans.
  */
 export function failureChart(perMinute: ReadonlyMap<number, number>, nowMs: number): Markup | null {
   for (const { unit, minutes } of STEPS) {

@@ -21,7 +21,7 @@ export async function readLetter(
   return null
 }
 
-/** Where a dead letter came from, why it failed, and its original headers. */
+/** Renders a dead letter's origin, the reason why it failed, and its original headers. */
 export function letterPart(letter: DeadLetter | null, request: PageRequest): Markup {
   if (letter === null) return html`<p>There is no dead letter at this offset. It may have been deleted.</p>`
   const { topic, timestamp, attempts, state, timesSentBack, stack } = letter
@@ -46,7 +46,10 @@ export function letterPart(letter: DeadLetter | null, request: PageRequest): Mar
     </p>`
 }
 
-/** Renders a dead letter's origin. Headers are untrusted, so it links only to a topic that the user can see. */
+/**
+ * Renders a dead letter's origin topic. The name comes from untrusted record headers, so it is linked only if the user
+ * can see a topic with that name.
+ */
 function renderOrigin(
   { origin, originPartition: partition, originOffset: offset }: DeadLetter,
   { snapshot }: PageRequest,

@@ -13,7 +13,10 @@ const MAX_ROWS = 100
 const MAX_ROW_BYTES = 8_192
 const MAX_TOPIC_LENGTH = 249
 const FRESH_MS = 10_000
-/** The pause after a scan, as a multiple of its duration. It limits the load that an open tab puts on the cluster. */
+/**
+ * The pause between scans, as a multiple of the time that the last scan took. This limits the load that an open tab
+ * puts on the cluster.
+ */
 const PAUSE = 10
 
 /** The dead letter topic that a page shows. */
@@ -27,7 +30,7 @@ export interface Source {
 
 export interface Row extends DecodedRecord {
   readonly state: DeadLetterState
-  /** The size of a record whose key and value were not kept; otherwise null. */
+  /** The record's size if its key and value were too large to keep, or null if they were kept. */
   readonly omittedBytes: number | null
 }
 
@@ -38,7 +41,7 @@ export interface Sample {
   readonly perMinute: ReadonlyMap<number, number>
 }
 
-/** A cached background read. The previous result stays visible while it is refreshed. */
+/** A background read with a cached result. The previous result stays visible while the read is repeated. */
 export class Scan<T> implements Job {
   job: DeadLetterJob<T>
   private previous: DeadLetterJob<T> | null = null
@@ -144,8 +147,8 @@ function newestRows(rows: readonly KeptRow[]): KeptRow[] {
 }
 
 /**
- * Converts a dead letter to a row. The row carries the origin topic until it is decoded, because the record's schemas
- * are registered under that topic's subjects.
+ * Converts a dead letter to a table row. The row's `topic` is set to the origin topic for decoding, because the
+ * record's schemas are registered under the origin topic's subjects.
  */
 function toRow({ topic, origin, partition, offset, timestamp, key, value, headers, state }: DeadLetter): KeptRow {
   const owner = origin !== null && origin.length <= MAX_TOPIC_LENGTH ? origin : topic

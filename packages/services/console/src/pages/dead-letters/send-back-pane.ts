@@ -39,8 +39,8 @@ export function choices({ name: topic, topicId }: Source, { cause, opened, isCom
       These records cannot be sent back, because their headers name no origin topic. For a connector, set
       <code>errors.deadletterqueue.context.headers.enable=true</code>.
     </p>`
-  // Exclude records that fail after the user has seen the page. This needs a complete scan, since unread records can
-  // have any timestamp.
+  // End the selection at the newest scanned timestamp, to exclude records that fail after the user has seen the page.
+  // An incomplete scan gives no such limit, because the records that it did not read can have any timestamp.
   const until = !isComplete || lastTimestamp < 0 || isoTime(lastTimestamp + 1) === null ? undefined : lastTimestamp + 1
   const form = (selection: Partial<Selection>, text: string): Markup =>
     dryRunForm({ topic, topicId }, { origin, cause: id, ...selection }, text)

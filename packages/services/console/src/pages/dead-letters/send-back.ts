@@ -25,7 +25,10 @@ interface RunOptions extends Pick<SendBackOptions, 'dryRun' | 'rate' | 'endOffse
   readonly selection: Selection
 }
 
-/** A dry run or a real run, with the permissions of the user who started it. */
+/**
+ * A job that sends dead letters back, or previews doing so in a dry run. It has the permissions of the user who started
+ * it.
+ */
 export class SendBackJob extends DeadLetterJob<SendBackResult> {
   readonly id = randomUUID()
   readonly topic: string
@@ -54,10 +57,13 @@ const dryRuns = new VisitorJobs<SendBackJob>({
   keptMs: VALID_MS,
 })
 
-/** Real runs are stored per console rather than per user session, because they outlive the session. */
+/**
+ * The send-back jobs, excluding dry runs. They are stored per console, because a job can outlive the session that
+ * started it.
+ */
 const runs = new WeakMap<ConsoleCluster, readonly SendBackJob[]>()
 
-/** The user's dry run on this topic with this id; null if it has expired. */
+/** Returns the user's dry run with the given topic and ID, or null if the dry run has expired. */
 export function findDryRun({ visitor }: PageRequest, topicId: string, id: string): SendBackJob | null {
   const job = dryRuns.touch(visitor, id)
   return job?.topicId === topicId && !job.isExpired ? job : null

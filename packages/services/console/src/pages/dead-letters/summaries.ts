@@ -11,8 +11,8 @@ import { findRun } from './send-back.ts'
 import { findTopics } from './topics-page.ts'
 
 /**
- * Summaries appear on pages that stay open for hours, so they scan fewer records than the dead letter page, and less
- * often.
+ * The scan limits for summaries. Summaries appear on pages that stay open for hours, so their scans are smaller and
+ * less frequent than those of the dead letter page.
  */
 const MAX_OFFSETS = 10_000
 const MAX_TOPICS = 10

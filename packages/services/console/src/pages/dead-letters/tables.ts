@@ -44,7 +44,10 @@ export function errorText({ error, message }: Pick<DeadLetterFailure, 'error' | 
   return beginning([name, message].filter(Boolean).join(': '), max) || 'Unknown error'
 }
 
-/** The most frequent causes and the chosen one, or all of them with `causes=all`. */
+/**
+ * Renders a table of the most frequent causes plus the selected cause. If the URL has `causes=all`, every cause is
+ * listed.
+ */
 export function causesTable(list: DeadLetterList, chosen: DeadLetterCause, { query, nowMs }: PageRequest): Markup {
   const { topic, causes, ungrouped } = list
   const shown = causes.filter((cause, at) => at < FEW_CAUSES || cause === chosen || query['causes'] === 'all')

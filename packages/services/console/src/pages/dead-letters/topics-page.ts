@@ -18,8 +18,8 @@ interface Row {
 }
 
 /**
- * Lists dead letter topics. It reads no records, so it recognizes them by their names and by the connectors that write
- * to them.
+ * The page that lists dead letter topics. A topic is recognized by its name, or because a connector writes dead letters
+ * to it. No records are read.
  */
 export const deadLetterTopicsPage: Page = { path: '/dead-letters', menuItem: 'dead-letters', show: view }
 

@@ -8,7 +8,7 @@ import { decodePlan } from './reset-plan.ts'
 
 const RELOAD_FIX = 'Nothing was changed. Go back to the group to see its current offsets.'
 
-/** Resets the offsets of an empty group to those that the user previewed. */
+/** Resets an empty group's offsets according to the plan that the user previewed. */
 export const moveGroup: Change = {
   path: '/groups/:group/offsets',
   make: async (request) => {
@@ -58,8 +58,8 @@ export function offsetsDigest(partitions: readonly Pick<PartitionLag, 'topic' | 
 }
 
 /**
- * Rejects if a topic was recreated, or a target offset deleted, since the preview. Many consumers would jump to the end
- * of the partition from a deleted offset.
+ * Rejects if, since the preview, a topic was recreated or a target offset fell below the log start offset. Many
+ * consumers would react to such an out-of-range offset by jumping to the end of the partition.
  */
 async function refuseOutdated(
   { visitor, form }: ChangeRequest,

@@ -21,7 +21,10 @@ import { readGroupRetries, retriesSection } from './retries.ts'
 import { renderExplanation, type GroupDiagnosis, headline } from './sentence.ts'
 import { readShareDetails, type ShareDetails, shareSections } from './share-group.ts'
 
-/** A consumer group or share group: its lag and the cause, its members, and the form to reset its offsets. */
+/**
+ * The page for one consumer group or share group. It shows the lag and its cause, the members, and a form to reset the
+ * offsets.
+ */
 export const groupPage: Page = {
   path: '/groups/:group',
   menuItem: 'groups',
@@ -36,8 +39,8 @@ export const groupPage: Page = {
       return buildView({ ...details, retries }, await readReset(request, group), request)
     }
     const known = snapshot.groups.get(name)
-    // The client cannot describe streams groups, so show them from the snapshot. A missing group of any other type has
-    // been deleted.
+    // The admin client cannot describe streams groups, so show them from the snapshot. For any other group type, a
+    // missing description means that the group has been deleted.
     if (known?.type === 'streams') return shortView(known, request)
     throw new PageError(
       404,
@@ -48,8 +51,8 @@ export const groupPage: Page = {
 }
 
 /**
- * Removes the details of rebalance causes. The console reads them with its own permissions, so they can name topics
- * that the user may not see.
+ * Removes the details from a group's rebalance causes. The details are read with the console's permissions, so they can
+ * name topics that the user is not allowed to see.
  */
 function withoutCauseDetails(group: GroupDetails): GroupDetails {
   const rebalances = group.rebalances?.map((rebalance) => ({
@@ -100,7 +103,8 @@ export function buildView(
 function findDiagnosis({ snapshot, nowMs }: PageRequest, { name, retries }: GroupDetails): GroupDiagnosis {
   const state = snapshot.groups.get(name) ?? null
   const risk = state?.risk ?? null
-  // Use the retries that this page has read instead of the snapshot's, so that the heading shows the same count.
+  // Base the finding on the retries that this page has just read, not on the snapshot, so that the heading shows the
+  // same count as the rest of the page.
   const isAboutRetries = typeof retries === 'object' && (risk === null || risk.kind === 'retries-waiting')
   return { finding: isAboutRetries ? diagnoseRetries(retries, nowMs) : risk, state }
 }
@@ -123,7 +127,8 @@ function findStuck({ partitions }: GroupDetails, { finding }: GroupDiagnosis): S
 }
 
 function renderBar({ name, members, isShare }: GroupDetails, stuck: Stuck | null): Markup {
-  // Skipping is not offered for share groups, because it would redeliver later records that are already finished.
+  // Do not offer to skip the stuck record in a share group. Skipping resets the group's offset, which would redeliver
+  // later records that are already finished.
   const skip =
     stuck !== null &&
     !isShare &&

@@ -5,7 +5,7 @@ import type { GroupLag, GroupRebalances, NodeEndpoints, RebalanceCause } from '@
 
 export interface GroupDetails {
   readonly name: string
-  /** Whether this is a share group. Its offsets then point to its oldest unfinished records. */
+  /** Whether this is a share group. A share group's offset in a partition points to the oldest unfinished record. */
   readonly isShare: boolean
   readonly state: string
   readonly coordinator: Coordinator | null
@@ -29,7 +29,7 @@ export interface Rebalance {
   readonly causes: readonly RebalanceCause[]
 }
 
-/** Reads a group with the permissions of `client`. Null if it does not exist. */
+/** Reads a group with the permissions of `client`. Returns null if the group does not exist. */
 export async function readGroup(
   client: Client,
   nodes: NodeEndpoints | null,
@@ -65,16 +65,16 @@ export function partitionLabel({ topic, partition }: { readonly topic: string; r
 }
 
 /**
- * The offset of the first unread record. It is past the committed offset if transaction markers or aborted records
- * follow.
+ * Returns the offset of the first record that the group has not read. This is higher than the committed offset if the
+ * committed offset points to a transaction marker or an aborted record.
  */
 export function firstUnreadOffset({ offset, end, lag }: PartitionLag): number | null {
   return end === null || lag === null ? offset : end - lag
 }
 
 /**
- * Fetches details that the Kafka protocol lacks from a Millrace node. If the node does not respond, the page is shown
- * without them.
+ * Requests details from a Millrace node that the Kafka protocol does not provide. Returns null if the node does not
+ * respond, so that the page is shown without those details.
  */
 export async function requestNode(nodes: NodeEndpoints | null, node: number, path: string): Promise<unknown> {
   if (nodes === null) return null
@@ -85,8 +85,8 @@ export async function requestNode(nodes: NodeEndpoints | null, node: number, pat
 }
 
 /**
- * Adds the age and offset of the first unread record. The coordinator reports them even to users who may not read the
- * topic.
+ * Completes a partition's lag with the age and offset of the first unread record. These values come from the
+ * coordinator's report, so they are available even to users who may not read the topic.
  */
 function withReported(
   partitionLag: PartitionLag,

@@ -67,7 +67,10 @@ export function partitionsTable(group: GroupDetails, stuck: GroupPartition | nul
   </table>`
 }
 
-/** Returns a renderer for the cell that names a partition's owner or, in a share group, counts its readers. */
+/**
+ * Returns a function that renders which member owns a partition. For a share group, the function renders the number of
+ * members that read the partition.
+ */
 function readerCells({ members, isShare }: GroupDetails): (partition: GroupPartition) => Markup {
   if (!isShare)
     return ({ member }) =>

@@ -75,7 +75,9 @@ function causeText(cause: RebalanceCause): Markup {
   return html`<span class="${isTimeout(cause) ? 'err' : ''}">${REASONS[cause.reason] ?? cause.reason}</span>`
 }
 
-/** Identifies the member that caused a rebalance. Its host is known only if it is still in the group. */
+/**
+ * Returns the name and host of the member that caused a rebalance. The host is empty if the member has left the group.
+ */
 function identifyMember(
   { memberId, clientId }: RebalanceCause,
   { members }: GroupDetails,

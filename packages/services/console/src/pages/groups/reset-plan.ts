@@ -56,8 +56,8 @@ export function planReset(topicPartitions: readonly ResetPartition[], keepsUnrea
 }
 
 /**
- * Encodes the previewed plan for the form that executes it, so that offsets that have changed since are not reset by
- * mistake.
+ * Encodes the previewed plan for the confirmation form. The current offsets are included, so that an offset that
+ * changes after the preview is not reset by mistake.
  */
 export function encodePlan(plan: readonly Move[]): string {
   return plan

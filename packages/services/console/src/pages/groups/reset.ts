@@ -42,7 +42,7 @@ export async function readReset(
   const names = [...new Set(movable.map(({ topic }) => topic))]
   const topics = isPlanned ? await visitor.client.admin.describeTopics(names) : []
   const topicPartitions = isPlanned ? await resolveOffsets(visitor.client.admin, movable, target) : []
-  // The lag of a share group does not say where its first unfinished record is.
+  // In a share group, the first unfinished record cannot be derived from the lag, so use the group's current offset.
   const known = group.isShare
     ? topicPartitions.map((topicPartition) => ({ ...topicPartition, firstUnread: topicPartition.from }))
     : topicPartitions

@@ -1,4 +1,4 @@
-// The delayed retries on the page of a group, and the form that releases them.
+// The section of the group page that shows delayed retries, and the form that releases them.
 import { html, type Markup, momentText, pluralize } from '@millrace/base'
 import { retryTopic } from '@millrace/client'
 import type { WaitingRetries } from '@millrace/client/internal'

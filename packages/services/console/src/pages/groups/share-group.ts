@@ -21,7 +21,7 @@ export interface ShareDetails {
 interface ShareConfig {
   readonly maxAttempts: number | null
   readonly lockMs: number | null
-  /** Where the brokers write failed jobs; null if they drop them. */
+  /** The topic to which the brokers write failed jobs, or null if failed jobs are dropped. */
   readonly deadLetterTopic: string | null
 }
 

@@ -1,4 +1,4 @@
-/** A semaphore: limits how many tasks run concurrently. The others wait in FIFO order. */
+/** Limits how many tasks run concurrently. Tasks beyond the limit wait in FIFO order. */
 export class Semaphore {
   private readonly max: () => number
   private readonly waiting = new Set<() => void>()

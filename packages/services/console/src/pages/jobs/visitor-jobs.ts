@@ -28,7 +28,7 @@ interface Entry<J extends Job> {
   forgetting: NodeJS.Timeout
 }
 
-/** The jobs of each user. Users see only their own, unless login is disabled. */
+/** Tracks each user's background jobs. Users see only their own jobs, unless login is disabled. */
 export class VisitorJobs<J extends Job> {
   /** All jobs in LRU order, the most recently viewed last. */
   private readonly entries = new Set<Entry<J>>()
@@ -38,7 +38,10 @@ export class VisitorJobs<J extends Job> {
     this.limits = limits
   }
 
-  /** Whether this user can start another job. One slot is reserved for others, however many sessions the user has. */
+  /**
+   * Whether this user can start another job. A logged-in user must always leave one job slot for other users, so the
+   * jobs of all of that user's sessions are counted together.
+   */
   canStart({ name }: Pick<Visitor, 'name'>): boolean {
     const { maxRunning } = this.limits
     const running = [...this.entries].filter(({ job }) => job.isRunning)

@@ -62,7 +62,10 @@ export function groupsPart(request: PageRequest): Markup {
     </p>`
 }
 
-/** Summarizes the groups that are not listed, without calling them caught up if any lag is unknown. */
+/**
+ * Summarizes the lag of the groups that the overview does not list. If any group's lag is unknown, the text says so
+ * instead of claiming that all groups are caught up.
+ */
 function restText(count: number, unknown: number, who = 'All others'): string {
   if (count === 0) return ''
   if (unknown > 0) return `The lag of ${pluralize(unknown, 'group')} is unknown.`

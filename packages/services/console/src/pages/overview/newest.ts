@@ -15,8 +15,8 @@ const MAX_CHANGES = 50
 const MAX_WAIT_MS = 400
 
 /**
- * The overview's data that is not in the snapshot. A field is null if it was not ready in time, and arrives with the
- * next refresh.
+ * The data that the overview reads in addition to the snapshot. A field is null if its read did not finish in time. The
+ * value then appears with the next page refresh.
  */
 export interface Newest {
   readonly changes: ReadChanges | { readonly why: string } | null

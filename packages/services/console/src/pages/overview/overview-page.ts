@@ -62,7 +62,10 @@ export function buildView(newest: Newest, request: PageRequest): PageView {
   }
 }
 
-/** Returns the headline when there are no findings. It is qualified if parts of the cluster could not be read. */
+/**
+ * Returns the headline for a cluster without findings. If parts of the cluster could not be read, the headline does not
+ * claim that the whole cluster is healthy.
+ */
 function allClear({ sentence }: Overview, request: PageRequest): string {
   const seesCluster = request.snapshot.brokers.length > 0
   if (!knowsAllGroups(request.snapshot)) return UNKNOWN_GROUPS
@@ -143,7 +146,7 @@ function byNeed(a: BrokerState, b: BrokerState): number {
   )
 }
 
-/** Returns the first sentence. It must end before whitespace, because numbers and names also contain periods. */
+/** Returns the first sentence of a message. A period in the middle of a number or name does not end the sentence. */
 function firstSentence(message: string): string {
   return /^.*?[.!?](?=\s|$)/s.exec(message)?.[0] ?? message
 }

@@ -1,5 +1,5 @@
-// Infers from ACLs which application writes to a topic, since brokers do not report it. This works if each application
-// has its own user.
+// Brokers do not report which application writes to a topic, so this file infers the writers from ACLs. The inference
+// works if each application has its own user.
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Acl, Client } from '@millrace/client'
 import { listAcls } from '@millrace/http-auth'
@@ -31,10 +31,10 @@ export async function recentAcls({ visitor }: Pick<PageRequest, 'visitor'>): Pro
 }
 
 /**
- * Adds the writes that literal topic ACLs allow. If a user may join exactly one group, its writable topics become that
- * group's outputs. A user without a group is shown as a producer.
+ * Infers the topics that programs write from literal topic ACLs. If a user may join exactly one group, the topics that
+ * the user may write become that group's outputs. A user without a group is shown as a producer.
  *
- * Users with several groups (such as Connect workers) or a group pattern are ignored.
+ * Users whose ACLs cover several groups (such as Connect workers) or a group pattern are ignored.
  */
 export function withAclWrites(
   programs: readonly Program[],
@@ -74,8 +74,8 @@ function names(acls: readonly Acl[]): readonly string[] {
 }
 
 /**
- * Represents a user as a producer. A topic that it both reads and writes is treated as its own state (such as the
- * progress of sending dead letters back), not as an output.
+ * Represents a user as a producer in the pipeline. A topic that the user both reads and writes is not shown as an
+ * output. Such a topic is assumed to hold the program's own state, such as its progress in sending dead letters back.
  */
 function producer(principal: string, reads: readonly string[], writes: readonly string[]): Program {
   const name = principal.replace(/^User:/, '')

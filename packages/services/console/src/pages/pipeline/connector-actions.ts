@@ -83,7 +83,7 @@ export function actionPanel(chosen: Chosen, { query, visitor }: PageRequest): Ma
   )
 }
 
-/** Restarts a failed task. That is harmless, so it needs no confirmation. */
+/** Renders the button that restarts a failed task. A restart is harmless, so there is no confirmation step. */
 export function restartForm(chosen: Chosen, { visitor }: PageRequest): Markup {
   const { connector, task } = chosen
   if (!visitor.mayChange) return html``

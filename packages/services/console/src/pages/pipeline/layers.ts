@@ -28,7 +28,7 @@ export interface Point {
 export interface Layers {
   readonly points: readonly Point[]
   readonly ways: readonly { readonly from: string; readonly to: string; readonly through: readonly Point[] }[]
-  /** For each point, the points in adjacent columns that it is connected to. */
+  /** Maps each point of the layout to its connected points in the adjacent columns. */
   readonly links: ReadonlyMap<string, readonly string[]>
 }
 
@@ -38,8 +38,8 @@ const MAX_COLUMNS = 25
 const MAX_LINES = 2_000
 
 /**
- * Assigns each node a column so that all edges point right. Null if the graph is too tangled to read, and would also be
- * slow to lay out.
+ * Assigns each node to a column so that all edges point right. Returns null if the graph is too tangled, because such a
+ * graph would be unreadable and slow to lay out.
  */
 export function assignLayers({ nodes, edges }: Graph): Layers | null {
   const isTopic = new Map(nodes.map((node) => [node.id, node.isTopic]))

@@ -30,8 +30,8 @@ export const BOX_HEIGHT = 38
 const STEP = 16
 
 /**
- * Lays out a graph so that records flow from left to right, and nothing overlaps a box. Returns null if it is too
- * tangled to draw.
+ * Lays out a graph so that records flow from left to right, and nothing overlaps a box. Returns null if the graph is
+ * too tangled to draw.
  */
 export function computeLayout(graph: Graph): Layout | null {
   const layered = assignLayers(graph)
@@ -62,7 +62,10 @@ interface Placed {
 
 const ROUNDS = 6
 
-/** Moves everything as near to its neighbours as the order of each column allows. */
+/**
+ * Assigns each point a vertical position as close as possible to its connected points, without changing the order
+ * within a column.
+ */
 function assignPositions(
   columns: readonly (readonly Placed[])[],
   links: ReadonlyMap<string, readonly string[]>,
@@ -93,7 +96,8 @@ interface Block {
 
 /**
  * Places a column's points as close to their preferred positions as the minimum spacing allows. Points that would
- * collide move as one block, to the mean of their preferences. This minimizes the squared distances.
+ * collide are moved as one block, centered on the mean of their preferred positions. This minimizes the sum of the
+ * squared displacements.
  */
 function spread(column: readonly Placed[], wanted: (id: string) => number | null, ys: Map<string, number>): void {
   const blocks: Block[] = []

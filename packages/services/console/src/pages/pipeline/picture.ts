@@ -26,8 +26,8 @@ export interface Part {
 }
 
 /**
- * Reduces the graph to a readable size. It first drops plain consumer groups, and then keeps only the paths to
- * failures.
+ * Reduces the graph to a readable size. Healthy consumer groups and producers are dropped first. If the graph is still
+ * too large, only the failed programs and the programs upstream of them are kept.
  */
 export function selectSubgraph(programs: readonly Program[]): Part {
   const fits = (some: readonly Program[]): boolean => some.length + topicsOf(some).size <= MAX_BOXES

@@ -59,7 +59,10 @@ async function view(request: PageRequest, chosen: Chosen | null): Promise<PageVi
   }
 }
 
-/** A note that some groups may be hidden from the user. It is shown even if none are, so that it reveals nothing. */
+/**
+ * Returns a note that some groups may be hidden from the user. The note is shown even if no group is hidden, so that it
+ * does not reveal whether hidden groups exist.
+ */
 function hiddenGroups(request: PageRequest): Gap {
   return {
     what: 'Connectors and applications in groups that you may not describe',

@@ -1,6 +1,6 @@
 /**
- * Anything that reads or writes topics: a connector, a stream application, a consumer group or a producer. The last two
- * have the kind `readers`.
+ * Anything that reads or writes topics: a connector, a stream application, a consumer group or a producer. Consumer
+ * groups and producers both have the kind `readers`.
  */
 export interface Program {
   readonly id: string

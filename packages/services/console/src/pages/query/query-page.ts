@@ -40,10 +40,16 @@ const queries = new VisitorJobs<QueryJob>({
   keptMs: 600_000,
 })
 
-/** Estimates have their own semaphore. Their processes are small and short-lived, so they need not wait for queries. */
+/**
+ * Limits how many query estimates run concurrently. An estimate's process is small and short-lived, so estimates use a
+ * separate semaphore instead of waiting behind queries.
+ */
 const estimating = new Semaphore(() => BUDGETS.parallelQueries)
 
-/** Queries topics with SQL. Opening a URL shows the statement and its estimate; only the button runs it. */
+/**
+ * The page for SQL queries over topics. Opening a query's URL only shows the statement and its estimated cost. The
+ * query does not run until the user submits the form.
+ */
 export const queryPage: Page = { path: '/query', menuItem: 'query', show: view }
 
 async function view(request: PageRequest): Promise<PageView> {

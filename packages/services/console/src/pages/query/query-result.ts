@@ -65,7 +65,7 @@ function isNumber(value: SqlValue): boolean {
   return typeof value === 'number' || typeof value === 'bigint'
 }
 
-/** Describes which records were scanned, since the result applies only to those. */
+/** Describes which records a query scanned, because its result covers only those records. */
 function seenText(seen: readonly ScanStats[]): string {
   if (seen.length === 0) return 'without a topic'
   return seen

@@ -16,7 +16,7 @@ const MAX_DELETED = 20
 /** The page refreshes rarely, because each view lists the bucket. */
 const REFRESH_MS = 60_000
 
-/** The restore points in the bucket, and the deleted topics that they can bring back. */
+/** The page that lists the restore points in the bucket, and the deleted topics that can be restored. */
 export const restorePointsPage: Page = { path: '/restore-points', menuItem: 'restore-points', show }
 
 async function show(request: PageRequest): Promise<PageView> {
@@ -73,7 +73,10 @@ async function readPoints({ visitor, signal }: PageRequest): Promise<ReadResult<
   }
 }
 
-/** Finds the latest deletion of each missing topic in the audit log. The page also works if that log is unavailable. */
+/**
+ * Searches the audit log for the latest deletion of each topic that no longer exists. Returns an empty list if the
+ * audit log is unavailable, so that the rest of the page still works.
+ */
 async function readDeleted({ visitor, signal }: PageRequest): Promise<readonly ChangeRow[]> {
   const read = await readChanges(visitor.client, { max: MAX_CHANGES, beforeMs: null, signal })
   if ('why' in read) return []

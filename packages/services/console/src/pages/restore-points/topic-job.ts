@@ -57,7 +57,7 @@ export class TopicJob implements Job {
   }
 }
 
-/** Starts a job, unless it is already running because its form was submitted twice. */
+/** Starts a job, unless the same job is already running. That happens if a form is submitted twice. */
 export function startJob(visitor: Visitor, title: string, work: Work): void {
   if (jobsOf(visitor).some((job) => job.isRunning && job.title === title)) return
   JOBS.add(visitor, title, new TopicJob(title, work))

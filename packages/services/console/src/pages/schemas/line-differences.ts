@@ -8,8 +8,8 @@ export interface Line {
 }
 
 /**
- * Bounds the work of a diff, because it blocks the process, which may also be a broker. Changed and repeated lines make
- * it slower.
+ * Limits the work spent on a diff, because the computation blocks the event loop, which the console may share with a
+ * broker. A diff is slow if many lines are changed or repeated.
  */
 const LIMITS = { maxEditLength: 4_000, timeout: 200 }
 

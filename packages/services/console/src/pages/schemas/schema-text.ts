@@ -8,7 +8,7 @@ export function schemaText({ type, schema }: { readonly type: string; readonly s
 
 const TOKENS = /"(?:[^"\\]|\\.)*"|[[\]{},:]|[^\s[\]{},:"]+/g
 
-/** Limits the indented text, which for a deeply nested schema can be thousands of times larger than the schema. */
+/** The maximum length of an indented schema. Indentation can make a deeply nested schema thousands of times larger. */
 const MAX_CHARACTERS = 4_000_000
 
 /** Indents JSON, or returns it unchanged if the result would be too long. */

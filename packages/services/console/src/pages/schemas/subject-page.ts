@@ -32,7 +32,8 @@ async function view(request: PageRequest): Promise<PageView> {
     other === null ? null : registry.admin.schema(subject, other),
     readCompatibility(registry, subject),
   ])
-  // Check the resolved subject too. The name may be an alias, which grants no access to its target.
+  // The requested name may be an alias for another subject. Access to an alias grants no access to its target, so check
+  // the resolved subject too.
   if (!sees(schema.subject) || (compared !== null && !sees(compared.subject))) throw hidden(subject, ALIAS_FIX)
   const warnings = compared === null ? [] : await warningsBetween(registry, [schema, compared])
   const topic = topicOfSubject(subject, snapshot)

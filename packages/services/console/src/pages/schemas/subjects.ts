@@ -15,7 +15,7 @@ export interface SubjectState {
 }
 
 const FRESH_MS = 10_000
-/** How long a page waits for a new list before it shows the cached one. */
+/** How long a page waits for the subject list to reload before falling back to the cached list. */
 const WAIT_MS = 1_000
 /** The maximum age of a cached list that is still shown. */
 const KEPT_MS = 60_000
@@ -42,7 +42,8 @@ export function requireRegistry(request: PageRequest): SchemaRegistry {
 
 /** All subjects that the user may see. */
 export async function listSubjects(request: PageRequest): Promise<readonly SubjectState[]> {
-  // A list that the registry filtered for this user expires sooner, because their ACLs may change.
+  // If the registry filters the subjects by the user's ACLs, cache the list only briefly, because those ACLs may
+  // change.
   const keptMs = request.visitor.schemas?.authorizesUser === true ? FRESH_MS : KEPT_MS
   const all = await readLatest(requireRegistry(request), request.nowMs, keptMs)
   const sees = await subjectFilter(request)
@@ -73,8 +74,9 @@ async function readLatest(registry: SchemaRegistry, nowMs: number, keptMs: numbe
 }
 
 /**
- * Returns the topic of a subject named `TOPIC-key`, `TOPIC-value` or `TOPIC-RECORD`, or null. Only the last part is
- * removed, so `shop-bank-value` is never attributed to `shop`, even for a user who sees only that topic.
+ * Returns the topic of a subject named `TOPIC-key`, `TOPIC-value` or `TOPIC-RECORD`, or null if that topic is unknown.
+ * Only the part after the last hyphen is removed. For example, `shop-bank-value` is never attributed to the topic
+ * `shop`, even if the user cannot see `shop-bank`.
  */
 export function topicOfSubject(subject: string, { topics }: Pick<ClusterSnapshot, 'topics'>): string | null {
   const topic = subject.slice(0, Math.max(0, subject.lastIndexOf('-')))

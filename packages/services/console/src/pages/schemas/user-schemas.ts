@@ -16,8 +16,9 @@ export function userRegistry({ visitor, cluster }: Omit<Request, 'log'>): Schema
 }
 
 /**
- * Returns a filter for the subjects that the user may see. A registry that knows the cluster's users filters them
- * itself. For any other registry, the console applies the ACLs with the registry server's authorizer.
+ * Returns a predicate for the subjects that the user may see. If the registry authorizes the user itself, the predicate
+ * accepts every subject. Otherwise it evaluates the cluster's ACLs, using the authorizer from
+ * `@millrace/registry-server`.
  */
 export async function subjectFilter({ visitor, cluster, log }: Request): Promise<(subject: string) => boolean> {
   if (visitor.name === null || visitor.schemas?.authorizesUser === true) return () => true

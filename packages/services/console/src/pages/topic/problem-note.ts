@@ -9,8 +9,8 @@ const OPERATIONS = {
 } as const
 
 /**
- * Replaces a tab's content with an error, such as a missing permission and how to grant it. Rethrows bugs of the
- * console.
+ * Renders an error in place of a tab's content, such as a missing permission and how to grant it. Unexpected errors
+ * indicate a bug in the console, and are rethrown.
  */
 export function problemNote(
   problem: unknown,

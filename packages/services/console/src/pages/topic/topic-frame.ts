@@ -25,7 +25,10 @@ const TABS = {
 
 export type TopicTab = keyof typeof TABS
 
-/** Returns the topic in the URL. If it is newer than the snapshot, it is read from the cluster. */
+/**
+ * Returns the state of the topic that the URL names. A topic that was created after the snapshot is looked up in the
+ * cluster.
+ */
 export async function resolveTopic({ params, snapshot, visitor }: PageRequest): Promise<TopicState> {
   const { topic: name = '' } = params
   const known = snapshot.topics.get(name)
@@ -67,7 +70,8 @@ function unknownTopic(name: string, { topics, findings }: ClusterSnapshot): Page
 }
 
 /**
- * Returns the path of a topic's messages. A topic named `new` needs a longer one, because `/topics/new` creates topics.
+ * Returns the URL path of a topic's messages page. A topic named `new` needs the suffix `/messages`, because
+ * `/topics/new` is the page for creating topics.
  */
 export function messagesPath(topic: string): readonly string[] {
   return topic === 'new' ? ['topics', topic, 'messages'] : ['topics', topic]

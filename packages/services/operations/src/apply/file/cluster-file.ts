@@ -12,7 +12,10 @@ export interface Located {
   readonly at: FileLocation
 }
 
-/** A reference to a secret. The value is behind a function, so that logging a file does not print it. */
+/**
+ * A reference to a secret. The value is available only through `read()`, so that logging a parsed cluster file does not
+ * print the secret.
+ */
 export interface Secret extends Located {
   /** Where the secret comes from, such as `the variable DB_PASSWORD`. */
   readonly source: string
@@ -53,7 +56,10 @@ export interface ReferenceSpec extends Located {
   readonly subject?: string
   /** The version of that subject in the registry. */
   readonly version?: number
-  /** Selects the schema by its position among those that the file lists for the subject, instead of by `version`. */
+  /**
+   * Selects the referenced schema by its position in the file's list of schemas for that subject. This is an
+   * alternative to `version`.
+   */
   readonly entry?: number
 }
 

@@ -25,8 +25,8 @@ export interface ReadContext extends Required<LoadOptions> {
 export interface Shape<T> {
   readonly schema: JsonSchema
   /**
-   * Validates and converts a node, which error messages call `key`. For invalid input, either throws `FileProblem`, or
-   * adds problems to the context and returns an incomplete result.
+   * Validates and converts a YAML node. `key` is the name to use for the node in error messages. On invalid input, this
+   * either throws `FileProblem`, or adds problems to `context` and returns an incomplete result.
    */
   read(node: Node, key: string, context: ReadContext): T
 }
@@ -191,6 +191,6 @@ export function object<const F extends Fields, const R extends keyof F & string 
 
 function unknownKey(name: string, known: ReadonlyMap<string, Field>): string {
   const meant = [...known].find(([, field]) => field.includes(name, 2))?.[0] ?? nearestName(name, known.keys())
-  // YAML reads `key:value` without a space as one key, so cut off the value before printing it.
+  // YAML parses `key:value` without a space as a single key. Omit the value part from the error message.
   return `Unknown key "${name.replace(/([:=]).*/s, '$1…')}".${suggestion(meant) || ` The keys are ${[...known.keys()].join(', ')}.`}`
 }

@@ -21,7 +21,10 @@ const INTEGER = [
   /^-?(0|[1-9]\d*)$/,
   'an integer without leading zeros or an exponent, or have a unit, as in 7d or 10MB',
 ] as const
-/** The syntax of each setting type. Ranges differ between versions, so they are left to the cluster to check. */
+/**
+ * The syntax of each setting type. Value ranges are left for the cluster to check, because they differ between broker
+ * versions.
+ */
 const SYNTAX: Readonly<Record<string, readonly [pattern: RegExp, expected: string]>> = {
   boolean: [/^(true|false)$/i, 'true or false'],
   double: [/^-?(0|[1-9]\d*)(\.\d+)?(e[-+]?\d{1,2})?$/i, 'a number without leading zeros'],

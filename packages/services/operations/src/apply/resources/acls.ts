@@ -50,7 +50,8 @@ export const acls: Resource<State> = {
     }
     for (const entry of created) {
       const { acl, at } = entry[1]
-      // Only new ACLs are checked, so that a file can keep or delete those that exist.
+      // Validate only the ACLs to be created, so that a file can still keep or delete an existing ACL that would fail
+      // this check.
       const problem = creationProblem(acl)
       if (problem !== null) problems.add(at, problem)
       addStep(
@@ -100,7 +101,8 @@ function owners({ principal, resourceType, resourceName }: Acl): readonly string
 function exportSubject({ principal, resourceType, resourceName, patternType, host }: Acl): object {
   const key = ACL_RESOURCE_KEYS.find(([, type]) => type === resourceType)?.[0]
   const prefixed = patternType === 'prefixed'
-  // A file cannot combine `prefixed` with a name that ends in `*`, so such a prefix is written with a second `*`.
+  // A cluster file cannot combine `prefixed` with a name that ends in `*`. For such a name, mark the ACL as prefixed by
+  // appending another `*` instead.
   const needsStar = prefixed && resourceName.endsWith('*')
   return {
     user: toUser(principal),

@@ -56,7 +56,8 @@ export function diffSettings(
 ): FieldChange[] {
   return [...(wanted ?? [])].flatMap(([name, { value: to, at }]) => {
     const from = current.get(name) ?? null
-    // Removing a setting that is not set sends no request, so a typo in its name must be caught here.
+    // Removing a misspelled setting looks like a no-op and sends no request, so the cluster cannot report the typo.
+    // Check for it here.
     const meant = from === null && to === null && !keys.has(name) ? nearestName(name, keys.keys()) : null
     if (meant !== null) problems.add(at, `Unknown setting "${name}".${suggestion(meant)}`)
     const isSame =

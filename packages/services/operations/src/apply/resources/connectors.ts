@@ -29,8 +29,8 @@ export const connectors: Resource<State> = {
     const exported = new Map<string, object>()
     for (const [name, config] of await readConnectors(target)) {
       if (!hasPrefix(prefixes, name)) continue
-      // Fetch the plugin's definitions to learn which settings are passwords, because Kafka Connect returns them
-      // unmasked.
+      // Kafka Connect returns passwords unmasked, so fetch the plugin's config definitions to learn which settings must
+      // be hidden.
       const definitions = (await target.connect({
         path: `${pluginPath(config.get('connector.class'))}/config`,
       })) as readonly { name: string; type: string }[]
@@ -71,8 +71,8 @@ function isSecret(value: string | Secret | null): value is Secret {
 }
 
 /**
- * Compares a stored connector setting with the file's value. Millrace's workers hide passwords, but the rest of a URL
- * that contains one can still be compared.
+ * Compares a connector's stored setting with the value in the file. The result can be `unknown`, because Millrace's
+ * workers redact passwords. If a password is part of a URL, the rest of the URL is still compared.
  */
 function compare(stored: string | undefined, value: string | Secret | null): 'same' | 'different' | 'unknown' {
   if (stored === undefined || value === null) return (stored ?? null) === value ? 'same' : 'different'
@@ -85,7 +85,8 @@ function compare(stored: string | undefined, value: string | Secret | null): 'sa
 }
 
 /**
- * Returns a pattern for the values that a worker would redact to `shown`. In a URL, a hidden part covers one parameter.
+ * Returns a pattern that matches every value that a worker would display as `shown` after redaction. A redacted URL
+ * parameter matches only a single parameter value.
  */
 function hiddenPattern(shown: string): RegExp {
   const parts = shown.split(HIDDEN).map((part) => part.replaceAll(/[\\^$.*+?()[\]{}|]/g, '\\$&'))
@@ -106,8 +107,8 @@ function planConnector(
     result: compare(stored?.get(key), value),
   })).filter(({ result }) => result !== 'same')
   if (stored !== undefined && changed.length === 0) return
-  // Always rewrite hidden values that are literals in the file. A user who edits one would not think of passing
-  // --update-secrets.
+  // If the worker hides a setting whose value is written directly in the file, rewrite that setting on every apply. A
+  // user who edits such a value would not expect to need --update-secrets.
   const hidden = changed.filter(({ value, result }) => result === 'unknown' && !isSecret(value))
   for (const { key } of hidden)
     planning.warn(`The worker hides ${key} of connector ${name}, so it cannot be compared. Each apply writes it.`)

@@ -78,8 +78,9 @@ const CONFIGURE: Operation<ConfigChanges> = {
 }
 
 /**
- * Configures a group whose dead letter topic an earlier step will create or enable. The cluster rejects that topic
- * until then, so the dry run is retried without it.
+ * Configures a group whose dead letter topic will be created or enabled by an earlier step. That step has not run at
+ * the time of the dry run, so the cluster rejects the dead letter setting. The dry run is then repeated without that
+ * setting.
  */
 const CONFIGURE_AFTER_TOPIC: Operation<ConfigChanges> = {
   ...CONFIGURE,

@@ -82,7 +82,10 @@ export function findLockouts({
   return lockouts
 }
 
-/** Finds the opposite of a lockout: the deletions that leave a resource without ACLs, and so open it to all users. */
+/**
+ * Finds the ACL deletions that would leave a resource without any ACL. With `allow.everyone.if.no.acl.found`, that
+ * opens the resource to all users.
+ */
 export function findOpenings({ existing, created, file, authorizer }: AclChanges): readonly AclSpec[] {
   const { deleted } = file.acls
   if (!authorizer.mayAllowEveryone || deleted.size === 0) return []
@@ -106,7 +109,10 @@ function* requiredPermissions({ topics, groups, schemas, owns }: ClusterFile): G
     yield [operation, 'cluster', CLUSTER_RESOURCE]
 }
 
-/** Returns the principals that may change ACLs. If the current principal is unknown, it must be one of them. */
+/**
+ * Returns the principals that may change ACLs. They serve as the candidates for the current user when that user's
+ * principal is unknown.
+ */
 function administrators(clusterAcls: readonly Acl[]): readonly string[] {
   if (clusterAcls.length === 0) return ['User:*']
   return clusterAcls
@@ -131,7 +137,8 @@ function indexByResource(acls: Iterable<Acl>): (permission: Permission) => reado
     )
   return ([, type, name]) => {
     if (type !== 'subject') return find(type, name)
-    // The registry applies the ACLs of a subject's topic, and those of a topic with the subject's name.
+    // The registry authorizes a subject with topic ACLs. For the subject `orders-value`, it uses the ACLs of the topics
+    // `orders` and `orders-value`.
     const subject = name.replace(/^:\.[^:]*:/, '')
     return [...find('topic', subject), ...find('topic', subject.replace(/-(key|value)$/, ''))]
   }

@@ -32,8 +32,8 @@ interface TopicMoves {
 }
 
 /**
- * Lists reassignments, or none if access is denied. This way, a user needs cluster permissions only to change a
- * replication factor.
+ * Lists the reassignments in progress. Returns an empty list if access is denied, so that users need no cluster
+ * permissions unless they change a replication factor.
  */
 function visibleReassignments(admin: Admin): Promise<readonly Reassignment[]> {
   return admin.reassignments(undefined, LONG_TIMEOUT).catch((error: unknown) => {
@@ -134,7 +134,10 @@ export function planReplicas(view: ClusterView, planning: Planning): void {
   }
 }
 
-/** Removes replicas that are out of sync first, then those that share a rack, then followers on the fullest brokers. */
+/**
+ * Chooses the replicas to keep when the replication factor is lowered. Out-of-sync replicas are dropped first, then
+ * replicas that share a rack, then followers on the brokers with the most replicas.
+ */
 function shrink(layout: Layout, slot: PartitionSlot, { partitions }: TopicMetadata, factor: number): readonly number[] {
   const { isr, leader } = partitions[slot.planned.partition] as PartitionMetadata
   let kept = slot.replicas
@@ -188,8 +191,8 @@ function addStep(
 }
 
 /**
- * Removes a throttle that a killed run left behind. That run's reassignments finish on their own, so the next run may
- * have no step that removes it.
+ * Removes a replication throttle that a killed run left behind. This cannot be part of a reassignment step: the killed
+ * run's reassignments finish on their own, so the next plan may have no such step.
  */
 export async function removeLeftoverThrottle({ admin, options }: Target): Promise<void> {
   if (!options.throttle) return

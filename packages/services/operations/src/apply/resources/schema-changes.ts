@@ -42,7 +42,10 @@ function namedParts(part: unknown): ReadonlyMap<string, unknown> | null {
 
 const PROTOBUF_TOKEN = /\/\/.*|\/\*[^]*?\*\/|"(?:[^"\\]|\\.)*"|'(?:[^'\\]|\\.)*'|[\w.-]+|\S/g
 
-/** Returns the statements of a file by their paths, such as `Order.id`, without comments and layout. */
+/**
+ * Maps each statement of a .proto file from its path, such as `Order.id`, to its text. Comments and formatting are
+ * removed.
+ */
 function protobufStatements(text: string): Readonly<Record<string, string>> {
   const statements = new Map<string, string>()
   const scope: string[] = []

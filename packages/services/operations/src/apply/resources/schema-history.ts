@@ -1,5 +1,5 @@
-// The registered and planned versions of subjects. Schemas are compared locally, because the registry cannot check
-// against references or compatibility levels that are only planned.
+// Tracks the registered and planned versions of subjects. Schemas are compared locally, because the registry does not
+// yet know the references and compatibility levels that the plan will create.
 import { getOrInsert, toChunks } from '@millrace/base'
 import type { CompatibilityLevel, RegistryAdmin, SchemaType } from '@millrace/registry'
 import type { byAge, LANGUAGES, ResolvedReference } from '@millrace/registry-server'
@@ -23,8 +23,8 @@ export function qualify(owner: string, subject: string): string {
 }
 
 /**
- * Reads schema versions and their references. Each version is a single object, so references can be compared by
- * identity.
+ * Reads schema versions and their references. Repeated reads of a version return the same object, so references can be
+ * compared by identity.
  */
 export class SubjectReader {
   readonly #registry: RegistryAdmin
@@ -98,7 +98,10 @@ interface Parsers {
   readonly byAge: typeof byAge
 }
 
-/** Compares versions with the parsers of Millrace's registry. Its methods throw `InvalidSchema`. */
+/**
+ * Compares schema versions, using the parsers of Millrace's registry. The methods throw `InvalidSchema` if a schema
+ * cannot be parsed.
+ */
 export class SchemaComparer {
   readonly #parsers: Parsers
   readonly #parsed = new Map<Version, ParsedSchema>()
@@ -112,7 +115,10 @@ export class SchemaComparer {
     return new SchemaComparer(await import('@millrace/registry-server'))
   }
 
-  /** The version that a registry would return for this schema, whether it normalizes schemas or not. */
+  /**
+   * Finds the version in `versions` that a registry would consider identical to `wanted`. A registry may or may not
+   * normalize schemas, so both the canonical and the normalized form are compared.
+   */
   find(versions: readonly Version[], wanted: Version): Version | undefined {
     const { canonical, normalized } = this.#parse(wanted)
     const candidates = versions.filter(

@@ -32,7 +32,7 @@ export const schemas: Resource<State> = {
     const registry = await target.registry()
     const reader = new SubjectReader(registry)
     const names = await registry.subjects()
-    // To delete a subject, read all subjects, because any of them may refer to it.
+    // If the file deletes a subject, read all subjects, because any of them may reference the deleted subject.
     const others = names.some((name) => deleted.has(name)) ? names : []
     const subjects = await readEach([...declared.keys(), ...deleted.keys(), ...others], (name) => reader.versions(name))
     const inheriting = [...declared.keys()].filter(
@@ -81,8 +81,8 @@ export const schemas: Resource<State> = {
       level: await reader.level(name),
     }))
     const comparer = await SchemaComparer.load()
-    // Refer to exported versions by position. Deletions leave gaps in version numbers, so another registry would number
-    // them differently.
+    // In the exported file, refer to a version by its position instead of its number. Deleted versions leave gaps in
+    // the numbering, so another registry would assign different numbers.
     const exportReference = ({ name, subject, target: used }: Version['references'][number]): object => {
       const index = subjects.get(used.subject)?.versions.indexOf(used) ?? -1
       return { name, subject, ...(index < 0 ? { version: used.version } : { entry: index + 1 }) }
@@ -101,7 +101,10 @@ export const schemas: Resource<State> = {
   },
 }
 
-/** Reads only the versions that are referred to, because their subjects may belong to other teams. */
+/**
+ * Reads the schema versions that the file references. The other versions of those subjects are not read, because the
+ * subjects may belong to other teams.
+ */
 function readReferenced(
   reader: SubjectReader,
   declared: ReadonlyMap<string, SubjectSpec>,
@@ -116,8 +119,8 @@ function readReferenced(
 }
 
 /**
- * Finds entries that the registry considers equal to an existing version, for example with references inlined.
- * Registering these would add no version.
+ * Finds the schemas in the file that the registry considers equal to an existing version, for example because they
+ * inline that version's references. Registering such a schema would not create a new version.
  */
 async function findEquivalents(
   registry: RegistryAdmin,
@@ -142,7 +145,10 @@ async function findEquivalents(
   return equivalents
 }
 
-/** Plans each version after its predecessor and its references. */
+/**
+ * Plans the registration of schema versions. Each version is planned after the subject's previous version and after the
+ * versions that it references.
+ */
 class VersionPlanner {
   readonly #state: State
   readonly #planning: Planning
@@ -196,8 +202,9 @@ class VersionPlanner {
       references: references.map((reference) => this.#resolve(subject, reference)),
     }
     const history = getOrInsert(this.#histories, subject, () => [...stored])
-    // Only the subject's last entry tracks the latest version of an unpinned reference. Otherwise each change to the
-    // referenced subject would register all entries again.
+    // A reference without a version is unpinned. In the subject's last schema, it means the latest version of the
+    // referenced subject. In earlier schemas it matches any version, because otherwise every change to the referenced
+    // subject would register them all again.
     const unpinned = new Set(
       references.filter((reference) => (reference.version ?? reference.entry) === undefined).map(({ name }) => name),
     )
@@ -261,7 +268,7 @@ class VersionPlanner {
   }
 }
 
-/** Plans the deletion of subjects, each after the subjects that refer to it. */
+/** Plans the deletion of subjects. A referenced subject is deleted after the subjects that reference it. */
 function planDeletions({ subjects }: State, { file, add, problems }: Planning): void {
   const remaining = new Map(file.schemas.deleted)
   const planDeletion = (name: string): void => {

@@ -70,8 +70,8 @@ function dataLoss({ name, partitions }: TopicMetadata, message: string, cutoff: 
 }
 
 /**
- * The risk of deleting a topic. Its schedule topic is deleted too, but only on Millrace, which lists that topic as
- * internal.
+ * Returns the risk of deleting a topic. Millrace also deletes the topic's schedule topic, but Apache Kafka does not. A
+ * Millrace cluster is recognized by the schedule topic being marked as internal.
  */
 export function deletionRisk(topic: TopicMetadata, schedule: TopicMetadata | undefined): StepRisk {
   const scheduled = schedule?.internal === true ? ', and so are those scheduled for it' : ''

@@ -27,9 +27,12 @@ import { requireSameTopics } from './preconditions.ts'
 import { planReplicas, readReplicas, readReplicationFactors } from './replicas.ts'
 import { deletionRisk, routingRisk, settingRisks } from './topic-risks.ts'
 
-/** Topics that applications create for themselves, with partitions and settings that only they know. */
+/**
+ * Matches the topics that applications create for their own use. Only the application knows the right partition count
+ * and settings for such a topic.
+ */
 const APPLICATION_TOPIC = /-(changelog|repartition)$|\.sent-back$/
-/** The other topics of a streams application: its topology, and the foreign-key joins of Kafka Streams. */
+/** Matches a streams application's topology topics, and the topics that Kafka Streams creates for foreign-key joins. */
 const STREAMS_TOPIC = /-topology(-offsets)?$|-subscription-(registration|response)(-\d+)?-topic$/i
 /** Matches settings that hold the state of a migration or reassignment, and so are meaningless in another cluster. */
 const TRANSIENT_SETTING = /^mirror\.|\.throttled\.replicas$/
@@ -47,8 +50,8 @@ export const topics: Resource<State> = {
   async read({ admin }, { topics: { declared, deleted }, owns }) {
     await requireVisible(admin, owns)
     const existing = new Map((await admin.listTopics(LONG_TIMEOUT)).map((topic) => [topic.name, topic]))
-    // A listing silently omits topics that the user may not describe. Request the missing topics by name to get the
-    // error.
+    // The topic listing silently omits topics that the user may not describe. Request the unlisted topics by name, so
+    // that a hidden topic causes an authorization error instead of appearing to be missing.
     const unlisted = [...declared.keys(), ...deleted.keys()].filter((name) => !existing.has(name))
     for (const topic of await describeExisting(admin, unlisted)) existing.set(topic.name, topic)
     const configured = [...declared].filter(
@@ -155,8 +158,8 @@ async function describeExisting(admin: Admin, names: readonly string[]): Promise
 }
 
 /**
- * Checks that the user can see the topics under each prefix, by describing a made-up name there. This cannot detect
- * denials of individual topics.
+ * Checks that the user may describe the topics under each prefix, by describing a made-up topic with that prefix. This
+ * cannot detect deny ACLs on individual topics.
  */
 async function requireVisible(admin: Admin, prefixes: readonly string[]): Promise<void> {
   for (const prefix of prefixes) {
@@ -175,10 +178,13 @@ async function requireVisible(admin: Admin, prefixes: readonly string[]): Promis
   }
 }
 
-/** The topics that a file need not list: internal ones, and those that one of its applications creates. */
+/**
+ * Returns a predicate for the topics that a cluster file need not list: internal topics, and topics that the file's
+ * applications create themselves.
+ */
 function impliedTopics({ applications }: ClusterFile): (name: string) => boolean {
-  // Recognize a streams application's internal topics by suffix. Its ACLs cannot identify them, because they cover all
-  // of NAME-*.
+  // Recognize a streams application's internal topics by their suffix. The application's ACLs are too broad to identify
+  // them, because the ACLs cover every topic that starts with the application's name.
   const streams = applications.filter(({ kind }) => kind === 'streams').map(({ name }) => `${name}-`.replace('*-', ''))
   const creatable = applications
     .filter(({ kind }) => kind !== 'streams')
@@ -222,8 +228,8 @@ function planSettings(
   { add, problems, warn }: Planning,
 ): void {
   const entries = all.get(topic.name) ?? []
-  // Set aside the settings that Kafka 4 removed, unless the cluster reports them as Kafka 3 does. Millrace accepts but
-  // ignores them.
+  // Millrace accepts the settings that Kafka 4 removed, but ignores them, so warn about them instead of planning a
+  // change. A Kafka 3 cluster still reports these settings, and there they are changed as usual.
   const { fields = [], dropped = [] } = Object.groupBy(
     diffSettings(TOPIC_KEYS, overrides(entries), configs, problems),
     ({ name }) =>
@@ -304,8 +310,8 @@ const DELETE: Operation<TopicMetadata> = {
   async check({ admin }, items) {
     const allowed = await Promise.all(items.map(({ name }) => admin.authorizedTopicOperations(name)))
     const denial = Object.assign(new Error('this user has no delete permission on the topic'), { accessDenied: true })
-    // The user may be allowed to delete topics but not to read their settings. The controller still refuses to delete a
-    // protected topic.
+    // Ignore a failure to read the settings, since a user may be allowed to delete topics without that permission. This
+    // only skips the early check for delete protection, which the controller enforces anyway.
     const configs = await readConfigs(
       admin,
       'topic',

@@ -56,7 +56,8 @@ async function readUsers(admin: Admin): Promise<State> {
 }
 
 /**
- * Throws if the plan cannot rotate this user's password, because the caller relies on the old password being revoked.
+ * Throws if the plan cannot rotate this user's password. Skipping the rotation silently would be unsafe, because the
+ * caller expects the old password to stop working.
  */
 export function checkRotation(user: string, { options, principal }: Target, file: ClusterFile): void {
   const refuse = (reason: string, fix: string): never => {

@@ -32,18 +32,21 @@ import {
 } from './terms.ts'
 import { constructName } from './verified.ts'
 
-/** Matches a JSON path given as a string literal, with an optional collation that SQLite parses as part of the path. */
+/**
+ * Matches a JSON path that is written as a string literal. A `collate` clause may follow, because SQLite attaches that
+ * clause to the path operand.
+ */
 const WRITTEN = /^'((?:[^']|'')*)'( collate \S+)?$/
 const MAX_SPELLINGS = 64
 
 /** What an expression needs from the statement around it. */
 export interface StatementContext {
   readonly names: ShownNames
-  /** Collects the functions, casts and keywords of the statement, by their names in `VERIFIED`. */
+  /** The functions, casts and keywords that the statement uses, named as in `VERIFIED`. */
   readonly constructs: Set<string>
   /**
-   * Whether a column may hold a decimal, because the statement casts to a decimal type or exposes JSON fields as
-   * columns.
+   * Whether any column may hold a decimal. This is true if the statement casts to a decimal type, or exposes JSON
+   * fields as columns.
    */
   readonly hasDecimals: boolean
   /** Reads a query, the definition of a window, or other clauses, up to the closing parenthesis. */
@@ -54,7 +57,7 @@ export interface StatementContext {
   readonly grouping: Grouping
   /** Whether either term has an index on its `joinKeySql`. */
   isKeyed(a: Term, b: Term): boolean
-  /** Whether the comparison must be left to SQLite, so that it can use its automatic index. */
+  /** Whether the comparison must not be rewritten, because SQLite could then no longer use its automatic index. */
   isIndexed(a: Term, b: Term): boolean
 }
 
@@ -173,7 +176,8 @@ export class ExpressionRewriter {
   }
 
   private equality(a: Term, b: Term, sign: '=' | '!=' | 'is'): string {
-    // Treat `= null` as `is null`, like the search. In standard SQL it is never true, which no user intends.
+    // Treat `x = null` as `x is null`, as topic search filters do. In standard SQL, `x = null` is never true, which is
+    // not what users intend.
     if (/^null$/i.test(b.sql)) return `((${a.sql}) is ${sign === '!=' ? 'not ' : ''}null)`
     if (sign !== '!=' && this.context.isIndexed(a, b)) return `((${a.sql}) ${sign} (${b.sql}))`
     const sql = sign === 'is' ? nullSafeEqualSql(a, b) : comparisonSql(a, sign, b)
@@ -265,9 +269,9 @@ export class ExpressionRewriter {
   }
 
   /**
-   * Reads `json_each(…)` or `json_tree(…)` as a table. SQLite resolves `value` or `key` in the arguments to the
-   * function's own columns, and returns no rows. To avoid that, such arguments are moved to a preceding subquery, which
-   * sees the outer scope.
+   * Parses a `json_each(…)` or `json_tree(…)` table. These functions have their own `key` and `value` columns, so in
+   * `json_each(value)` SQLite would not use the record's value, and would return no rows. Such arguments are therefore
+   * moved to a preceding subquery, where the names refer to the outer table.
    */
   readTableFunction(position: 'first' | 'joined'): string {
     const { cursor, context } = this
@@ -281,7 +285,7 @@ export class ExpressionRewriter {
     const values = given.map((argument, at) =>
       at === 0 ? onlyJson(argument) : pathInto(given[0] as Term, argument, context.names).sql,
     )
-    // Convert JSON null to SQL null. Otherwise SQLite would return one row for a list that is null.
+    // Convert JSON null to SQL null. Otherwise `json_each` would return one row for a null list instead of no rows.
     if (name.endsWith('each')) values[0] = `iif(json_type(${values.join()}) = 'null', null, ${values[0]})`
     if (column === undefined) return `${name}(${values.join()})`
     if (position === 'joined')
@@ -321,7 +325,10 @@ export class ExpressionRewriter {
   }
 }
 
-/** Finds an unqualified name that is also a column of `json_each`. A subquery has its own scope. */
+/**
+ * Finds an unqualified name in `sql` that SQLite would resolve to a column of `json_each` itself. SQL that contains a
+ * subquery is skipped, because a subquery has its own scope.
+ */
 function findOwnColumn(sql: string): string | undefined {
   const words = tokenize(sql).map(({ kind, text }) => (kind === 'string' ? '' : text.toLowerCase()))
   if (words.includes('select')) return undefined
@@ -341,7 +348,10 @@ function numberTerm(sql: string): Term {
 // Decoded Protobuf messages use the JSON names of their fields, but a path may use the names declared in the .proto
 // file.
 
-/** Returns SQL that uses the path as written if it exists in the JSON, and otherwise the first variant that exists. */
+/**
+ * Returns SQL that chooses a path's spelling for each record. The path is used as written if the record has that field.
+ * Otherwise the first matching spelling from `pathVariants` is used.
+ */
 function pathInto(json: Term, path: Term, names: ShownNames): Term {
   const [, text, collation = ''] = WRITTEN.exec(path.sql) ?? []
   const steps = text === undefined ? null : parsePath(text.replaceAll("''", "'"))
@@ -353,7 +363,10 @@ function pathInto(json: Term, path: Term, names: ShownNames): Term {
   return { sql: `(case ${choices.join(' ')} else ${written} end)${collation}` }
 }
 
-/** Returns the alternative spellings of a path. In the first, every declared name is replaced by its JSON name. */
+/**
+ * Returns the spellings of a path that combine declared Protobuf field names and their JSON names. The spelling that
+ * uses only JSON names comes first.
+ */
 function pathVariants(steps: FieldPath, names: ShownNames): readonly FieldPath[] {
   let paths: readonly FieldPath[] = [[]]
   for (const step of steps) {

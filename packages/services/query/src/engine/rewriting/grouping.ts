@@ -4,13 +4,13 @@ const AGGREGATE = /^(?:count|sum|total|avg|group_concat|string_agg|jsonb?_group_
 const CONSTANT = /^(?:true|false|current_(?:date|time|timestamp))$/
 
 /**
- * Finds the columns of one `select` that are neither grouped nor aggregated. PostgreSQL rejects them, and SQLite takes
- * them from one row of each group.
+ * Finds the columns of one `select` that are neither grouped nor aggregated. PostgreSQL rejects such columns, whereas
+ * SQLite silently takes their values from one row of each group.
  */
 export class Grouping {
   /** Each use of a column, in the order of the statement. A use that needs no grouping becomes null. */
   private readonly uses: (string | null)[] = []
-  /** The expressions that have columns, with their ranges in `uses`. */
+  /** The expressions that refer to columns. `start` and `end` give the range of each expression's entries in `uses`. */
   private readonly expressions: { readonly term: Term; readonly start: number; readonly end: number }[] = []
   private readonly keys = new Set<string>()
   private hasAggregate = false

@@ -11,7 +11,7 @@ import { SPECIAL_CLAUSE } from './verified.ts'
 
 export interface RewriteResult {
   readonly sql: string
-  /** The functions, casts and keywords of the statement, by their names in `VERIFIED`. */
+  /** The functions, casts and keywords that the statement uses, named as in `VERIFIED`. */
   readonly constructs: ReadonlySet<string>
   /**
    * The join columns that are left to SQLite's comparison, which can miss equal values that are spelled differently.
@@ -24,10 +24,11 @@ export interface RewriteResult {
 }
 
 /**
- * Rewrites a statement that SQLite has accepted, or throws if it cannot be parsed.
+ * Rewrites a statement to use our comparison rules. SQLite must already have accepted the statement. Throws if the
+ * rewriter cannot parse it.
  *
- * Equalities on `indexed` columns are left unchanged, so that joins keep SQLite's index. Equalities on `keyed` columns
- * use an index of join keys, and are exact.
+ * Equality tests on `indexed` columns are left unchanged, so that joins can still use SQLite's automatic index.
+ * Equality tests on `keyed` columns follow our rules, and use an index on the normalized join keys.
  */
 export function rewriteStatement(
   sql: string,
@@ -47,7 +48,7 @@ export function rewriteStatement(
 /** An item of the select list, or null for `*`. */
 type Item = { readonly term: Term; readonly name: string; readonly isNamed: boolean } | null
 
-/** What is known of a query when its `group by` and `order by` are read. */
+/** The parsed parts of a query that are needed to resolve its `group by` and `order by` terms. */
 interface Query {
   /** The items of the query's first and last `select`. The first `select` names the result's columns. */
   first: readonly Item[] | null
@@ -80,7 +81,10 @@ class StatementRewriter implements StatementContext {
   private readonly expressions: ExpressionRewriter
   private readonly indexed: ReadonlySet<string>
   private readonly keyed: ReadonlySet<string>
-  /** Whether every table is a topic. In a subquery, a column's name says nothing about its values. */
+  /**
+   * Whether every table in the statement is a topic. Only then does a column name such as `offset` imply the column's
+   * type, because a subquery can give that name to any value.
+   */
   private readsOnlyTopics = true
 
   constructor(sql: string, indexed: ReadonlySet<string>, keyed: ReadonlySet<string>, names: ShownNames) {
@@ -253,12 +257,13 @@ class StatementRewriter implements StatementContext {
   }
 
   /**
-   * Returns the sort key for an `order by` term. Only in this clause does an alias take precedence over a table's
-   * column.
+   * Returns the sort key for an `order by` term. If the term names both a select alias and a table column, the alias
+   * wins, unlike in other clauses.
    */
   private orderKey(term: Term, query: Query): string {
     const named = query.last.find((item) => item?.isNamed === true && item.name === term.column)
-    // Leave a plain column of `select *` unwrapped. Inside a function call, its name would be ambiguous in a join.
+    // With `select *`, do not wrap a plain column in the sort key function. In a join, SQLite accepts the bare name in
+    // `order by`, but would find it ambiguous inside a function call.
     const isPlain = this.readsOnlyTopics && PLAIN_COLUMNS.includes(term.column ?? '')
     if (named === undefined && isPlain && query.last.includes(null)) return term.sql
     return named === undefined || term.sql.includes('.') ? this.groupKey(term, query) : keyOfItem(term, named)
@@ -277,7 +282,8 @@ function hasDistance(cursor: Cursor, skipped = 0): boolean {
 }
 
 /**
- * Resolves a position, as in `order by 2`, to a select item. Returns undefined after a `*`, whose columns are unknown.
+ * Resolves a column position, as in `order by 2`, to a select item. Returns undefined if there is a `*` at or before
+ * that position, because the number of columns that `*` expands to is unknown.
  */
 function itemAt(items: readonly Item[], number: string): Item | undefined {
   const first = items.slice(0, Number(number))
@@ -285,8 +291,8 @@ function itemAt(items: readonly Item[], number: string): Item | undefined {
 }
 
 /**
- * Returns the sort key of the select item that `term` names. This evaluates the item again, so it must be
- * deterministic.
+ * Returns the sort key for the select item that `term` refers to. The key evaluates the item's expression a second
+ * time, so for a non-deterministic item `term` is returned unchanged.
  */
 function keyOfItem(term: Term, item: Item | undefined): string {
   if (item === undefined || item === null) return term.sql

@@ -1,5 +1,5 @@
-// Rewrites expressions that compare or calculate. Each result is a call or is parenthesized, so it can replace the
-// expression anywhere.
+// Rewrites comparisons and arithmetic expressions. The rewritten SQL is always a function call or in parentheses, so it
+// can replace the original regardless of operator precedence.
 import type { Operator } from '../../comparing/comparison.ts'
 import type { ArithmeticOperator } from '../arithmetic.ts'
 import { FUNCTIONS } from '../functions.ts'
@@ -21,11 +21,17 @@ export interface Term {
   readonly isField?: boolean
   /** Whether the term is the result of `||`. */
   readonly isConcatenation?: boolean
-  /** Whether the term would be `numeric` in PostgreSQL. SQLite stores such a value as an integer if it is whole. */
+  /**
+   * Whether the term would have the type `numeric` in PostgreSQL. The value alone does not show this, because SQLite
+   * stores a whole decimal as an integer.
+   */
   readonly isDecimal?: boolean
   /** Whether the term always evaluates to 1, 0 or null. */
   readonly isCondition?: boolean
-  /** The SQL to use where text is needed. Set if SQLite's own conversion to text would change a field's value. */
+  /**
+   * The SQL that yields this term as text. It is set for JSON fields, whose values SQLite's own conversion to text
+   * could change.
+   */
   readonly text?: string
   /** Whether the term is a parenthesized subquery. */
   readonly isQuery?: boolean
@@ -56,7 +62,7 @@ function isPlainText({ literal }: Term): boolean {
   }
 }
 
-/** Whether an expression that returns one of `results` yields JSON, as `coalesce(value->'tags', '[]')` does. */
+/** Whether an expression that chooses among `results` yields JSON. An example is `coalesce(value->'tags', '[]')`. */
 export function givesJson(results: readonly Term[]): boolean {
   const others = results.filter(({ isJson }) => isJson !== true)
   return others.length < results.length && others.every((term) => term.literal !== undefined && !isPlainText(term))
@@ -102,16 +108,16 @@ export function hasDecimal(terms: readonly Term[]): boolean {
 
 export function arithmeticSql(a: Term, operator: ArithmeticOperator, b: Term): string {
   if (operator === '/' && hasDecimal([a, b])) return `${FUNCTIONS.divideDecimals}(${withSqlNull(a)}, ${withSqlNull(b)})`
-  // Add a note to integer division of fields. It is surprising there, because a record's double 5.0 becomes the integer
-  // 5 in JSON.
+  // Divide record fields with a function that warns about integer division. Users do not expect truncation here, but a
+  // record's double 5.0 becomes the integer 5 in JSON.
   if (operator === '/' && /->>|json_extract\(/.test(a.sql + b.sql))
     return `${FUNCTIONS.divideFields}(${withSqlNull(a)}, ${withSqlNull(b)})`
   return `${FUNCTIONS.calculate}(${withSqlNull(a)}, '${operator}', ${withSqlNull(b)})`
 }
 
 /**
- * Rewrites `||`. JSON may be concatenated only with text, because otherwise the user may expect PostgreSQL's `jsonb`
- * merge.
+ * Rewrites the `||` operator. A JSON operand is rejected unless the other operand is text, because the user may expect
+ * `||` to merge JSON values as it does in PostgreSQL.
  */
 export function concatSql(a: Term, b: Term): string {
   const hasText = [a, b].some((term) => term.isConcatenation === true || term.isField === true || isPlainText(term))
@@ -127,8 +133,8 @@ export function asNumber(term: Term): string {
 }
 
 /**
- * Converts a term to a boolean, because SQLite treats even the text "true" as false. Conditions are left unwrapped, so
- * that they can use an index.
+ * Wraps a term in a conversion to boolean, because SQLite would treat even the text "true" as false. A term that is
+ * already a condition is not wrapped, so that it can still use an index.
  */
 export function asCondition(term: Term): string {
   return term.isCondition === true ? term.sql : `${FUNCTIONS.condition}(${withSqlNull(term)})`
@@ -190,8 +196,8 @@ export function inQuery(term: Term, query: string): string {
 const MAX_COLUMNS = 5
 
 /**
- * Rewrites `(a, b) in (select …)`. Each column may match by sort key or by cross key. The costly cross key combinations
- * are tried only if the join keys match.
+ * Rewrites `(a, b) in (select …)`. Each column can match either by `sortKey` or by `crossKey`, which matches text with
+ * numbers. Trying all combinations of the two is costly, so that is done only for rows whose join keys match.
  */
 function rowInQuery(row: Term, width: number, query: string): string {
   const among = (left: KeyOf, right = left): string =>
@@ -210,8 +216,8 @@ function rowInQuery(row: Term, width: number, query: string): string {
 const JSON_FORMS = 5
 
 /**
- * Makes a column that is not JSON evaluate to null, with a note. Otherwise a field lookup in one such record would
- * abort the whole statement. For expressions other than columns, it remains an error.
+ * Guards a column that is used as JSON, so that a non-JSON value yields null and a note in the result. Without the
+ * guard, one such record would abort the whole statement. Expressions other than columns are not guarded.
  */
 export function onlyJson({ sql, column }: Term): string {
   if (column === undefined) return sql
@@ -268,7 +274,10 @@ function castOperand(term: Term, type: string): string {
   return /blob/i.test(type) ? term.sql : asNumber(term)
 }
 
-/** Wraps the time argument of a date function in a check, unless the next modifier gives the unit of a numeric time. */
+/**
+ * Adds a validity check around the time argument of a date function. The check is omitted if a modifier such as
+ * `unixepoch` follows and gives the unit of a numeric time.
+ */
 function timeArguments(name: string, values: readonly string[]): readonly string[] {
   const timeAt = name === 'strftime' ? 1 : 0
   if (/^'(?:unixepoch|julianday|auto)'$/i.test(values[timeAt + 1] ?? '')) return values
@@ -290,8 +299,8 @@ export function callSql({ name, isDistinct, values, rest, clauses }: Call): stri
   if (name === 'cast' && /\bstring\b/i.test(rest)) return `cast(${asText(first)} as text)`
   if (name === 'cast') return call([castOperand(first, rest)])
   if (READS_TEXT.test(name)) return call(values.map(asText))
-  // Report calls that return null because of invalid arguments. Null arguments can be told apart, because they make the
-  // concatenated argument text null too.
+  // SQLite returns null for invalid arguments, so pass the arguments of any call that returns null to a reporting
+  // function. A call with a null argument is not reported: the concatenated argument text is then null too.
   const checked = (sql: string, report: string): string =>
     `coalesce(${sql}, ${report}('${name}', (${plain.join(") || ', ' || (")})))`
   if (HAS_DOMAIN.test(name)) return checked(call(values.map(asNumber)), FUNCTIONS.outOfDomain)

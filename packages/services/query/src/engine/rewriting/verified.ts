@@ -1,8 +1,8 @@
 import { type Call, DECIMAL_TYPE } from './terms.ts'
 
 /**
- * The functions, casts and keywords that `e2e/postgres-queries.test.ts` checks against PostgreSQL. That test enforces
- * that the list is exact. Any other construct follows SQLite's rules, and adds a note to the result.
+ * The functions, casts and keywords that `e2e/postgres-queries.test.ts` checks against PostgreSQL. That test fails if
+ * this list differs from what it covers. Any other construct follows SQLite's rules, and adds a note to the result.
  */
 export const VERIFIED: ReadonlySet<string> = new Set([
   ...'count sum avg min max row_number rank dense_rank lag lead first_value last_value'.split(' '),
@@ -16,8 +16,8 @@ export const VERIFIED: ReadonlySet<string> = new Set([
 export const SPECIAL_CLAUSE = /^(?:recursive|natural)$/
 
 /**
- * The verified argument counts. Extra arguments change these functions: `max(a, b)` is not an aggregate, and returns
- * null if either is null.
+ * The maximum number of arguments with which each function is verified against PostgreSQL. With more arguments the
+ * behavior changes. For example, `max(a, b)` is not an aggregate, and returns null if either argument is null.
  */
 const MAX_ARGUMENTS: Readonly<Record<string, number>> = { min: 1, max: 1, json_extract: 2, iif: 3 }
 const FIRST_MODIFIER: Readonly<Record<string, number>> = { date: 1, datetime: 1, unixepoch: 1, strftime: 2 }
@@ -31,8 +31,8 @@ const VERIFIED_MODIFIER = /^'(?:unixepoch|start of (?:day|month|year)|[+-]?\d+ (
  * Returns the name under which a call is looked up in `VERIFIED`. Unverified forms of a function get distinct names.
  */
 export function constructName({ name, isDistinct, values, rest }: Call): string {
-  // Keep a type's size in the name, except for decimals. SQLite ignores sizes, so such a cast must not count as
-  // verified.
+  // Keep the size of a type such as `varchar(5)` in the name, so that the cast does not count as verified: SQLite
+  // ignores the size. Decimal types are the exception.
   if (name === 'cast') return `cast ${(DECIMAL_TYPE.exec(rest)?.[0] ?? rest).trim().toLowerCase().replace(' ( ', '(')}`
   if (isDistinct) return `${name}(distinct)`
   if (values.length > (MAX_ARGUMENTS[name] ?? Infinity)) return `${name} with ${values.length} arguments`

@@ -5,7 +5,10 @@ interface Shape {
   readonly draw: () => Sample
 }
 
-/** Generates a random JSON schema of an object, with sample values. Serializers take the displayed text as input. */
+/**
+ * Generates a random JSON schema for an object, with sample values. Each sample's displayed JSON also serves as the
+ * serializer's input.
+ */
 export function jsonSchemaCase(draws: Draws): RandomCase {
   const { schema, draw } = object(draws, 2)
   const head = { $schema: 'http://json-schema.org/draft-07/schema#', title: `Record${draws.next()}` }

@@ -1,7 +1,8 @@
 import type { SeededRandom } from '@millrace/runtime'
 
 /**
- * One value as serializer input, displayed JSON and decoded result. None of these is computed by the code under test.
+ * A test value in three forms: the serializer's input, the expected JSON for display, and the expected decoded value.
+ * None of them is computed by the code under test.
  */
 export interface Sample {
   /** The input for a serializer in another language: Protobuf JSON, or for Avro a list that begins with the type. */
@@ -112,8 +113,8 @@ export function same(value: unknown): Sample {
 }
 
 /**
- * Normalizes a decoded value for comparison: plain objects, and field names independent of how the Protobuf schema was
- * registered.
+ * Normalizes a decoded value for comparison. Objects become plain objects. Field names are lowercased and lose their
+ * underscores, because their spelling depends on how the Protobuf schema was registered.
  */
 export function comparable(value: unknown): unknown {
   if (typeof value !== 'object' || value === null || value instanceof Date) return value

@@ -35,7 +35,7 @@ function compareLogicalTypes(reader: Extras, writer: Extras, path: string): Prob
   const [now, before] = [reader['logicalType'], writer['logicalType']]
   if (now === 'decimal' && before === 'decimal') return compareDecimals(reader, writer, path)
   // Adding or removing a logical type is harmless, because the underlying number is unchanged. The exception is
-  // `decimal`, whose raw bytes are meaningless.
+  // `decimal`, whose bytes are meaningless without the logical type.
   const isHarmless = (now === undefined || before === undefined) && now !== 'decimal' && before !== 'decimal'
   if (now === before || isHarmless) return NONE
   const named = (type: unknown): string => (typeof type === 'string' ? type : 'no logical type')

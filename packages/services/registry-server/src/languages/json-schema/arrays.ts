@@ -22,7 +22,8 @@ export function compareArrays(
 }
 
 /**
- * Compares one tuple element. If only one schema describes it, the other schema's rule for additional elements is used.
+ * Compares one tuple element. If one of the two schemas does not describe that element, its rule for additional
+ * elements applies instead.
  */
 function compareElement(
   comparison: PartComparison,

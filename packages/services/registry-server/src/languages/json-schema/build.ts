@@ -39,8 +39,8 @@ const TYPES = [...Object.keys(SIGNS), 'boolean', 'null']
 const COMBINATIONS = ['allOf', 'anyOf', 'oneOf'] as const
 
 /**
- * The constraints that Confluent's registry does not compare. Each lists its keywords that hold schemas, and those that
- * hold plain values.
+ * The constraints that Confluent's registry does not compare. Each constraint's keywords are split into those that hold
+ * subschemas and those that hold plain values.
  */
 const UNCOMPARED = {
   if: { schemas: ['if', 'then', 'else'], values: [] },
@@ -50,14 +50,17 @@ const UNCOMPARED = {
 } as const
 
 /**
- * Whose rules are used to read a schema. Confluent's registry ignores some constraints, and infers a missing `type`.
- * Some validators apply all keywords, others only those of the schema's draft.
+ * The rules by which a schema is interpreted:
+ * - `registry`: like Confluent's registry, which ignores some constraints and infers a missing `type`.
+ * - `validator`: like a validator that applies all keywords.
+ * - `validator of its draft`: like a validator that applies only the keywords of the schema's draft.
  */
 export type Interpretation = 'registry' | 'validator' | 'validator of its draft'
 
 /**
- * Converts a JSON schema to `Part`s, and rejects only what it cannot interpret. It ignores unknown keywords. A limit or
- * pattern with a wrongly typed value is ignored too, but still implies a missing `type`.
+ * Converts a JSON schema to `Part`s. A schema is rejected only if it cannot be interpreted, so unknown keywords are
+ * ignored. A limit or pattern whose value has the wrong type is ignored too, except that its keyword is still used to
+ * infer a missing `type`.
  */
 export class PartBuilder {
   private readonly documents: Documents
@@ -175,8 +178,8 @@ export class PartBuilder {
           parts,
         )
       })
-    // The meaning of the `unevaluated*` keywords depends on all sibling keywords, and on the schemas that they refer
-    // to.
+    // An `unevaluated*` keyword's meaning depends on all its sibling keywords and on the schemas that those refer to,
+    // so include them all in its condition.
     const open = UNEVALUATED.filter((keyword) => keyword in schema && unevaluated(schema, keyword) === undefined)
     const beside = (): readonly Part[] => [
       ...this.references(schema, location),
@@ -260,8 +263,9 @@ const UNEVALUATED = ['unevaluatedProperties', 'unevaluatedItems']
 const BESIDE = ['$ref', '$dynamicRef', ...COMBINATIONS, 'not', 'if', 'dependentSchemas', 'dependencies', 'contains']
 
 /**
- * Returns the value of an `unevaluated*` keyword if no other schema applies. It then acts like `additionalProperties`
- * or `additionalItems`.
+ * Returns the value of an `unevaluated*` keyword if the keyword is equivalent to `additionalProperties` or
+ * `additionalItems`. That is the case unless a sibling keyword, such as `$ref` or `allOf`, applies further schemas to
+ * the same value.
  */
 function unevaluated(schema: Json, keyword: string): unknown {
   return BESIDE.some((other) => other in schema) ? undefined : schema[keyword]

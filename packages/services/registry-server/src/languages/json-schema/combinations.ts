@@ -27,7 +27,8 @@ function compareWriterParts(comparison: PartComparison, reader: Part, writer: Co
   const found = writer.parts.map((part) => compare(comparison, reader, part, path))
   if (writer.kind !== 'allOf') return mergeProblems(...found)
   if (found.some((problems) => problems.length === 0)) return NONE
-  // Prefer the problems with a writer's part of the same kind, because they best show what changed.
+  // No member of the writer's `allOf` is compatible. Report the problems of the member that has the same kind as the
+  // reader, if any, because they best show what changed.
   return found[writer.parts.findIndex((part) => dereference(part).kind === reader.kind)] ?? mergeProblems(...found)
 }
 
@@ -50,8 +51,8 @@ function compareAll(comparison: PartComparison, reader: Combination, writer: Par
 }
 
 /**
- * Compares with a writer's `allOf`. Its values match every member, so the reader need only accept the whole or any one
- * member.
+ * Compares the reader with a writer's `allOf`. Every written value matches all members of the `allOf`, so it is enough
+ * for the reader to accept any one member, or the `allOf` as a whole.
  */
 function compareWithAll(
   comparison: PartComparison,
@@ -75,8 +76,8 @@ function compareSums(
   path: string,
 ): Problems | null {
   const found = isWider(reader, writer) ? compareBranches(comparison, reader, allowedValues(writer), path) : null
-  // The writer's whole union may now be one branch of the reader. Check that only if the reader has a nested union,
-  // because unions can have hundreds of branches.
+  // The reader may contain the writer's whole union as a single branch. That check is slow for unions with hundreds of
+  // branches, so run it only if the reader has a nested union.
   if (found?.length === 0 || !reader.parts.map(dereference).some(isSum)) return found
   return compareBranches(comparison, reader, { branches: [writer] }, path) ?? found
 }

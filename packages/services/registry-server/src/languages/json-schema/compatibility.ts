@@ -8,8 +8,8 @@ import { type Condition, type Enumeration, isCombination, type Limits, NAMES, ty
 
 /**
  * Returns the reasons why values that match `writer` may not match `reader`, by the rules of Confluent's registry. Even
- * adding a property can be incompatible: unless additional properties were forbidden, old records may already use its
- * name.
+ * adding a property can be incompatible. If the writer allowed additional properties, old records may already have a
+ * property with that name.
  */
 export function jsonProblems(reader: Part, writer: Part): Problems {
   const comparison: PartComparison = new Comparison((reader, writer, path) =>

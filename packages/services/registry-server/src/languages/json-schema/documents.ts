@@ -12,7 +12,7 @@ export interface SchemaLocation {
 interface Document {
   readonly root: unknown
   readonly uri: string
-  /** Schemas with an `$id` or `$anchor` of their own, by URI. Filled when the first reference needs it. */
+  /** The subschemas that have an `$id` or `$anchor`, keyed by URI. The map is built when a reference first needs it. */
   named?: ReadonlyMap<string, SchemaLocation>
 }
 
@@ -41,8 +41,8 @@ export class Documents {
   find(reference: string, from: SchemaLocation): SchemaLocation | null {
     const [file = '', fragment = ''] = reference.split('#', 2)
     const uri = withoutFragment(absolute(file, from.base))
-    // References inside a subschema with an `$id` should be relative to it, but some schemas mean the whole document,
-    // so try both.
+    // A reference inside a subschema with an `$id` should be relative to that subschema. However, some schemas use
+    // references that are relative to the whole document, so try both.
     const inside = indexAnchors(from.document).get(uri)
     const document = file === '' ? from.document : (this.byName.get(uri) ?? this.byName.get(file))
     const outside = document === undefined ? null : { schema: document.root, document, base: document.uri }
@@ -62,7 +62,8 @@ function resolveFragment(location: SchemaLocation, fragment: string): SchemaLoca
 export function idOf(schema: unknown): string | null {
   if (typeof schema !== 'object' || schema === null) return null
   const { $id, id } = schema as { $id?: unknown; id?: unknown }
-  // Before draft 6, `$id` was called `id`. Check its type, because `id` is also a common property name.
+  // Before draft 6, `$id` was called `id`. Accept `id` only if its value is a string, because it is also a common
+  // property name.
   return typeof $id === 'string' ? $id : typeof id === 'string' ? id : null
 }
 

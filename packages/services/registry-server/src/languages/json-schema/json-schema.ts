@@ -27,7 +27,10 @@ class JsonSchema implements ParsedSchema {
     return normalizedJson(this.canonical)
   }
 
-  /** Returns the text with sorted members and rounded numbers, as Karapace stores it even without normalization. */
+  /**
+   * Returns the schema text with sorted members and rounded numbers. Karapace stores schemas in this form, even without
+   * normalization.
+   */
   legacyText(): string {
     return sortedJson(parseExactJson(this.canonical))
   }

@@ -124,8 +124,8 @@ function matches(comparison: PartComparison, pattern: string, name: string): boo
 }
 
 /**
- * Compares `patternProperties`. A pattern in only one schema is compared with the other's rule for additional
- * properties.
+ * Compares `patternProperties`. If one of the two schemas lacks a pattern, its rule for additional properties applies
+ * instead.
  */
 function comparePatterns(comparison: PartComparison, reader: ObjectPart, writer: ObjectPart, path: string): Problems {
   const patterns = new Set([...reader.patterns.keys(), ...writer.patterns.keys()])

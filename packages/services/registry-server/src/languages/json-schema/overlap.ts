@@ -5,7 +5,10 @@ import { isCombination, type Limits, type ObjectPart, type Part, dereference } f
 /** The depth limit of the disjointness check. Schemas may be recursive, and usually differ near the root. */
 const MAX_DEPTH = 12
 
-/** Whether it is certain that no value matches both schemas. External references are not compared. */
+/**
+ * Whether the two schemas are known to have no value in common. An external reference cannot be compared, and counts as
+ * disjoint.
+ */
 export function areDisjoint(comparison: PartComparison, some: Part, other: Part, depth = 0): boolean {
   comparison.countLookups(1)
   const [a, b] = [dereference(some), dereference(other)]

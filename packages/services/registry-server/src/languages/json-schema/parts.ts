@@ -1,6 +1,7 @@
 /**
- * A JSON schema as the comparison sees it: one part per constraint. `{ "type": "string", "enum": […] }` is a string and
- * an enumeration, joined by `allOf`, and a list of types is an `anyOf`.
+ * A JSON schema in the form used for comparison, with one part per constraint. For example,
+ * `{ "type": "string", "enum": […] }` becomes an `allOf` of a string part and an enumeration part. A list of types
+ * becomes an `anyOf`.
  */
 export type Part =
   | Anything
@@ -65,7 +66,7 @@ export interface ObjectPart {
   readonly patterns: ReadonlyMap<string, Part>
   /** The schema of additional properties. */
   readonly others: Part
-  /** Maps a property to the other properties that are required if it is present. */
+  /** Maps each property to the other properties that its presence makes required. */
   readonly needs: ReadonlyMap<string, ReadonlySet<string>>
   /** Maps a property to a schema that the object must match if the property is present. */
   readonly dependents: ReadonlyMap<string, Part>
@@ -101,8 +102,8 @@ export interface Combination {
 }
 
 /**
- * An opaque constraint such as `if` or `format`. Two count as equivalent only if their text and subschemas are the
- * same.
+ * A constraint that the comparison does not interpret, such as `if` or `format`. Two such constraints are equivalent
+ * only if they have the same text and subschemas.
  */
 export interface Condition {
   readonly kind: 'condition'

@@ -23,8 +23,8 @@ const WIRE_COMPATIBLE = [
 
 /**
  * Returns the reasons why `reader` cannot read messages of `writer`, by the rules of Confluent's registry. Fields are
- * matched by number, so they may be renamed, added and removed. Messages must not be removed, because each record
- * identifies its message.
+ * matched by number, so they may be renamed, added and removed. A message type must not be removed, because existing
+ * records may refer to it.
  */
 export function protobufProblems(reader: ProtoSchema, writer: ProtoSchema): Problems {
   const messages: Messages = new Comparison((reader, writer, path) => compareMessages(messages, reader, writer, path))

@@ -14,8 +14,8 @@ for (const [kind, name] of Object.entries(META_NAMES))
 type Kind = `${'File' | 'Message' | 'Field' | 'Oneof' | 'Enum' | 'EnumValue' | 'Service' | 'Method'}Options`
 
 /**
- * Compiles the standard options with valid values, and Confluent's options. Other custom options are dropped, because
- * compiling them needs their declarations.
+ * Compiles the standard Protobuf options that have valid values, as well as Confluent's custom options. Other custom
+ * options are dropped, because they cannot be compiled without their declarations.
  */
 export function knownOptions(kind: Kind, options: readonly Option[]): { readonly options?: object } {
   const known: Record<string, unknown> = { ...compiledMeta(options) }

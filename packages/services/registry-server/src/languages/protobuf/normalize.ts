@@ -130,7 +130,10 @@ function messagesFirst(types: readonly (Message | Enum)[]): readonly (Message | 
   return types.toSorted((a, b) => Number(a.kind === 'enum') - Number(b.kind === 'enum'))
 }
 
-/** Splits statements into one per range or name, and sorts them. */
+/**
+ * Splits statements that list several ranges or names, such as `reserved 1, 5 to 7`, into their individual items, and
+ * sorts the items.
+ */
 function sortedRanges(statements: readonly string[]): readonly string[] {
   const ranges = statements.flatMap((statement) => statement.split(', '))
   return ranges.toSorted((a, b) => Number.parseInt(a) - Number.parseInt(b) || (a < b ? -1 : 1))

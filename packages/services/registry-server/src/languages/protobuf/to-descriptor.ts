@@ -75,7 +75,8 @@ class Compiler {
     const scope = join(around, message.name)
     const fields = this.fieldsWithOneofs(message)
     const nestedType = fields.flatMap(({ field }) => this.declaredBy(field, scope))
-    // Records identify a message by index, so restore the position that it has in the producer's file.
+    // Records identify their message type by index, so insert each nested message at the index that it has in the
+    // producer's file.
     for (const child of messages(message))
       nestedType.splice(notedIndex(child) ?? nestedType.length, 0, this.message(child, scope))
     return {

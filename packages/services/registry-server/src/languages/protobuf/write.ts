@@ -69,8 +69,8 @@ function section<T>(parts: readonly T[], text: (part: T) => string): string {
 }
 
 /**
- * Like `section`, but indented inside a block. For the first section, the leading newline ends the line of the opening
- * brace.
+ * Like `section`, but indents the declarations for use inside a block. At the start of a block, the leading newline
+ * only ends the line with the opening brace, so no blank line appears there.
  */
 function members<T>(parts: readonly T[], text: (part: T) => string): string {
   return parts.length === 0 ? '' : `\n${indent(parts.map(text).join(''))}`

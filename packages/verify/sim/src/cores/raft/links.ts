@@ -20,16 +20,17 @@ interface Connection {
 
 const NO_FAULTS: LinkFaults = { lost: 0, doubled: 0, reordered: 0 }
 /**
- * The possible maximum delays of a message from a broken connection. The short delay delivers it during an election,
- * and the long delay well afterwards.
+ * The two upper bounds on the delay of a message that arrives after its connection broke. With the short delay the
+ * message arrives during an election, and with the long delay well after it.
  */
 const LATE_US = [20_000, 1_000_000]
 /** An exclusive upper bound on member IDs. */
 const IDS = 16
 
 /**
- * Ordered connections between members. When a connection breaks, its in-flight messages are lost or arrive much later.
- * `rates` also loses, duplicates and reorders messages within a connection, which real connections never do.
+ * The ordered connections between Raft members. When a connection breaks, its in-flight messages are lost or arrive
+ * much later. Depending on `rates`, messages are also lost, duplicated or reordered within a connection, even though
+ * real connections never do that.
  */
 export class Links implements Transport {
   /** The mean delay of a message. */

@@ -93,7 +93,8 @@ export class RaftSimulation {
     this.every(pick(random, [50_000, 500_000]), () => this.any()?.takeSnapshot(random.below(20)))
     this.every(5_000, () => this.rounds.check())
     this.every(20_000, () => this.reconfigureVoters())
-    // Start read-index rounds on all members, to check that a stale leader cannot confirm its round.
+    // Start read-index rounds on all members, not just the current leader, to check that a deposed leader cannot get a
+    // round confirmed.
     this.every(pick(random, [3_000, 50_000]), () => this.group.all.forEach((member) => this.rounds.begin(member)))
   }
 

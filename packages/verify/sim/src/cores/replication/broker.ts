@@ -91,7 +91,10 @@ export class SimBroker implements Observed {
     })
   }
 
-  /** Crashes the process. `keep` unsynced changes survive; pass Infinity if the machine keeps its power. */
+  /**
+   * Crashes the process. `keep` is the number of unsynced log changes that survive. Pass Infinity for a crash without a
+   * power loss.
+   */
   crash(keep: number): void {
     this.disk = this.log.reopen(keep)
     this.up = false

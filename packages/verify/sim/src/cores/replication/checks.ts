@@ -7,7 +7,7 @@ export interface Observed {
   readonly id: number
   readonly incarnation: number
   readonly node: ModelNode | null
-  /** The log as the running process sees it, or as the next process will find it. */
+  /** The broker's current log. If the broker is down, this is the log that it will find when it restarts. */
   readonly log: ModelLog
   /** Whether the disk has lost acknowledged records and the controller does not know it yet. */
   readonly unaccounted: boolean
@@ -29,8 +29,8 @@ interface Last {
 
 interface Leadership {
   /**
-   * Whether the broker began leading before its successor was elected. A leader that learns of its election late may
-   * lack newer records.
+   * Whether this leader epoch was still the partition's current epoch when the broker began to lead. If not, a newer
+   * leader may already have committed records that this broker lacks.
    */
   readonly timely: boolean
   readonly incarnation: string
@@ -43,7 +43,10 @@ interface Leadership {
  * truncated, the controller decides, or a replica starts to lead.
  */
 export class Checks {
-  /** The records below the highest high watermark of any leader. Consumers and producers depend on them. */
+  /**
+   * The committed records: all records that have ever been below a leader's high watermark. Consumers and producers
+   * rely on these records not being lost.
+   */
   readonly committed: ModelRecord[] = []
   /** The offset below which records were deleted by request. */
   deletedBelow = 0
@@ -183,8 +186,8 @@ export class Checks {
     this.counts.truncations += 1
     const { isr, elr, leaderEpoch } = this.state()
     const promised = isr.includes(broker.id) || elr.includes(broker.id)
-    // Skip a replica outside the ISR and ELR that has not seen the latest election, because it may still follow the
-    // former leader.
+    // Skip the check if the replica has not seen the latest election and is in neither the ISR nor the ELR. Such a
+    // replica may legitimately truncate its log to match the former leader.
     if ((broker.node as ModelNode).machine.leaderEpoch < leaderEpoch && !promised) return
     const end = Math.min(broker.log.endOffset, this.committed.length)
     for (let offset = Math.max(to, this.deletedBelow, broker.log.logStart); offset < end; offset++)
@@ -203,8 +206,8 @@ export class Checks {
   }
 
   /**
-   * Accepts the loss of all records that `survivor` lacks, after an unclean election in `epoch`. Earlier leaders are no
-   * longer checked.
+   * Records an unclean election in `epoch`. The records that the new leader's log (`survivor`) lacks are accepted as
+   * lost, and the leaders of earlier epochs are no longer checked.
    */
   uncleanElection(epoch: number, survivor: ModelLog): void {
     this.uncleanEpoch = epoch

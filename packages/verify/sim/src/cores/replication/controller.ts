@@ -53,8 +53,8 @@ export class ModelController {
   }
 
   /**
-   * Registers a restarted broker in one atomic entry. The entry fences the broker's previous process and ends its
-   * leader epoch, even if the same broker is re-elected.
+   * Registers a restarted broker in one atomic metadata entry, which fences the broker's previous process. If the
+   * broker was the leader, the leader epoch is bumped even if the same broker is elected again.
    */
   register(id: number, directory: number): number {
     const before = this.registrations.get(id)
@@ -63,8 +63,8 @@ export class ModelController {
     const first = before === undefined
     const wiped = before !== undefined && before.directory !== directory
     const state = first ? this.state : this.without(id)
-    // In page-cache mode, a restart may lose acknowledged records. A wiped disk loses every record, even on the last
-    // in-sync replica.
+    // Remove the broker from the ELR if it may have lost acknowledged records, even if it was the last in-sync replica.
+    // That applies after a disk wipe and, in page-cache mode, after any restart.
     const lossy = wiped || (this.pagecache && !first)
     this.commit(
       { ...state, elr: lossy ? state.elr.filter((member) => member !== id) : state.elr },
@@ -131,8 +131,8 @@ export class ModelController {
     if (request.partitionEpoch === state.partitionEpoch) {
       const left = [...state.elr, ...state.isr].filter((id) => !isr.includes(id))
       const elr = isr.length < state.minInsyncReplicas ? left : []
-      // Keep the flag until all replicas are back in sync, because some may still have records that the unclean
-      // election discarded.
+      // Keep `uncleanlyElected` set until all replicas are back in sync, because some replicas may still have records
+      // that the unclean election discarded.
       const uncleanlyElected = state.uncleanlyElected && isr.length < state.replicas.length
       this.commit({ ...state, isr, elr, uncleanlyElected }, false)
     }

@@ -121,8 +121,8 @@ export class Faults {
 
   private crash(broker: SimBroker, keep: number): void {
     if (!broker.up) return
-    // In page-cache mode, spare the last eligible replica. Crashing all replicas loses records, which is allowed but
-    // should be rare.
+    // In page-cache mode, do not crash the last running replica that has all committed records. The resulting data loss
+    // would not be a bug, but should be rare in the simulation.
     if (!this.group.fsync && this.isLastEligible(broker)) return
     this.group.crash(broker, keep)
   }

@@ -18,8 +18,8 @@ interface Stream {
 }
 
 /**
- * The streams between brokers: one for each follower and leader, opened by the follower. They keep the order, and may
- * break at any time.
+ * The replication streams between brokers. Each follower opens one stream to each leader. A stream delivers messages in
+ * order, but may break at any time.
  */
 export class Streams {
   private readonly open = new Map<string, Stream>()
@@ -99,8 +99,8 @@ export class Streams {
   }
 
   /**
-   * Breaks a stream. Both sides notice it at different times, after the last message that still arrives. The follower
-   * connects again.
+   * Breaks a stream. Each side notices at a different time, after it has received the last message that gets through.
+   * The follower then reconnects.
    */
   break(followerId: number, leaderId: number): void {
     const key = `${followerId}>${leaderId}`

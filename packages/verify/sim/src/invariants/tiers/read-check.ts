@@ -144,8 +144,9 @@ export class ReadCheck {
   }
 
   /**
-   * Checks a log start offset that a broker reported. The deletion counts as permanent only if the remote tier starts
-   * at that offset too. Until then, each replica applies retention independently.
+   * Checks a log start offset that a broker reported. Each replica applies retention independently, so another replica
+   * may still have earlier records. The model therefore treats those records as permanently deleted only once the
+   * remote tier starts at the same offset.
    */
   private startsAt(start: number): void {
     const { model } = this

@@ -93,8 +93,8 @@ export class TierChecks implements PartitionObserver, TierContext {
   }
 
   /**
-   * Tracks the latest time that any clock has shown. Records may expire by a clock that runs ahead and is later
-   * corrected.
+   * Tracks the latest time that any node's clock has shown. A clock that runs ahead can make records expire, so the
+   * checks must remember its time even after the clock is corrected.
    */
   readClocks(): void {
     this.latestWallMs = Math.max(this.latestWallMs, this.wallMs())

@@ -39,8 +39,8 @@ export const TIER_PATHS = [
 export type TierPath = (typeof TIER_PATHS)[number]
 
 /**
- * Models one partition's remote tier, and which records may be deleted. It shares the product's formats, but none of
- * its logic.
+ * Models one partition's remote tier, and which records may be deleted. The model shares only data formats with the
+ * broker, and reuses none of the broker's logic.
  */
 export class TierModel {
   readonly log: PartitionModel
@@ -79,7 +79,7 @@ export class TierModel {
     return this.settings.get('remote.storage.enable') === 'true'
   }
 
-  /** The replica of the current leader, if it knows that it leads. */
+  /** The current leader's replica, or undefined if that replica has not taken up leadership yet. */
   get leader(): ReplicaWatch | undefined {
     return [...this.log.watches].find(({ leads }) => leads === this.log.state.leaderEpoch)
   }
@@ -169,8 +169,8 @@ export class TierModel {
   }
 
   /**
-   * Checks that the leader wrote the manifest. The previous leader also counts, because one entry can contain both a
-   * commit and an election.
+   * Checks that a newly committed manifest was written by the partition's leader. The previous leader is accepted too,
+   * because a single metadata entry can both commit a manifest and elect a new leader.
    */
   private checkWriter(manifest: string): void {
     const { state } = this.log

@@ -19,8 +19,8 @@ export class AcceptedLosses {
   }
 
   /**
-   * Records that a partition's new leader may legitimately lack records. This applies only in page-cache mode, when an
-   * operator forced the election, or when the last leader returned from a total outage with a damaged disk.
+   * Records that a partition's new leader may legitimately lack records. Call it when an operator forced the election,
+   * or when the last leader returned from a total outage with a damaged disk. It has no effect outside page-cache mode.
    */
   accept(partition: string): void {
     if (this.inPageCache) this.byPartition.set(partition, this.nowUs())
@@ -38,9 +38,9 @@ export class AcceptedLosses {
 }
 
 /**
- * Relaxes a history for accepted data loss. `losses` has the time of each lossy election, by `topic-partition`. Records
- * acknowledged or read before then may be lost, and their offsets reused. Later operations are checked as usual, unless
- * they refer to earlier positions.
+ * Rewrites a history so that the checker tolerates legitimate data loss. `losses` maps each `topic-partition` to the
+ * time of the election that lost data. Records acknowledged or read before that time may be missing, and their offsets
+ * may be reused. Later operations are checked as usual, unless they refer to a position from before the loss.
  */
 export function withoutAcceptedLoss(
   history: readonly Operation[],

@@ -7,10 +7,10 @@ interface Origin {
 }
 
 /**
- * Removes the effects of disk damage from a history: batches with a bad CRC, and batches misdirected into another
- * partition's log. The rest of such a response counts as unread, and the client's next poll as a seek.
+ * Removes the effects of disk damage from a history. A poll is cut off at the first batch that has a bad CRC or was
+ * misdirected from another partition's log. The client's next poll is then treated as following a seek.
  *
- * Group responses are not checked, because a coordinator may have read a damaged batch too.
+ * All group operations are removed too, because a coordinator may also have read a damaged batch.
  */
 export function withoutDamage(history: readonly Operation[], damageWasDone: boolean): readonly Operation[] {
   if (!damageWasDone) return history

@@ -14,8 +14,8 @@ export interface ClusterDeps {
 }
 
 /**
- * The machines of a run. It restarts processes that stopped themselves. If several faults keep a node down or paused,
- * the node comes back when the last of them ends.
+ * The simulated machines of a run. A process that stops itself is restarted automatically. If overlapping faults keep a
+ * node down or paused, the node comes back when the last fault ends.
  */
 export class Cluster {
   readonly nodes: readonly SimNode[]
@@ -86,7 +86,7 @@ export class Cluster {
     return true
   }
 
-  /** Starts the node after this time, unless another fault keeps it down longer. */
+  /** Starts the node after `delayUs`, unless another fault keeps it down longer. */
   startIn(id: number, delayUs: number): void {
     const until = Math.max(this.downUntilUs.get(id) ?? 0, this.schedule.nowUs + delayUs)
     this.downUntilUs.set(id, until)

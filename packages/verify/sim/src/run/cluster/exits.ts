@@ -10,8 +10,8 @@ export function describeExit(end: NodeExit): string {
 }
 
 /**
- * Returns a violation if the process exited because of a broken invariant, or because of a disk error that was not
- * injected. `touched` is true if a fault was injected into its disk.
+ * Returns a violation if the process exited because of a broken invariant, a full disk, or an error that no injected
+ * fault explains. `touched` is true if a fault was injected into the node's disk.
  */
 export function forbiddenExit(end: NodeExit, touched: boolean): Violation | null {
   if (end.how !== 'fatal' && end.how !== 'refused') return null

@@ -41,7 +41,10 @@ export class ServerFiles implements FileChanges {
     return this.configOf(id).voters.map((voter) => voter.id)
   }
 
-  /** Gives a controller a new address. The files that list it are rewritten, and list all controllers from then on. */
+  /**
+   * Gives a controller a new address. Every config file with the old address is rewritten, and from then on lists all
+   * controllers instead of only the initial voters.
+   */
   move(id: number): void {
     if (this.plan.initialVoters?.includes(id) === true) this.areComplete = true
     this.ports.set(id, this.controllerPort(id) + 10)

@@ -74,7 +74,7 @@ export class SimNode {
     return this.incarnation?.paused === true
   }
 
-  /** Starts a process. It must be called from within another incarnation's event. */
+  /** Starts the node's process. Call it only from a scheduled event of another simulated process. */
   spawn(): void {
     const { schedule, network } = this.deps
     const { host, storage, clock, random, config } = this.machine
@@ -94,7 +94,8 @@ export class SimNode {
       fatal: (code, cause) => this.died(incarnation, { how: 'fatal', code, cause }),
     })
     let node: Node | null = null
-    // A simulated cluster mirrors its own topics, reading them as a user to whom quotas apply.
+    // In the simulator, the source of a migration is the cluster itself. Connect as an ordinary user, so that quotas
+    // apply to the mirror's reads.
     const openSource = async (): Promise<Client> =>
       (await (node as Node).openCluster()).clientAs({ principal: READER, host })
     const isCopying = config.properties.has('migration.source.config')

@@ -18,7 +18,10 @@ export interface BackupsDeps {
   readonly restored: (node: number) => void
 }
 
-/** Takes the backups that a plan needs. Restores a backup only if the cluster is able to detect that it is stale. */
+/**
+ * Takes and restores the disk backups of a plan. A restore is skipped if the cluster would be unable to detect that the
+ * restored disk is out of date.
+ */
 export class Backups {
   private readonly deps: BackupsDeps
   private readonly copies = new Map<Restore, DiskCopy>()
@@ -59,8 +62,8 @@ export class Backups {
   }
 
   /**
-   * Whether the backup's directory generations are older than those the controller knows. Otherwise the controller
-   * could not detect that records are missing.
+   * Whether the directory generations in the backup are older than the generations that the controller has recorded for
+   * this broker. Only then can the controller detect that the restored disk lacks records.
    */
   private isKnownOlder(node: number, copy: DiskCopy): boolean {
     const { machine } = this.deps.cluster.node(node)
@@ -73,8 +76,9 @@ export class Backups {
   }
 
   /**
-   * Whether all other voters have the same log and term, so that this voter's past votes and acknowledgements no longer
-   * matter. Otherwise restoring it could undetectably elect a leader that lacks committed entries.
+   * Whether all other voters have the same log and term, so that this voter can safely forget its votes and
+   * acknowledgements. If the other voters differ, restoring this voter's backup could elect a leader that lacks
+   * committed entries, and no node would notice.
    */
   private othersDecideAlone(node: number): boolean {
     const voters = this.deps.cluster.nodes.filter(({ machine }) => machine.config.controller)

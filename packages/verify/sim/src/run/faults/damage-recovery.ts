@@ -43,8 +43,8 @@ function inSync({ id }: SimNode, image: ClusterImage): boolean {
 }
 
 /**
- * Whether the node's controller has caught up with the active controller. After a restore, it may lack entries that it
- * once acknowledged.
+ * Whether the controller on this node has caught up with the active controller. A node that was restored from a backup
+ * may lack entries that it once acknowledged.
  */
 function follows({ running }: SimNode, { image }: Controller): boolean {
   return (running?.controller?.image.index ?? image.index) >= image.index

@@ -24,7 +24,9 @@ export function isTargeted(damage: string): damage is TargetedDamage {
   return damage in TARGETS
 }
 
-/** Damages all files of one kind, and describes them; null if there are none. */
+/**
+ * Damages every file that this kind of damage targets. Returns a description of the damage, or null if no file matches.
+ */
 export function damageTargets(storage: SimStorage, damage: TargetedDamage): string | null {
   const { files, how } = TARGETS[damage]
   const paths = storage.files.filter((path) => files.test(path))
@@ -42,7 +44,8 @@ export function withDamagedFiles(plan: Plan): Plan {
   const crashUs = draw.between(9 * S, 10 * S)
   const atStart = ['shortened-segments', 'torn-segments', 'garbled-checkpoint', 'garbled-snapshots'] as const
   const acts: Action[] = [
-    // Fill the disk repeatedly, because the node frees its reserve, and small writes may still fit.
+    // Fill the disk repeatedly. After a single fill, the node frees its reserved space, so small writes may still
+    // succeed.
     ...[2, 2.5, 3, 3.5, 4].map((at): Action => ({ kind: 'disk-full', atUs: at * S, forUs: S / 2 - 1, node })),
     // Restart the node first, so that it must read the early records from disk.
     { kind: 'stop', atUs: 5 * S, forUs: S / 5, node },

@@ -6,8 +6,8 @@ import { LOG_MESSAGES } from '../checks/rare-paths.ts'
 
 const KILL_PERCENT = 30
 /**
- * If a heartbeat causes a multi-entry decision, the controller is always killed. Such a decision unfences a broker, so
- * the kill tests that the next controller completes the resulting elections.
+ * The cause of a multi-entry decision that unfences a broker. The controller is always killed partway through such a
+ * decision, to test that its successor completes the remaining leader elections.
  */
 const UNFENCING = 'heartbeat'
 /**
@@ -17,7 +17,8 @@ const UNFENCING = 'heartbeat'
 const MAX_KILLS = 5
 
 /**
- * Makes the controller split all but the smallest decisions into several entries, and sometimes kills it between them.
+ * Makes the controller split all but the smallest decisions into several metadata entries. The controller is sometimes
+ * killed between two entries of a decision.
  */
 export function withDividedDecisions(plan: Plan): Plan {
   const draw = new Draw(new SeededRandom(`divided-decisions/${plan.seed}`))

@@ -27,7 +27,8 @@ export interface DuplicateNodesDeps extends SimNodeDeps {
 
 /**
  * Starts a second node with the ID of a running node, to check that the original keeps its vote and registration. The
- * duplicate is stopped before any fault, because it can detect the conflict only while the original responds.
+ * duplicate is stopped before any fault is injected, because the ID conflict can be detected only while the original
+ * responds.
  */
 export class DuplicateNodes implements NodeWatcher {
   private readonly deps: DuplicateNodesDeps
@@ -141,7 +142,10 @@ export class DuplicateNodes implements NodeWatcher {
     this.deps.trace(machine.host, 'serves')
   }
 
-  /** Checks the duplicate's exit. It is allowed to refuse to start, or to stop itself, because its ID is in use. */
+  /**
+   * Checks why the duplicate node exited. Since its ID is already in use, the node is allowed to refuse to start or to
+   * stop itself.
+   */
   ended({ machine }: SimNode, _incarnation: Incarnation, end: NodeExit): void {
     this.deps.trace(machine.host, describeExit(end))
     const violation = forbiddenExit(end, true)

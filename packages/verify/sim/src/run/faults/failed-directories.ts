@@ -12,8 +12,8 @@ export interface FailedDirectoriesDeps {
 }
 
 /**
- * Fails one of a node's log directories, and repairs it later. The repair restarts the node, which reuses a failed
- * directory only after a restart.
+ * Fails one of a node's log directories, and repairs it later. The repair includes a restart, because a running node
+ * never reuses a failed directory.
  */
 export class FailedDirectories {
   private readonly deps: FailedDirectoriesDeps
@@ -44,8 +44,9 @@ export class FailedDirectories {
   }
 
   /**
-   * Restarts nodes with an offline directory, which a single transient error can cause. If the directory goes offline
-   * again, its files are damaged, so the disk is replaced.
+   * Restarts nodes that have an offline log directory, because even a single transient error can take a directory
+   * offline. If a directory goes offline again after the restart, assumes that its files are damaged and replaces the
+   * disk.
    */
   restartIncomplete(): void {
     const { cluster, faultBudget } = this.deps

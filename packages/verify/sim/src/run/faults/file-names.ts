@@ -50,7 +50,7 @@ export function withDrawnNames(plan: Plan): Plan {
   return { ...plan, clients: { ...plan.clients, topics }, ...(draw.chance(50) ? { ignoresCase: true } : {}) }
 }
 
-/** Whether two topics of a plan have names that collide on its disks. */
+/** Whether a plan has case-insensitive disks and two topics whose names differ only in case. */
 export function hasCaseTwins({ ignoresCase, clients: { topics } }: Plan): boolean {
   return ignoresCase === true && new Set(topics.map(({ name }) => name.toLowerCase())).size < topics.length
 }

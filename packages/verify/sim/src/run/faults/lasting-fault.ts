@@ -74,7 +74,7 @@ export class LastingFault {
     faults[plan.kind]()
   }
 
-  /** Ends the fault. A damaged file is not repaired, because the node must replace it itself. */
+  /** Ends the fault. Damaged files are left as they are, because the node must replace them without help. */
   repair(): void {
     const { plan, cluster } = this.deps
     const { id, machine } = this.victim

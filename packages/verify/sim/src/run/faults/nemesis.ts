@@ -207,8 +207,8 @@ export class Nemesis {
 }
 
 /**
- * The mean disk latency at which a slow call, which takes up to 2,000 times the mean, can exceed a node's disk timeout
- * during startup or shutdown.
+ * The mean latency at which a disk may appear to hang. A slow call takes up to 2,000 times the mean, so at this latency
+ * it can exceed the disk timeout of a node that is starting or shutting down.
  */
 const HANGING_MEAN_US = 4_000
 

@@ -18,8 +18,8 @@ export function drawLargeError(draw: Draw): number {
 }
 
 /**
- * Draws the correction of a wrong clock, either sudden or gradual. It comes early, because a broker whose clock is
- * behind rejects new records.
+ * Draws the correction of a wrong clock, either sudden or gradual. The correction starts within seconds, because a
+ * broker rejects new records for as long as its clock is behind.
  */
 export function drawCorrection(draw: Draw, { node, byMs, atUs }: Omit<ClockJump, 'kind'>): ClockJump {
   const correction = { kind: 'clock-jump', node, byMs: -byMs, atUs: atUs + draw.between(S / 10, 8 * S) } as const

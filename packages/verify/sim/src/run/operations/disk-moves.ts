@@ -56,8 +56,8 @@ export class DiskOperator {
 }
 
 /**
- * Describes a move that has not ended or has left files, or a replica outside its assigned directory. Null if there is
- * none.
+ * Looks for an unfinished move between disks, files left over from a move, or a replica outside its assigned directory.
+ * Returns a description of the first problem, or null if there is no problem.
  */
 export function unfinishedDiskMove(nodes: readonly SimNode[], image: ClusterImage): string | null {
   for (const { id, running, machine } of nodes) {

@@ -36,7 +36,7 @@ export class Membership {
     this.sure = new Set(deps.initialVoters)
   }
 
-  /** The current voters, a majority of which must keep their disks. */
+  /** The current voters. Faults must leave the disks of a majority of them intact. */
   get voters(): readonly number[] {
     return [...this.sure]
   }

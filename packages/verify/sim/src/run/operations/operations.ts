@@ -20,8 +20,8 @@ export interface OperationsDeps {
 }
 
 /**
- * Performs routine operations as the manual prescribes. A majority of the controllers and enough replicas therefore
- * always keep their disks.
+ * Performs routine operator tasks. It follows the manual, so a majority of the controllers and enough replicas always
+ * keep their data.
  */
 export class Operations {
   readonly membership: Membership
@@ -30,7 +30,7 @@ export class Operations {
   private readonly missing = new Map<number, () => void>()
   /** A node with an empty disk that must rejoin its cluster before the next operation. */
   private awaited: number | null = null
-  /** For each node process, the controllers whose addresses have changed since it started. */
+  /** For each node process, the controllers that have moved to a new address since that process started. */
   private readonly moved = new Map<string, Set<number>>()
 
   constructor(deps: OperationsDeps) {
@@ -79,9 +79,9 @@ export class Operations {
   }
 
   /**
-   * Whether a node may restart with an empty disk. A node whose config lists no other controller can rejoin its cluster
-   * only with their help. In that case, all other nodes must be running, and further operations wait until it has
-   * rejoined.
+   * Whether a node may restart with an empty disk. If the node's config lists no other controller, the node depends on
+   * the other nodes to bring it back into the cluster. In that case, all other nodes must be running, and further
+   * operations are postponed until the node has rejoined.
    */
   mayEmpty(id: number): boolean {
     const { nodes } = this.deps.cluster
@@ -116,8 +116,8 @@ export class Operations {
   }
 
   /**
-   * Remounts a node's disk. Skipped if another disk is now damaged, because the cluster may need the data written in
-   * the meantime.
+   * Remounts a node's disk, which hides whatever the node wrote while the disk was unmounted. The remount is skipped if
+   * another node's disk is now damaged, because the cluster may then need that data.
    */
   private mount(id: number): void {
     const { cluster, faultBudget } = this.deps
@@ -143,7 +143,8 @@ export class Operations {
   }
 
   /**
-   * Restarts nodes that know no current controller address, because all controllers moved after they read their config.
+   * Restarts each node that has only outdated controller addresses. This happens if every controller has moved since
+   * the node read its config file.
    */
   private restartLost(): void {
     const { cluster } = this.deps

@@ -14,9 +14,9 @@ export interface OperatorDeps {
 }
 
 /**
- * Forces elections for partitions without a complete replica, unless a better replica may still return. The cluster
- * rightly waits for an operator in these cases:
- * - A topic was created while most brokers were down, and the rest were then wiped.
+ * A simulated operator who forces a leader election when a partition has no complete replica, unless a better replica
+ * may still return. The cluster is expected to wait for an operator in these cases:
+ * - A topic was created while most brokers were down, and the brokers that had been up were then wiped.
  * - In page-cache mode, all processes died and one disk was lost, so no replica is known to be complete.
  * - All complete replicas were restored from backups, and the last leader's backup is damaged.
  */

@@ -10,7 +10,7 @@ interface Lasting extends At {
   readonly forUs: number
 }
 
-/** Routine operations. The manual allows all of them, as long as the other nodes keep their disks. */
+/** Routine operator tasks. The manual allows each of them on a node, as long as the other nodes keep their data. */
 export type OperatorAction =
   | (Lasting & {
       /**
@@ -24,8 +24,8 @@ export type OperatorAction =
     })
   | (Lasting & {
       /**
-       * For some time a second node runs at another address with a copy of the configuration file, and perhaps of the
-       * disk.
+       * Temporarily runs a duplicate of the node at another address. The duplicate has the same config file, and either
+       * an empty disk or a copy of the node's disk.
        */
       readonly kind: 'second-node'
       readonly node: number
@@ -67,7 +67,8 @@ export type Fault =
     })
   | (Lasting & {
       /**
-       * Durable data is damaged. If `forUs` is above 0 the node is down meanwhile, and finds the damage when it starts.
+       * Damages data on the node's disk. If `forUs` is above 0, the node is down for that long and finds the damage
+       * when it restarts.
        */
       readonly kind: 'damage'
       readonly node: number

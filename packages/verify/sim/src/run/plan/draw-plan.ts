@@ -19,8 +19,8 @@ import { electsUncleanly } from '../scenarios/tiered-plan.ts'
 const SHAPES = { one: 6, three: 70, five: 14, split: 10 }
 const ONLY_THREE = { one: 0, three: 100, five: 0, split: 0 }
 /**
- * The weights of the cluster sizes, by scenario. Scenarios that remove a broker need more brokers than replicas. Client
- * scenarios prefer small clusters, which run faster with the same coverage.
+ * How likely each cluster size is, by scenario. Scenarios that remove a broker need more brokers than the replication
+ * factor. Scenarios that test clients prefer small clusters, which run faster and give the same coverage.
  */
 const SHAPES_BY_SCENARIO: Partial<Record<ScenarioName | 'random', typeof SHAPES>> = {
   operations: { one: 0, three: 40, five: 45, split: 15 },
@@ -51,8 +51,8 @@ const SHAPES_BY_SCENARIO: Partial<Record<ScenarioName | 'random', typeof SHAPES>
 }
 
 /**
- * The `operations` scenario needs a lossless network, because a duplicate node ID is rejected only while the first node
- * responds.
+ * Disables network errors in the `operations` scenario. That scenario starts a second node with the ID of a running
+ * node, and the cluster rejects the duplicate only while the original node responds.
  */
 const LOSSLESS = { breakPer10k: 0, retransmitPer10k: 0 }
 /**
@@ -88,7 +88,8 @@ const CLIENTS_OF: Partial<Record<ScenarioName, Partial<ClientsPlan>>> = {
     },
   },
   'odd-names': { recurring: 1, rates: { thinkMeanUs: 100_000, groups: 0 } },
-  // With two replicas on three brokers a reassignment takes some time, so it can be cancelled.
+  // This scenario has two replicas on three brokers, so a reassignment has data to copy and lasts long enough to be
+  // cancelled.
   'unclean-elections': { rates: { thinkMeanUs: 100_000, adminMeanUs: 500_000, reassigns: true } },
   'damaged-files': {
     count: 4,
@@ -157,8 +158,8 @@ function drawBasicPlan(seed: number, scenario?: ScenarioName): Plan {
           ...drawOperations(random, shape),
         ]),
   ])
-  // Disable time-based retention if any clock is wrong, because nodes cannot detect that most clocks have been wrong
-  // since startup. The `clocks` scenario tests retention with wrong clocks.
+  // Disable time-based retention if any clock is wrong. If most clocks have been wrong since startup, the nodes cannot
+  // detect the error and might delete records early. The `clocks` scenario tests retention with wrong clocks.
   const retention = hasGoodClocks({ acts }) ? {} : { 'log.retention.ms': '-1' }
   const initialVoters = scenario === 'operations' ? drawInitialVoters(new Draw(random.fork('founders')), nodes) : {}
   const seesMounts = acts.some(({ kind }) => kind === 'unmount') && new Draw(random.fork('mounts')).chance(50)
@@ -204,8 +205,8 @@ function drawFailedDirectories(
 }
 
 /**
- * Adds operator actions during the faults of some runs. Duplicate node IDs are excluded, because they are rejected only
- * while the first node responds.
+ * Draws operator actions that overlap with the faults, for some of the runs. Starting a duplicate node is excluded: the
+ * cluster rejects a duplicate only while the original node responds, which a fault could prevent.
  */
 function drawOperations(random: SeededRandom, shape: FaultSequenceOptions): readonly Action[] {
   const draw = new Draw(random.fork('operations'))
@@ -219,7 +220,10 @@ function inOrder(acts: readonly Action[]): readonly Action[] {
   return acts.toSorted((a, b) => a.atUs - b.atUs)
 }
 
-/** Excludes faults such as power cuts in page-cache mode, where they can legitimately lose acknowledged records. */
+/**
+ * Returns the fault kinds that a plan must not use. In page-cache mode, faults such as power cuts are excluded, because
+ * they can legitimately lose acknowledged records.
+ */
 function forbiddenKinds(properties: Plan['properties']): readonly ActionKind[] {
   return properties['flush.mode'] === 'pagecache' ? ['power-cut', 'dead-directory', 'restore', 'unmount'] : []
 }

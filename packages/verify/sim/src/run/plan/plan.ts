@@ -44,14 +44,18 @@ export type SmallLimits = LimitValues & {
 export interface RestoresPlan {
   readonly bucket: BucketFaults
   /**
-   * When the cluster is lost and its bucket is copied for the restore. This is postponed until after the first backup.
+   * The time at which the cluster is lost. The restore uses a copy of the bucket as of that time. The loss is postponed
+   * if the first backup has not finished yet.
    */
   readonly lossUs: number
-  /** Whether topics are deleted by mistake and an earlier point is restored, instead of the cluster being lost. */
+  /**
+   * If true, the disaster is an accidental deletion of topics, so an earlier restore point is used. If false, the whole
+   * cluster is lost.
+   */
   readonly isMistake: boolean
   /**
-   * The number of faults to inject, with one entry per restore. A second entry means that the restored cluster is also
-   * lost and restored.
+   * For each restore, the number of faults to inject while it runs. With two entries, the restored cluster is lost in
+   * turn and a second restore follows.
    */
   readonly interruptions: readonly number[]
 }
@@ -63,18 +67,24 @@ export interface Accident {
   /** Whether another topic takes the name before the undelete. */
   readonly isReused: boolean
   readonly absentMs: number
-  /** When a broker is killed. With `before`, it stays down through both the deletion and the undelete. */
+  /**
+   * The stage at which a broker is killed. With `before`, the broker stays down through both the deletion and the
+   * undelete.
+   */
   readonly kill: 'never' | 'before' | 'deletion' | 'undelete'
 }
 
 export interface UndeletesPlan {
   readonly bucket: BucketFaults
-  /** The topic that is deleted and undeleted. Only the applications that use it run. */
+  /** The topic that is deleted and undeleted. Applications that do not use this topic are not started. */
   readonly topic: string
   readonly accidents: readonly Accident[]
 }
 
-/** The plan of a share group, with an optional node fault that lasts through all its steps. */
+/**
+ * The plan for a share group run. `lasting` is an optional node fault that stays in effect through all steps of the
+ * plan.
+ */
 export interface QueuesRunPlan extends QueuesPlan {
   readonly lasting: LastingKind | null
   /** The timeout for each phase of a run, once all transient faults have ended. */
@@ -97,13 +107,18 @@ export interface LastingPlan {
   readonly kind: LastingKind
   /** Whether the faulty node is the active controller, instead of another broker. */
   readonly isActive: boolean
-  /** Whether the node is restarted before the fault, so that the first records are no longer in its memory. */
+  /**
+   * Whether the node is restarted before the fault, so that it must read the earliest records from disk instead of
+   * memory.
+   */
   readonly isCold: boolean
-  /** Whether the journals of all nodes are slower than the load, so that they are never idle. */
+  /** Whether records arrive faster than the nodes' journals can write them, so that the journals are never idle. */
   readonly isBusy: boolean
-  /** Whether new clients have the faulty node first in their bootstrap list. Otherwise it is left out. */
+  /** If true, new clients have the faulty node first in their bootstrap list. If false, the list omits that node. */
   readonly isKnown: boolean
-  /** Whether the repair includes a restart. Otherwise the node must notice that the fault is gone. */
+  /**
+   * Whether the repair includes a restart. Without a restart, the node must notice by itself that the fault is gone.
+   */
   readonly restarts: boolean
   /** Whether an isolated broker keeps its link to the active controller, which then considers it healthy. */
   readonly sparesController: boolean
@@ -173,7 +188,7 @@ export interface Plan {
   readonly holdsBack?: true
   /** Whether a client commits offsets while its coordinators are killed. */
   readonly commitsOffsets?: true
-  /** A fault of one node, which lasts until the other nodes have shown that they work without it. */
+  /** A fault that affects one node until the rest of the cluster has shown that it works without that node. */
   readonly lasting?: LastingPlan
   /** Random consumer programs, which have faults of their own. */
   readonly consumers?: ConsumersPlan
@@ -214,8 +229,8 @@ export function workloadOptions({
 }
 
 /**
- * Returns the smallest `min.insync.replicas` of any topic, including internal topics. Returns 1 if the plan has no
- * topics, because clients may then create their own.
+ * Returns the smallest `min.insync.replicas` of any topic, including internal topics. Returns 1 if the plan lists no
+ * topics, because the clients may then create topics with any setting.
  */
 export function lowestMinInSync({ nodes, clients: { topics } }: Plan): number {
   if (topics.length === 0) return 1

@@ -4,8 +4,8 @@ import type { Plan, SmallLimits } from './plan.ts'
 
 const SMALL_PERCENT = 50
 /**
- * Each plan shrinks one of these percentages of the limits. Low percentages are included because one small limit can
- * keep another from being reached.
+ * The choices for what percentage of the limits a plan lowers. Some plans lower only a few limits, because one small
+ * limit can keep another limit from ever being reached.
  */
 const SHARES_PERCENT = [15, 40, 80]
 const SMALL_STACK_PERCENT = 50
@@ -28,8 +28,8 @@ const FOR_STEADY_LOAD: ReadonlySet<string> = new Set<keyof SmallLimits>([
   'requestBudgetBytes',
 ])
 /**
- * The limits that keep their normal values if the disk takes up to a second per call. Small values would prevent shared
- * journal writes, or force a sync before each append, and transactions would time out.
+ * The limits that keep their normal values if the disk takes up to a second per call. With small values, appends could
+ * not share a journal write, or would each need a sync first. On such a slow disk, transactions would then time out.
  */
 const FOR_CRAWLING_DISK: ReadonlySet<string> = new Set<keyof SmallLimits>([
   'journalGroupEntries',
@@ -38,8 +38,8 @@ const FOR_CRAWLING_DISK: ReadonlySet<string> = new Set<keyof SmallLimits>([
 ])
 
 /**
- * Gives half of all plans small limits, keeping any that the scenario has set. Each limit has its own random stream, so
- * adding a limit does not change the others.
+ * Lowers a random subset of the limits in half of all plans. Limits that the scenario has set are kept. Each limit has
+ * its own random stream, so adding a new limit does not change the values drawn for existing limits.
  */
 export function withSmallLimits(plan: Plan): Plan {
   // Skip busy-disk plans, whose latency bounds assume the production limits.
@@ -58,7 +58,8 @@ export function withSmallLimits(plan: Plan): Plan {
   })
   const limits = { ...(Object.fromEntries(values) as SmallLimits), ...plan.limits }
   if (!draw.chance(SMALL_STACK_PERCENT)) return { ...plan, limits }
-  // Make readers seek by time often, so that nodes walk their segment lists on the small stack.
+  // Make readers seek by timestamp often. Each seek makes a node walk a list of segments, so the small stack exposes
+  // any recursion in that code.
   const clients = { ...plan.clients, rates: { moveMeanUs: 1_000_000, ...plan.clients.rates } }
   return { ...plan, clients, limits: { ...limits, stackFrames: STACK_FRAMES } }
 }

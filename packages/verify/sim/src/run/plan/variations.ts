@@ -70,8 +70,8 @@ const SCENARIO_VARIATIONS: Partial<Record<ScenarioName, Variation>> = {
   'unclean-elections': (plan) =>
     withTopics(until(plan, 20 * S), { isUnclean: true, partitions: 3, replicas: 2, minInSync: 1 }),
   'divided-decisions': (plan) => withDividedDecisions(withTopics(until(plan, 25 * S), { partitions: 4 })),
-  // Use one replica, so that a bug cannot be masked. With more replicas, a decision about another broker could complete
-  // the elections that were interrupted while a broker was being unfenced.
+  // Use one replica. This scenario checks that elections are completed even if the controller dies while unfencing a
+  // broker. With more replicas, a later decision about another broker could complete those elections and mask a bug.
   'interrupted-elections': (plan) =>
     withDividedDecisions(withTopics(until(plan, 15 * S), { partitions: 24, replicas: 1, minInSync: 1 })),
   finalization: (plan) => withFinalization(plan.seed % 3 === 0 ? withTiers(plan) : withBalancer(until(plan, 25 * S))),
@@ -91,8 +91,8 @@ const SCENARIO_VARIATIONS: Partial<Record<ScenarioName, Variation>> = {
 }
 
 /**
- * The scenarios that `mixed` cycles through; undefined stands for a random plan. The list has an odd length so that the
- * seeds reach every kind of lasting fault.
+ * The scenarios that `mixed` cycles through; undefined stands for a random plan. Keep the length odd. The seed selects
+ * both the scenario and the kind of lasting fault, so with an even length some kinds might never be selected.
  */
 const MIXED: readonly (ScenarioName | undefined)[] = [
   ...Array.from({ length: 8 }, () => undefined),
@@ -127,8 +127,9 @@ export function applyVariations(plan: Plan, scenario?: ScenarioName): Plan {
 }
 
 /**
- * Creates topics one by one before the faults begin. Slow disks let producers find a leader before it has created its
- * log. Slow links let them send several batches before the first response arrives.
+ * Creates topics one by one before the faults begin. The disks are slow, so producers reach a new leader before that
+ * leader has created the log. The network is slow too, so producers send several batches before the first response
+ * arrives.
  */
 function withNewTopics(plan: Plan): Plan {
   const first = plan.clients.topics[0] as TopicPlan

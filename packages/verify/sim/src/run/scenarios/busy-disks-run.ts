@@ -17,14 +17,15 @@ const FAST_LINKS = { delayMinUs: 50, delayMeanUs: 100, bytesPerUs: 1_250 }
  */
 const ALLOWED_LATENCY = { bytes: 4 * MIB, roundTrips: 6 }
 /**
- * Each competing job must finish in the time that the disk needs for this many bytes and round trips. The limit allows
- * for compaction, which transfers 85 MiB with only a fifth of the bandwidth during a replay.
+ * The time limit for each competing job, expressed as the time that the disk needs for this many bytes and round trips.
+ * The limit is sized for compaction, which transfers 85 MiB and gets only a fifth of the bandwidth while a consumer
+ * replays a topic.
  */
 const ALLOWED_DURATION = { bytes: 384 * MIB, roundTrips: 200 }
 
 /**
- * Runs a small, steady producer while other jobs (its neighbors) saturate the same disks. The producer's latency must
- * stay low, and every job must finish, even if a replay competes with it the whole time.
+ * Runs a small, steady producer while other jobs ("neighbors") saturate the same disks. The producer's latency must
+ * stay low. Every job must also finish, even if a consumer replays a topic the whole time.
  */
 export class BusyDisksRun implements ScenarioRun {
   private readonly plan: BusyDisksPlan

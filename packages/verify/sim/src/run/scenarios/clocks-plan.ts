@@ -11,8 +11,8 @@ const S = 1_000_000
 const RETENTION_MS = 12 * 3_600_000
 
 /**
- * Turns a plan into one whose nodes start with wrong clocks. The model of tiered topics checks every deletion against
- * the true time.
+ * Makes a plan's nodes start with wrong clocks. The plan uses tiered topics, because the tiered storage checks compare
+ * every deletion with the true time.
  */
 export function withWrongClocks(basic: Plan): Plan {
   const plan = withTiers(basic)

@@ -33,8 +33,8 @@ const CATCH_UP_US = 45 * S
  */
 const PROGRESS_US = 20 * S
 /**
- * The backlog for each kind of blocker, starting at the second partition. It is many times larger than a small
- * `prefetchBytes`.
+ * For each kind of blocker, how many partitions it blocks (starting with the second partition) and how many records of
+ * backlog they get. The backlog is many times larger than a small `prefetchBytes` setting.
  */
 const OBSTRUCTED = {
   busy: { partitions: Number.POSITIVE_INFINITY, records: 300 },
@@ -54,9 +54,9 @@ export interface ConsumersDeps {
 
 /**
  * Runs a group of random consumer programs in three phases, possibly with one faulty node:
- * 1. They misbehave and fail as planned, and must then catch up.
- * 2. Some partitions are blocked, and the rest must make progress.
- * 3. The blocker ends, and every record must be handled and committed.
+ * 1. The programs misbehave and fail as planned, and must then catch up.
+ * 2. Some partitions are blocked, and the other partitions must still make progress.
+ * 3. The partitions are unblocked, and every record must be handled and committed.
  */
 export class ConsumersRun {
   /** The number of occurrences of each rare situation. */
@@ -166,7 +166,8 @@ export class ConsumersRun {
   }
 
   /**
-   * Builds a backlog in the blocked partitions, then checks that every other partition still gets a new record handled.
+   * Builds a backlog in the blocked partitions, then checks that the group still handles a new record in each unblocked
+   * partition.
    */
   private async blockPartitions(): Promise<void> {
     const { plan } = this.deps
@@ -186,8 +187,9 @@ export class ConsumersRun {
   }
 
   /**
-   * Makes a partition lose records that the group has already handled. The records are written only to the leader. Once
-   * the blocker has started, the leader dies and its stale follower takes over.
+   * Makes a partition lose records that the group has already handled. The follower is stopped, so that new records
+   * reach only the leader. Then consumption of the partition is blocked, the leader dies, and the stale follower takes
+   * over.
    */
   private async loseRecords(log: Log, fault: NodeFault): Promise<void> {
     const { cluster } = this.deps

@@ -26,7 +26,10 @@ const WARM_UP_US = 1_500_000
  */
 const BACKLOG_BATCH_RECORDS = 15
 
-/** Sends live records to a consumer with network latency, and checks that it handles each by the model's deadline. */
+/**
+ * Sends live records to a consumer over a network with latency. Checks that the consumer handles each record by the
+ * deadline that the lag model computes.
+ */
 export class KeepUpRun implements ScenarioRun {
   private readonly plan: KeepUpPlan
   private readonly deps: ScenarioDeps
@@ -114,8 +117,8 @@ export class KeepUpRun implements ScenarioRun {
   }
 
   /**
-   * Sends warm-up records without a deadline. Meanwhile the service joins its group, and a queue ramps up its fetch
-   * size from one record.
+   * Sends warm-up records, which have no deadline. They give the service time to join its group, and let a queue
+   * consumer ramp up its fetch size, which starts at one record.
    */
   private async sendFirstRecords(producer: Producer): Promise<void> {
     const { partitions, recordsPerSecond } = this.plan

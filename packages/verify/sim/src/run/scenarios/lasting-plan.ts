@@ -51,7 +51,7 @@ export function withLastingFault(plan: Plan): Plan {
     'log.cleaner.backoff.ms': '2000',
     'metadata.log.max.record.bytes.between.snapshots': '1000',
     'leader.imbalance.check.interval.seconds': '3',
-    // Leave time for the coordinator's writes during a rebalance, because its disk may be very slow.
+    // The session must be long enough for the coordinator to write a rebalance to a very slow disk.
     'group.consumer.session.timeout.ms': '5000',
     'offsets.topic.num.partitions': '3',
     'transaction.state.log.num.partitions': '3',

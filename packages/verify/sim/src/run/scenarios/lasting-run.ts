@@ -14,14 +14,18 @@ import { ORDERS, describeLasting } from './lasting-plan.ts'
 import { LastingPrograms, STEADY_MS } from './lasting-programs.ts'
 
 const S = 1_000_000
-/** The timeout for each step. It is six times the longest timeout of the nodes. */
+/** The timeout for each step: six times the longest timeout in the nodes' configuration. */
 const BOUND_US = 60 * S
 /**
- * The longer timeout for a flapping link. The broker reconnects within its session timeout and so keeps its partitions,
- * but they make progress only a quarter of the time, while the link is up.
+ * The step timeout for runs with a flapping link. The affected broker always reconnects within its session timeout, so
+ * it keeps leading its partitions. The link is up only a quarter of the time, so those partitions need four times as
+ * long.
  */
 const FLAPPING_BOUND_US = 4 * BOUND_US
-/** How long to wait for the fault to take effect, so that clients cannot succeed before it does. */
+/**
+ * How long to wait for the fault to take effect. Without this wait, clients could succeed while the node is still
+ * healthy.
+ */
 const ONSET_US = 2 * S
 
 export interface LastingDeps {

@@ -11,15 +11,16 @@ import type { ScenarioDeps, ScenarioRun } from './scenario-run.ts'
 const S = 1_000_000
 const ROUNDS = 12
 /**
- * This timeout exceeds the time for which a broker holds a request, so a timed-out request cannot take effect after the
- * next request.
+ * The client's request timeout. It is longer than a broker ever keeps a request waiting, so a request that timed out
+ * cannot take effect after the client's next request.
  */
 const REQUEST_TIMEOUT_MS = 60_000
 
 /**
- * Commits offsets in rounds, and checks them after each round. Coordinators are killed just as they respond, when their
- * followers may not yet know that the write is committed. Random faults rarely hit that moment, and a later commit
- * would hide a lost offset.
+ * Commits offsets in rounds, and checks the committed offsets after each round, before a later commit can hide a loss.
+ *
+ * Coordinators are killed just as they respond, when their followers may not yet know that the write is committed. The
+ * kill is targeted because random faults rarely hit that moment.
  */
 export class OffsetsRun implements ScenarioRun {
   private readonly deps: ScenarioDeps
@@ -61,7 +62,8 @@ export class OffsetsRun implements ScenarioRun {
     const fault = draw.weighted({ none: 30, kill: 35, 'kill-all': 15, isolate: 20 })
     for (const { id } of this.deps.cluster.nodes)
       if (fault === 'kill-all' || (fault === 'kill' && hostOf(id) === host)) this.kill(id)
-    // The isolated coordinator appends this commit after the records of open transactions, and must truncate it later.
+    // Send a commit while the coordinator is isolated. The coordinator appends the commit after the records of open
+    // transactions, but cannot replicate it, and so must truncate it later.
     if (fault === 'isolate') await Promise.all([this.isolate(host), committer.commitDirectly()])
     await committer.check()
   }

@@ -17,8 +17,9 @@ const FAILURES = [MillraceError, BatchError, ConnectionError, KafkaError, Timeou
 const WEIGHTS: Record<Command, number> = { drain: 6, reassign: 8, balance: 2, cancel: 3, cordon: 1, uncordon: 3 }
 
 /**
- * Two operators run random commands at once, while clients work and nodes fail. Some commands are killed. After the
- * faults, a balance and a drain must succeed, and leave exactly the throttles that were set by hand at the start.
+ * Two operators run random commands concurrently, while clients work and nodes fail. Some commands are killed. After
+ * the faults, balancing the cluster and draining a broker must both succeed. The throttles must then be exactly as they
+ * were set by hand at the start.
  */
 export class OperatorsRun implements ScenarioRun {
   readonly hasOperator = true
@@ -40,8 +41,8 @@ export class OperatorsRun implements ScenarioRun {
       brokers: nodes.map(({ id }) => id),
       topics: clients.topics,
       checks,
-      // Raise the throttle for the final balance, which moves many partitions at once. A move ends only if it outpaces
-      // the writes.
+      // Allow a higher replication rate for the final balance, which moves many partitions at once. A move can finish
+      // only if it copies faster than the producers write.
       lowRate: () => (this.hasEnded ? 100_000 : 20_000),
       trace: (who, text) => trace.add(who, text),
     }

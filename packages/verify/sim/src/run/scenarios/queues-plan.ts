@@ -9,8 +9,8 @@ const S = 1_000_000
 const HORIZON_US = 22 * S
 const BOUND_US = 120 * S
 /**
- * Longer timeouts for a very slow disk, on which a fetch can wait for two state writes of up to 4 s each. The
- * production defaults would be long enough too.
+ * Longer timeouts for runs with a very slow disk. On such a disk, a share fetch can wait for two writes of share state,
+ * each taking up to 4 s. The production defaults would be long enough too.
  */
 const FOR_CRAWLING_DISK = { lockMs: 15_000, requestTimeoutMs: 15_000, boundUs: 600 * S }
 
@@ -48,7 +48,8 @@ export function withQueueRaces(plan: Plan): Plan {
   const usual = drawQueues(new Draw(new SeededRandom(`queue-races/${plan.seed}`)))
   const queues: QueuesRunPlan = {
     ...usual,
-    // Use only raw protocol workers. `client.queue` renews its locks, so they would not expire.
+    // Use only workers that speak the wire protocol directly. The races need acquisition locks to expire, and
+    // `client.queue` would keep renewing them.
     workers: usual.workers.map((worker) => ({ ...worker, kind: 'wire' })),
     steps: usual.steps.map((step, at) => ({ ...step, do: at % 4 === 3 ? 'power-cut' : 'disconnect' })),
     lockMs: 1_000,

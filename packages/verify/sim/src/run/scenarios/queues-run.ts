@@ -38,8 +38,9 @@ export interface QueuesDeps {
 }
 
 /**
- * Runs a share group under node faults, while the plan's steps disturb its workers, topics and offsets. The group must
- * then finish every record. With a lasting fault, it must do so both before and after the repair.
+ * Runs a share group under node faults, while the plan's steps disturb the group's workers, topics and offsets. The
+ * group must then finish processing every record. With a lasting fault, this is checked both before and after the
+ * repair.
  */
 export class QueuesRun {
   /** The number of occurrences of each rare situation. */
@@ -105,8 +106,8 @@ export class QueuesRun {
   }
 
   /**
-   * Counts long pauses from a node's log. After a pause, a broker cannot know whether it still leads, so it drops its
-   * locks as in a leader change.
+   * Counts a node's long pauses by watching its log messages. After such a pause, a broker cannot know whether it is
+   * still the leader, so it drops its acquisition locks as if the leader had changed.
    */
   line(node: SimNode, text: string): void {
     if (text.startsWith('this node was paused: not serving')) this.pauses.set(node, (this.pauses.get(node) ?? 0) + 1)
@@ -184,7 +185,8 @@ export class QueuesRun {
     this.missing = () => `the step ${what} does not complete`
     if (what === 'power-cut') return this.cutPowerAtNextAccept()
     if (what === 'delete-records') return this.writer.deleteRecords(topic)
-    // Skip adding a partition during a lasting fault, because a new partition needs all its brokers.
+    // Do not add a partition during a lasting fault, because creating a partition needs an available broker for every
+    // replica.
     if (what === 'add-partition') return this.fault === null ? this.writer.addPartition(topic) : undefined
     if (what === 'reset-offsets' || what === 'delete-offsets' || what === 'delete-group') return this.reset(what)
     this.workers.disturb(workers[on % workers.length] as WorkerPlan, what)

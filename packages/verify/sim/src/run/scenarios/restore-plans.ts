@@ -45,8 +45,9 @@ export function withRestores(plan: Plan): Plan {
 function allButOne(draw: Draw, brokers: readonly number[]): Action[] {
   const intact = draw.pick(brokers)
   const others = brokers.filter((id) => id !== intact)
-  // Usually cut the other brokers' power. The controller is slow to notice a power cut, so the intact broker leaves the
-  // ISR first, and no replica is known to be complete after the restores.
+  // In most runs, cut the power of the brokers that will be restored. The controller notices the kill of the intact
+  // broker sooner than these power cuts, so the intact broker leaves the ISR first. After the restores, the controller
+  // therefore knows of no complete replica.
   const cut: Action[] = draw.chance(75)
     ? [{ kind: 'power-cut', atUs: RESTORE_US - 1, forUs: S / 2, nodes: others }]
     : []
@@ -58,14 +59,18 @@ function allButOne(draw: Draw, brokers: readonly number[]): Action[] {
   ]
 }
 
-/** Grows a cluster from one controller to three, then restores the first from a backup taken while it was alone. */
+/**
+ * Grows a cluster from one controller to three, then restores the first controller from a backup taken while it was the
+ * only voter.
+ */
 function firstController(draw: Draw): Pick<Plan, 'acts' | 'initialVoters'> {
   const alone: Action = { kind: 'kill', atUs: 0, forUs: 5 * S, nodes: [2, 3] }
   return { initialVoters: [1], acts: [alone, restart(1, 1), { ...restore(draw, 1), ageUs: RESTORE_US - S }] }
 }
 
 /**
- * Restarts a node cleanly to increment its directory generations. Only then can the controller detect an older backup.
+ * Restarts a node cleanly, which increments its directory generations. The controller needs that increment to recognize
+ * an earlier backup as stale.
  */
 function restart(node: number, turn: number): Action {
   return { kind: 'stop', atUs: 5 * S + turn * 1_500_000, forUs: S / 5, node }

@@ -22,7 +22,8 @@ export function withRestorePoints(plan: Plan): Plan {
   const acts = drawFaultSequence(draw, { nodes, clients: ['applications'], fromUs: 4 * S, toUs: HORIZON_US, without })
   return {
     ...plan,
-    // Half of the runs use a fast cluster, which can commit several steps while a restore point is being taken.
+    // Half of the runs use a fast network and fast disks, so that the applications can commit several times while one
+    // restore point is being taken.
     ...(draw.chance(50) && { network: FAULTLESS_NETWORK, disk: FAULTLESS_DISK }),
     restores: {
       bucket: drawBucket(draw),
@@ -57,8 +58,8 @@ export function withUndeletes(plan: Plan): Plan {
   const { restores: _, ...base } = withRestorePoints(plan)
   const draw = new Draw(new SeededRandom(`undeletes/${plan.seed}`))
   const topic = draw.pick(['plain', 'tiered', 'copies', ...STEP_TOPICS])
-  // Do not reuse the name of a topic that groups read. The undelete would then require stopping the consumers, and this
-  // scenario keeps them running.
+  // If consumer groups read the deleted topic, never create a new topic with the same name. The undelete would then
+  // require stopping the consumers, and this scenario keeps them running.
   const hasGroups = GROUP_TOPICS.includes(topic)
   const accidents = Array.from({ length: draw.between(1, 2) }, (): Accident => ({
     isSafe: topic === 'copies' || draw.chance(50),

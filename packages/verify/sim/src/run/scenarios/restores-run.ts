@@ -40,9 +40,9 @@ interface Clients {
 }
 
 /**
- * A cluster takes restore points under node and bucket faults. A new cluster is then restored, also under faults, from
- * the bucket as it was at a random moment. The restored state must be consistent, and the applications must continue
- * from it.
+ * Runs a cluster that takes restore points while its nodes and its bucket suffer faults. At a random moment the bucket
+ * is copied, and a new cluster is restored from the copy, also under faults. The restored data must be consistent, and
+ * the applications must be able to resume on the new cluster.
  */
 export class RestoresRun implements ScenarioRun {
   readonly hasOperator = true
@@ -85,8 +85,8 @@ export class RestoresRun implements ScenarioRun {
   }
 
   /**
-   * Simulates the loss of a cluster by copying its bucket. The cluster keeps running, so that the final checks can use
-   * it.
+   * Runs the applications until the cluster is due to be lost, then copies the bucket to capture what would survive.
+   * The cluster is not really stopped, because the final checks need it.
    */
   private async runUntilLoss(clients: Clients, bucket: SimBucket, lossUs: number): Promise<LostCluster> {
     const { operator, applications, process } = clients

@@ -98,8 +98,8 @@ function isolatedLeaders(draw: Draw, nodes: readonly number[], atUs: number): Ac
 }
 
 /**
- * Syncs fail, and the restarted process reads pages from the cache that are not on disk. Then the power fails ("Can
- * Applications Recover from fsync Failures?", ATC '20).
+ * Makes a node's syncs fail, so that the restarted process reads data from the page cache that never reached the disk.
+ * Then cuts the node's power. See "Can Applications Recover from fsync Failures?" (ATC '20).
  */
 function failedSyncs(draw: Draw, nodes: readonly number[], atUs: number): Action[] {
   const node = draw.pick(nodes)
@@ -114,7 +114,7 @@ function failedSyncs(draw: Draw, nodes: readonly number[], atUs: number): Action
   return [...failures, { kind: 'power-cut', atUs: cutUs, forUs: draw.around(S), nodes: [node] }]
 }
 
-/** A node loses its power and comes back while it is separated from one other node (KIP-903). */
+/** Cuts a node's power and restarts the node while a network partition separates it from one peer (KIP-903). */
 function restartInPartition(draw: Draw, nodes: readonly number[], atUs: number): Action[] {
   const node = draw.pick(nodes)
   const others = nodes.filter((other) => other !== node)
@@ -128,8 +128,8 @@ function restartInPartition(draw: Draw, nodes: readonly number[], atUs: number):
 }
 
 /**
- * Leaves an outdated replica as the only possible leader. A full disk shrinks the ISR to two replicas, of which one is
- * restored from a backup and the other dies.
+ * Leaves an outdated replica as the only possible leader. First a full disk shrinks the ISR to two replicas. Then one
+ * of the two is restored from a backup, and the other dies.
  */
 function restoredReplica(draw: Draw, nodes: readonly number[], atUs: number): Action[] {
   const node = draw.pick(nodes)
@@ -151,7 +151,10 @@ function wrongClock(draw: Draw, nodes: readonly number[], atUs: number): Action[
   return [jump, ...(draw.chance(70) ? [restart] : []), drawCorrection(draw, jump)]
 }
 
-/** Clients constantly delete and recreate topics, while disks are slow and controllers and coordinators move. */
+/**
+ * Draws the faults for runs in which clients constantly delete and recreate topics: slow disks, and controller and
+ * coordinator failovers.
+ */
 function busyTopics(draw: Draw, nodes: readonly number[], atUs: number): Action[] {
   const slow = nodes.map((node): Action => {
     return { kind: 'slow-disk', atUs: atUs + draw.between(0, 6 * S), forUs: draw.between(S, 5 * S), node }
@@ -160,8 +163,8 @@ function busyTopics(draw: Draw, nodes: readonly number[], atUs: number): Action[
 }
 
 /**
- * Draws routine operations (see `operations.ts`) with occasional node failures. They most often target the controller
- * that bootstrapped the cluster, and may replace its disk right after the bootstrap.
+ * Draws routine operations (see `operations.ts`), mixed with occasional node failures. The most frequent target is the
+ * controller that bootstrapped the cluster. Its disk may even be replaced right after the bootstrap.
  */
 function operations(draw: Draw, nodes: readonly number[], atUs: number): Action[] {
   const anyNode = (): number => (draw.chance(35) ? (nodes[0] as number) : draw.pick(nodes))
@@ -242,7 +245,7 @@ function restarts(draw: Draw, nodes: readonly number[], atUs: number): Action[] 
   return draw.pick([rollingRestart, powerCutOfAll])(draw, nodes, atUs + 3 * S)
 }
 
-/** A node stays down until it has left the ISR. When it returns, another node goes down. */
+/** Keeps one node down until it has left the ISR, then takes another node down just as the first node returns. */
 function outagesInTurn(draw: Draw, nodes: readonly number[], atUs: number): Action[] {
   const first = draw.pick(nodes)
   const second = draw.pick(nodes.filter((node) => node !== first))
@@ -259,7 +262,7 @@ function powerCuts(draw: Draw, nodes: readonly number[], atUs: number): Action[]
   return [...before, ...powerCutOfAll(draw, nodes, atUs + draw.between(S, 5 * S))]
 }
 
-/** Brokers are fenced, register and return, some of them with restored disks. */
+/** Draws faults that get brokers fenced and make them register again, sometimes with a disk restored from a backup. */
 function brokersComeAndGo(draw: Draw, nodes: readonly number[], atUs: number): Action[] {
   const faults =
     nodes.length === 1 ? rollingRestart : draw.pick([rollingRestart, outagesInTurn, powerCutOfAll, restoredReplica])

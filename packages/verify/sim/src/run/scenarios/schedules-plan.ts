@@ -10,12 +10,15 @@ import { drawLargeError } from '../faults/wrong-clocks.ts'
 const S = 1_000_000
 const FAULTS_FROM_US = 2 * S
 const HORIZON_US = 8 * S
-/** The excluded faults: disk faults have their own scenarios, and only one clock may be wrong. */
+/**
+ * The fault kinds that this scenario excludes. Disk faults are tested by other scenarios. Random clock jumps are
+ * excluded because at most one clock may be wrong here.
+ */
 const WITHOUT = ['damage', 'restore', 'wipe', 'dead-directory', 'io-error', 'disk-full', 'clock-jump'] as const
 
 /**
- * Turns a plan into one whose only clients schedule records. All clocks but one are exact, so the checks need no
- * tolerance.
+ * Replaces a plan's clients with programs that schedule records. At most one node has a wrong clock and all other
+ * clocks are exact, so delivery times can be checked without a tolerance.
  */
 export function withSchedules(plan: Plan): Plan {
   const draw = new Draw(new SeededRandom(`schedules/${plan.seed}`))
@@ -32,7 +35,8 @@ export function withSchedules(plan: Plan): Plan {
     ...plan,
     nodes: plan.nodes.map((node) => ({ ...node, driftPpm: 0, wallOffsetMs: node.id === wrongNode ? initialMs : 0 })),
     disk: { ...FAULTLESS_DISK, delayMinUs, delayMeanUs },
-    // Most runs use a fast cluster, which can acknowledge a change within milliseconds of its due time.
+    // Most runs use a fast network and fast disks, so that a change to a scheduled record can be acknowledged within
+    // milliseconds of the record's due time.
     ...(draw.chance(60) && { network: FAULTLESS_NETWORK, disk: FAULTLESS_DISK }),
     properties: {
       ...plan.properties,
@@ -56,7 +60,10 @@ export function withSchedules(plan: Plan): Plan {
   }
 }
 
-/** Makes one clock wrong, from the start or a random moment until it is corrected or the faults end. */
+/**
+ * Draws an error for one node's clock. The error begins at startup or at a random moment, and lasts until it is
+ * corrected or the faults end.
+ */
 function drawWrongClock(
   draw: Draw,
   node: number,
@@ -64,7 +71,8 @@ function drawWrongClock(
 ): { readonly initialMs: number; readonly jumps: readonly Action[] } {
   if (draw.chance(20)) return { initialMs: 0, jumps: [] }
   const sizeMs = draw.chance(50) ? Math.abs(drawLargeError(draw)) : draw.pick([2_000, 20_000, 300_000])
-  // Never set a single node's clock ahead. With no other clock to compare with, it would deliver early.
+  // In a one-node cluster, never set the clock ahead. The node has no other clock to compare with, so it would deliver
+  // records early.
   const byMs = nodeCount > 1 && draw.chance(65) ? sizeMs : -sizeMs
   const atUs = draw.chance(35) ? 0 : draw.between(S, 6 * S)
   const jump: Action = { kind: 'clock-jump', atUs, node, byMs }

@@ -31,8 +31,9 @@ const TAKEOVER_MS = 1_000
 const MAX_INFLATED_BYTES = 1 << 20
 
 /**
- * Programs schedule, replace and cancel records while the delivering nodes fail. Each append to the target is checked
- * immediately against the true time. The other invariants are checked after the faults, once nothing is due.
+ * Runs programs that schedule, replace and cancel records, while the nodes that deliver those records fail. The timing
+ * of each delivery is checked against the true time as soon as the record is appended to the target topic. The other
+ * invariants are checked after the faults, once no more records are due.
  */
 export class SchedulesRun implements ScenarioRun, PartitionObserver {
   readonly hasOperator = true

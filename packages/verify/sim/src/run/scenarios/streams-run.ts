@@ -22,7 +22,10 @@ import type { SimNode } from '../cluster/sim-node.ts'
 
 const MAX_RUN_US = 400_000_000
 
-/** Runs real workers of a random stream processing program under faults, and compares them with a batch computation. */
+/**
+ * Runs real workers of a random stream processing program under faults, and compares their results with a batch
+ * computation.
+ */
 export class StreamsRun implements ScenarioRun, Brokers {
   readonly counts = { acked: 0, valuesRead: 0 }
   private readonly plan: Plan
@@ -67,8 +70,8 @@ export class StreamsRun implements ScenarioRun, Brokers {
 
   cutPower(forMs: number): void {
     for (const { id } of this.plan.nodes) this.deps.cluster.powerCut(id, forMs * 1_000)
-    // Disconnect the clients afterwards. Without TCP keepalive in the simulated network, a JoinGroup request would wait
-    // forever.
+    // Close the clients' connections when the power returns. The simulated network has no TCP keepalive, so a client
+    // with a pending JoinGroup request would never notice that its connection is dead.
     this.deps.driver.after(forMs * 1_000, () => this.site.disconnect())
   }
 
@@ -108,7 +111,8 @@ export class StreamsRun implements ScenarioRun, Brokers {
     site.errorsPer1000 = 0
     await episodes.write(2)
     await judge.checkResults()
-    // Ignore state from before a restore, which stays on a disk until its task runs there again.
+    // Ignore task state that predates the restore of the cluster. Such state stays on a worker's disk until the task
+    // runs on that worker again.
     const isCurrent = ({ position }: State): boolean =>
       this.newSite === null || Object.values(position.restores ?? {}).some((count) => count > 0)
     for (const machine of machines) await judge.checkState(machine, isCurrent)

@@ -10,7 +10,8 @@ import { drawScenario } from './scenarios.ts'
 const S = 1_000_000
 const HORIZON_US = 18 * S
 /**
- * Failover scenarios that make leaders change during uploads. Most seeds run one in addition to their random faults.
+ * Failover scenarios that make leaders change during uploads. Most seeds add one of these scenarios to their random
+ * faults.
  */
 const FAILOVERS = ['rapid-failovers', 'isolated-leaders', 'power-cut-of-all', 'restored-replica'] as const
 

@@ -131,8 +131,8 @@ export class TieredRun {
   }
 
   /**
-   * Returns how far retention may lag behind the true time. If an initial node's clock is behind, a new broker can
-   * adopt that wrong time, and then distrust the correct time for an hour.
+   * Returns how far the time that brokers use for retention may lag behind the true time. If a node starts the run with
+   * a clock that is behind, a new broker can adopt that wrong time, and then distrust the correct time for an hour.
    */
   private clockUncertaintyMs(): number {
     if (this.deps.initialNodes.every(({ wallOffsetMs }) => wallOffsetMs >= -CLOCK_TOLERANCE_MS)) return 0
@@ -176,8 +176,8 @@ export class TieredRun {
   }
 
   /**
-   * Lets each broker sweep unreferenced objects twice, after all delayed writes have arrived and the older restore
-   * points have expired.
+   * Waits until delayed writes have reached the bucket and older restore points have expired. Then gives each broker
+   * time for two sweeps, which delete unreferenced objects from the bucket.
    */
   private async sweep(): Promise<void> {
     const { driver, env } = this.deps
@@ -229,8 +229,8 @@ export class TieredRun {
 }
 
 /**
- * Measures the size of the chunk caches on disk. A power cut can bring deleted files back, and the restarted broker
- * must remove them before it caches a new chunk.
+ * Measures the size of the chunk caches on disk. A power cut can bring deleted cache files back. The restarted broker
+ * must remove those files before it caches a new chunk.
  */
 class CacheSizes {
   private readonly inherited = new Map<SimNode, ReadonlySet<string>>()

@@ -144,7 +144,8 @@ export class UndeletesRun implements ScenarioRun {
         forUs: 3 * S,
       })
     await operator.retry(async () => {
-      // Wait until a failed attempt has reopened the topic. An immediate retry would hide a topic that stays closed.
+      // A failed deletion can leave the topic closed for a while. Retry only after the topic has reopened, because an
+      // immediate retry would hide a bug that keeps it closed forever.
       if (topicClosure(this.deps.invariants.image, topic) !== null) throw new Error(`${topic} is still closed`)
       if (this.deps.invariants.image.topicByName(topic) === null) return
       if (!isSafe) return admin.deleteTopic(topic)
@@ -154,8 +155,8 @@ export class UndeletesRun implements ScenarioRun {
   }
 
   /**
-   * Reuses the deleted topic's name. The new topic receives records from the running producers, a committed offset and
-   * sometimes a restore point.
+   * Creates a new topic with the deleted topic's name, so that the running producers write to the new topic. Also
+   * commits an offset for it, and sometimes takes a restore point.
    */
   private async reuseName(group: string, offset: number): Promise<void> {
     const { operator, topic, draw } = this

@@ -4,8 +4,8 @@
 export const LARGE_YOUNG_GENERATION = ['--min-semi-space-size=64', '--max-semi-space-size=64']
 
 /**
- * Flags that reduce full garbage collections. By default, V8 runs one after every 64 MB of buffers and when idle, which
- * costs up to a fifth of the CPU time.
+ * Flags that make full garbage collections less frequent. By default, V8 runs a full collection after every 64 MB of
+ * allocated buffers, and also when idle. Those collections cost up to a fifth of the CPU time.
  */
 export const FEWER_FULL_COLLECTIONS = [
   '--external-memory-accounted-in-global-limit',

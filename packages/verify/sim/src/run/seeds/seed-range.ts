@@ -21,7 +21,10 @@ export interface ManyOptions extends RunKind {
   readonly repeat?: number
 }
 
-/** The maximum percentage of runs without any acknowledged write. Above it, the simulation tests too little. */
+/**
+ * The maximum percentage of runs in which no write is acknowledged. Such runs test almost nothing, so they must stay
+ * rare.
+ */
 const IDLE_PERCENT = 20
 
 /** The search gives up after this many consecutive plans without the `--with` text. */

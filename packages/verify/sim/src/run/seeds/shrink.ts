@@ -42,7 +42,8 @@ export async function shrink(plan: Plan, atUs: number, stillFails: StillFails): 
 }
 
 /**
- * Drops the faults after the violation. The fault phase ends just after it, so that recovery does not start too early.
+ * Shortens a plan by dropping the faults after the violation at `atUs`. The fault phase is kept until just after
+ * `atUs`, so that recovery does not start before the violation occurs.
  */
 function until(plan: Plan, atUs: number): Plan {
   return {

@@ -15,12 +15,15 @@ export interface NeighborDeps {
   readonly client: Client
   /** The disks of the leader. */
   readonly storage: SimStorage
-  /** Returns the leader's replica of the topic's only partition, unless it is out of service. */
+  /** Returns the leader replica of the topic's only partition, or undefined if that replica is out of service. */
   readonly replica: (topic: string) => ReplicaInspection | undefined
   readonly until: (isTrue: () => boolean) => Promise<void>
 }
 
-/** Prepares a noisy neighbor's topic while the disks are still fast, and returns the function that runs its load. */
+/**
+ * Prepares the topic for a job that will compete for the disks (a "noisy neighbor"). This runs before the disks are
+ * slowed down. Returns the function that runs the job.
+ */
 type Prepare = (deps: NeighborDeps) => Promise<() => Promise<unknown>>
 
 export const PREPARE: Readonly<Record<Neighbor, Prepare>> = {
@@ -78,7 +81,10 @@ function create({ client }: NeighborDeps, name: string, partitions: number): Pro
   return client.admin.createTopic({ name, assignments: Array.from({ length: partitions }, () => [LEADER]) })
 }
 
-/** Writes one record per batch, as fast as the broker takes them. Compaction keeps three of four records. */
+/**
+ * Fills a topic with one record per batch, as fast as the broker allows. Every fourth record has the same key, so
+ * compaction removes about a quarter of the records.
+ */
 async function fill(
   { client, plan }: NeighborDeps,
   topic: string,

@@ -20,8 +20,8 @@ interface Key {
 }
 
 /**
- * Tracks which values a reader may legitimately find as the latest for each key. Assumes one writer and one request at
- * a time, and unique values.
+ * Tracks, for each key, which values a reader may legitimately see as the latest. Assumes that all values are unique,
+ * and that a single writer sends one request at a time.
  */
 export class LatestValues {
   /** Records below this offset may have been deleted, whatever their keys. */

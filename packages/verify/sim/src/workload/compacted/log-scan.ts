@@ -9,7 +9,7 @@ import { committedBatches } from '../transactions/committed-reads.ts'
 import { sendRequest, sleep } from '../transactions/transactional-producer.ts'
 import type { FoundValue } from './latest-values.ts'
 
-/** The usable Fetch versions: those with leader epochs, all codecs and topic names. */
+/** The range of Fetch versions that carry leader epochs, support all codecs and still identify topics by name. */
 const FETCH_VERSIONS = [10, 12] as const
 const READ_COMMITTED = 1
 const RETRY_US = 50_000
@@ -20,11 +20,12 @@ export interface KeyedRecord extends FoundValue {
 }
 
 /**
- * Reads a whole keyed log with `read_committed`. Returns null if the read is inconclusive, because the log start or the
- * leader changed or a transaction is still open. An empty response is valid only at the log end.
+ * Reads all committed records of a partition, with their keys. Returns null if the read is inconclusive: the log start
+ * offset moved, the leader changed, or a transaction is still open. An empty response before the log end is a
+ * violation.
  *
- * The read continues at least to `minEnd`, because a new leader may not yet know that the last records are committed
- * (KIP-207).
+ * The read continues at least to `minEnd`, because a new leader's high watermark may not yet cover the last committed
+ * records (KIP-207).
  */
 export async function scanLog(
   client: SimClient,

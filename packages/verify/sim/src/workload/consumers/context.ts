@@ -21,8 +21,8 @@ export interface ConsumersContext {
   readonly epochMs: number
   readonly logs: Logs
   /**
-   * The phase of the run. Programs misbehave only in `steps`. In `obstacle`, only the plan's `blocker` and node fault
-   * are active.
+   * The phase of the run. Programs misbehave only in the `steps` phase. In the `obstacle` phase, the only disturbances
+   * are the plan's `blocker`, which holds up some partitions, and its node fault.
    */
   phase: 'steps' | 'calm' | 'obstacle'
   /** The partitions that the blocker holds up, as `topic-partition`. */

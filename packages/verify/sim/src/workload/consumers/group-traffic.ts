@@ -41,7 +41,8 @@ export class GroupTraffic {
 
   /** How long ago the session expired, from the member's point of view. Negative while it is valid. */
   get overdueMs(): number {
-    // A classic member's session cannot expire while it waits for the other members to rejoin.
+    // Allow extra time while a JoinGroup request is pending, because a classic member's session cannot expire while the
+    // member waits for the others to rejoin.
     return this.process.now() - this.confirmedMs - SESSION_MS - (this.joins > 0 ? REBALANCE_MS : 0)
   }
 
@@ -86,8 +87,8 @@ export class GroupTraffic {
   }
 
   /**
-   * Watches transactional offset commits. They carry no topic ID, so a topic name is taken to mean the topic that the
-   * member last fetched from.
+   * Watches transactional offset commits. These requests carry no topic ID, and a topic name is ambiguous once the
+   * topic has been recreated. The name is therefore resolved to the ID that the member used in its latest fetch.
    */
   private watchTransactions(): void {
     const { process, logs } = this

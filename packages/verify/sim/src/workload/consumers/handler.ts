@@ -68,7 +68,10 @@ export class Handler {
     }
   }
 
-  /** Returns a format that passes bytes through unchanged, but has to load their schema first. */
+  /**
+   * Returns a value format that imitates a schema registry deserializer: it must load a record's schema first, and then
+   * returns the bytes unchanged.
+   */
   format(): Format<Uint8Array> {
     const { context, draw, process } = this.deps
     const known = new Set<Schema>(['cached'])
@@ -96,8 +99,8 @@ export class Handler {
     const { plan, draw, process } = this.deps
     if (plan.mischief.length > 0 && draw.chance(plan.mischiefPercent))
       await this.mischief(draw.pick(plan.mischief), records[0] as ConsumedRecord, signal)
-    // Block the event loop only before the handler's first await. After an await, the consumer could not keep several
-    // handlers from blocking in the same turn.
+    // Block the event loop only if the handler has not awaited anything yet. The consumer controls when handlers start,
+    // but not when they resume, so it could not stop several resumed handlers from blocking the same turn.
     else if (plan.blocks) return process.block(plan.workMs)
     if (plan.workMs > 0) await process.sleep(draw.around(plan.workMs))
   }

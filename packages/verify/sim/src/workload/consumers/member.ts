@@ -131,11 +131,12 @@ export class Member {
     )
     if (process.incarnation.over) return
     this.trace(`its reading ends${failure === null ? '' : `: ${String(failure.error)}`}`)
-    // A transaction may fail with UNKNOWN_SERVER_ERROR, because the client cannot tell whether it is retriable.
+    // Tolerate a transactional consumer that stops with UNKNOWN_SERVER_ERROR, because the client cannot tell whether
+    // that error is retriable.
     const isUnknown = plan.reads === 'transactions' && String(failure?.error).includes('unknown server error')
     const hasReason = this.closing !== null || failure?.error instanceof ProgramError || isUnknown
-    // Tolerate a stop if faults kept the consumer from ever joining, because the client treats that as an application
-    // error.
+    // The consumer may also stop if faults prevented it from ever joining the group, because the client reports a
+    // failure to join as an error to the application.
     if (!hasReason && (this.hasJoined || !this.isDisturbed))
       context.fail('partition-progress', `${process.name} has stopped reading by itself: ${String(failure?.error)}`)
     await this.consumer.close()

@@ -11,7 +11,10 @@ import type { WatchedProcess } from './watched-process.ts'
  * later than the member assumes.
  */
 const SLACK_MS = 500
-/** The longest event loop turn in which a consumer may still start a handler. Longer turns delay heartbeats. */
+/**
+ * A consumer must not start another handler once the current event loop turn has lasted this long, because long turns
+ * delay heartbeats.
+ */
 const MAX_TURN_MS = 2_000
 /**
  * The consumer's memory limit as a multiple of `prefetchBytes`. It may additionally hold one whole batch from each
@@ -132,8 +135,8 @@ export class OwnershipChecks {
     const untilMs = process.now() - (isLate ? COMMITTED_MS : 0)
     for (const { run, isPaused, ended } of this.partitions.values()) {
       if (ended !== null && (ended.how === 'lost' || ended.atMs < sinceMs)) continue
-      // Skip the check if ordering by key may have left an unhandled record before handled ones, because no offset can
-      // be committed past it.
+      // With `orderBy: 'key'`, records can finish out of offset order, and the consumer cannot commit past an
+      // unfinished record. Skip the check if such a record may remain.
       if (plan.orderBy === 'key' && (isLate || hasFailed || isPaused || run.open.size > 0)) continue
       const due = run.handled.filter((record) => record.atMs <= untilMs && record.offset >= run.repeatsBelow)
       const repeated = due.find(({ log, offset }) => !log.isDeleted && offset >= (traffic.stored.get(log) ?? 0))

@@ -60,9 +60,11 @@ export interface Step {
 export type Blocker = 'busy' | 'paused' | 'retried' | 'stuck' | 'schema'
 
 /**
- * A node fault that starts with the first step or with the `Blocker`, and lasts until the blocker ends. With
- * `unclean-election`, the node dies while it is the only in-sync replica, so the blocked partition loses records that
- * the group has already handled.
+ * A node fault. It starts with the plan's first step if `isEarly` is set, and otherwise together with the `Blocker`. It
+ * always ends with the blocker.
+ *
+ * With `unclean-election`, the node dies while it is the only in-sync replica, so the blocked partition loses records
+ * that the group has already handled.
  */
 export interface NodeFault {
   readonly kind: 'dead' | 'frozen' | 'cut-from-nodes' | 'unclean-election'
@@ -83,7 +85,10 @@ export interface ConsumersPlan {
 }
 
 const READS = ['records', 'records', 'batches', 'run'] as const
-/** The blockers that need `run`, because they would stall an entire consumer loop. */
+/**
+ * The blockers that are used only with `consumer.run`. In a `for await` loop, they would stall every partition instead
+ * of only the blocked partitions.
+ */
 const RUN_ONLY_BLOCKERS: readonly Blocker[] = ['retried', 'stuck']
 const MISCHIEF: readonly Mischief[] = ['close', 'commit', 'pause', 'seek', 'throw', 'hang']
 const RARE_STEPS = { commit: 3, pause: 4, seek: 3, kill: 2, stall: 2, cut: 3, disconnect: 2, expel: 2, recreate: 3 }
@@ -93,13 +98,15 @@ export function drawConsumers(draw: Draw, nodes: number): ConsumersPlan {
   const blockers: Blocker[] = ['busy', 'paused', 'schema']
   const fault = nodes > 1 && draw.chance(80) ? drawFault(draw) : null
   const isUnclean = fault?.kind === 'unclean-election'
-  // Pause the consumer during an unclean election, so that the log has grown past its position when it resumes.
+  // Pause the consumer during an unclean election, so that the truncated log can grow past the consumer's position
+  // again before the consumer resumes.
   const blocker = isUnclean ? 'paused' : draw.pick(inTransactions ? blockers : [...blockers, ...RUN_ONLY_BLOCKERS])
   const from = draw.chance(20) ? 'latest' : 'earliest'
   const members = Array.from({ length: draw.pick([1, 1, 2, 2, 3]) }, (_, at) =>
     drawMember(draw, `member-${at + 1}`, { inTransactions, blocker, from }),
   )
-  // At most one topic is compacted, because the replication invariants recognize it by a fixed name.
+  // Compact at most one topic, because the replication checks allow compaction only in the topic named
+  // `COMPACTED_TOPIC`.
   const compacted = isUnclean ? -1 : draw.pick([-1, -1, -1, 0, 0, 1])
   const topics = Array.from({ length: blocker === 'busy' ? 2 : draw.between(1, 2) }, (_, at) => ({
     name: at === compacted ? COMPACTED_TOPIC : `source-${at + 1}`,
@@ -114,8 +121,9 @@ export function drawConsumers(draw: Draw, nodes: number): ConsumersPlan {
     assignor: draw.pick(['cooperative-sticky', 'cooperative-sticky', 'range']),
     from,
     members,
-    // Do not recreate topics during a node fault, because creation needs all nodes. Also avoid it if the group starts
-    // at `latest`, because it would be unclear which records the group must handle.
+    // Drop the steps that recreate a topic in two cases. During a node fault, creating the topic would fail, because it
+    // needs all nodes. If the group starts at `latest`, it would be unclear which of the new topic's records the group
+    // must handle.
     steps: drawSteps(draw).filter((step) => step.do !== 'recreate' || (fault === null && from === 'earliest')),
     blocker,
     fault,
@@ -180,7 +188,10 @@ function drawMember(
   }
 }
 
-/** Draws steps from a random subset of the kinds, because some kinds mask the effects of others. */
+/**
+ * Draws the steps of a plan. Each plan uses only a random subset of the step kinds, because one kind of step can mask
+ * the effects of another.
+ */
 function drawSteps(draw: Draw): readonly Step[] {
   const rare = draw.subset(Object.entries({ ...RARE_STEPS, 'restart-node': 1 }), draw.pick([15, 40, 70]))
   const weights: Partial<Record<Step['do'], number>> = { write: 14, close: 5, ...Object.fromEntries(rare) }

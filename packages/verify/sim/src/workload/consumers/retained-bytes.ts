@@ -18,8 +18,9 @@ interface Delivery {
 }
 
 /**
- * Computes a lower bound on a consumer's memory use by observing it from outside. A batch counts from its latest
- * arrival until one of its records reaches the application, so data that is dropped and refetched is not counted.
+ * Computes a lower bound on a consumer's memory use from its Fetch responses and the records that it delivers. A batch
+ * must have been in memory from its arrival until the last of its records was delivered. If a batch was fetched more
+ * than once, only the latest arrival counts, because the consumer may have dropped the earlier copies.
  */
 export class RetainedBytes {
   private readonly deliveries: Delivery[] = []

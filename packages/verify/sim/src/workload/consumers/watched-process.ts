@@ -41,8 +41,8 @@ export class WatchedProcess extends ClientProcess {
   }
 
   /**
-   * Simulates synchronous work. Events take no virtual time, so this advances the process's clocks and delays its next
-   * event until virtual time catches up.
+   * Simulates `ms` of synchronous work. An event cannot consume virtual time, so this method instead moves the
+   * process's clocks forward, and delays the process's next event until virtual time has caught up.
    */
   block(ms: number): void {
     this.busyUntilUs = Math.max(this.busyUntilUs, this.schedule.nowUs) + ms * 1_000

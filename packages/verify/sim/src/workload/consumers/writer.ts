@@ -178,8 +178,8 @@ export class Writer {
   }
 
   /**
-   * Retries a call until it succeeds. Resolves with null on the error `done`, which means that an earlier attempt
-   * already succeeded.
+   * Retries a call until it succeeds. `done` names an error code that shows that an earlier attempt already succeeded.
+   * On that error, resolves with null.
    */
   private async retry<T>(call: () => Promise<T>, done?: string): Promise<T | null> {
     for (;;) {

@@ -46,7 +46,8 @@ export class ClassicMember extends Member {
     super(client, shape)
     this.sessionMs = client.draw.pick([2_000, 4_000])
     this.rebalanceMs = client.draw.pick([2_000, 5_000])
-    // All members prefer the same assignor, because a restarted coordinator remembers only the chosen one, as in Kafka.
+    // Give all members the same preferred assignor. As in Kafka, a restarted coordinator remembers only the assignor
+    // that the group chose, and not each member's full list.
     const common = shape.group.endsWith('1') ? 'range' : 'roundrobin'
     this.protocols = client.draw.pick([[common], [common, common === 'range' ? 'roundrobin' : 'range']])
   }
@@ -103,7 +104,8 @@ export class ClassicMember extends Member {
       this.led = []
       this.assignments = leader === memberId ? this.computeAssignments(members) : []
       if (!response.skipAssignment) return
-      // Keep the assignment from before this member's restart. The partition count that it was based on is unknown.
+      // The coordinator keeps the assignment from before this member restarted, so send no new assignment. Use -1
+      // because the member does not know how many partitions the old assignment covered.
       this.assignments = []
       this.divided = -1
     }
@@ -179,8 +181,8 @@ export class ClassicMember extends Member {
     const sentUs = this.client.nowUs
     this.request(connection, HeartbeatApi, this.minVersion, request, ({ errorCode }) => {
       this.checkSession(connection, errorCode)
-      // Count the heartbeat only if the coordinator has finished loading. As in Kafka, a loading coordinator accepts
-      // every heartbeat.
+      // As in Kafka, a coordinator that is still loading accepts every heartbeat. An accepted heartbeat therefore
+      // confirms the session only if the coordinator is known to have finished loading.
       const isServed = this.ownedPartitions.servedBy === connection
       if (errorCode === ErrorCode.NONE && isServed) this.onHeartbeatAccepted(connection, sentUs)
       if (errorCode === ErrorCode.REBALANCE_IN_PROGRESS) this.rejoin(connection)

@@ -123,7 +123,10 @@ export class ConsumerMember extends Member {
     if (this.target !== null && assignment !== null) this.reconcile(sent)
   }
 
-  /** Moves to the target assignment. Revocations come first and are reported; new partitions are used immediately. */
+  /**
+   * Reconciles the owned partitions with the target assignment. The member first revokes the partitions that it has
+   * lost, and reports that to the coordinator. It starts reading newly assigned partitions immediately.
+   */
   private reconcile(sent: HeartbeatContext): void {
     const target = this.partitions()
     // If an assigned topic is unknown, refresh the metadata and then send a full heartbeat.

@@ -36,7 +36,7 @@ export class Coordinator {
     return null
   }
 
-  /** Forgets the coordinator's address after it has moved or stopped responding. */
+  /** Forgets the cached address. Call it when the coordinator has moved or stopped responding. */
   invalidate(): void {
     this.address = null
   }

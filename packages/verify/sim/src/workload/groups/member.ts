@@ -36,8 +36,8 @@ export interface MemberSpec {
  * The base class for members of both group protocols. A member reads its partitions, and has at most one coordinator
  * request in flight.
  *
- * It starts only once it knows all brokers: the first request creates the offsets topic, whose replication factor is
- * capped by the number of brokers.
+ * A member waits until its metadata lists all brokers. Its first request creates the offsets topic, which would get too
+ * few replicas if some brokers were still missing.
  */
 export abstract class Member implements Role {
   protected readonly client: SimClient
@@ -54,7 +54,10 @@ export abstract class Member implements Role {
   private leaveDueUs: number
   private tickedUs = 0
   private late = false
-  /** Whether the member has ever left. If so, a delayed leave request may remove it after it has rejoined. */
+  /**
+   * Whether the member has ever left the group. If so, the old leave request may arrive late and remove the member
+   * after it has rejoined.
+   */
   private hasLeft = false
   /** The last heartbeat that the coordinator accepted. */
   private accepted: { readonly to: Address; readonly askedUs: number } | null = null
@@ -85,8 +88,8 @@ export abstract class Member implements Role {
   }
 
   /**
-   * The subscribed topics. They include the topics that are repeatedly recreated, which the member never reads, to test
-   * that the group survives those changes.
+   * The subscribed topics, including the topics that are repeatedly deleted and recreated. The member never reads the
+   * recreated topics. It subscribes to them only to test that the group survives the changes.
    */
   protected get subscription(): readonly string[] {
     return [...this.topics, ...(this.client.context.recurring?.names ?? [])]
@@ -118,7 +121,8 @@ export abstract class Member implements Role {
    * Commits a dummy offset before joining, so that the group is not deleted when it becomes empty. Deletion would reset
    * the generation IDs, which the checks use to order a partition's owners.
    *
-   * The commit is rejected if the group has members. That is harmless, because the first member has already committed.
+   * The commit is rejected if the group already has members. That is harmless, because the first member made the same
+   * commit before it joined.
    */
   private persistGroup(connection: WireConnection): void {
     const partitions = [{ partitionIndex: 0, committedOffset: 0, committedLeaderEpoch: -1, committedMetadata: '' }]
@@ -198,7 +202,7 @@ export abstract class Member implements Role {
     this.topics = some.length > 0 || known.length === 0 ? some : [draw.pick(known)]
   }
 
-  /** Changes the subscription if it is time. Returns whether it has changed. */
+  /** Draws a new subscription if a change is due. Returns whether the subscribed topics have changed. */
   protected changes(): boolean {
     if (this.client.nowUs < this.changeDueUs) return false
     this.changeDueUs = this.nextAfter(this.intervals.changeUs)

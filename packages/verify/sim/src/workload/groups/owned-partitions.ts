@@ -9,18 +9,21 @@ import type { WireConnection } from '../wire.ts'
 import { fetchCommitted, type Committed, type Membership } from './committed.ts'
 
 /**
- * The time limit for fetching committed offsets, counted from the request that returned the assignment. It is shorter
- * than a session, so no other member can take the partition and commit in the meantime.
+ * The time limit for fetching committed offsets, counted from the request that returned the assignment. The limit is
+ * shorter than the session timeout, so no other member can take over the partition and commit in the meantime.
  */
 const OFFSET_FETCH_LIMIT_US = 1_500_000
 
-/** The partitions of a group member. It reads them from the committed offset on, and commits its position. */
+/**
+ * The partitions that a group member owns. Reads each partition from its committed offset, and commits the position
+ * reached.
+ */
 export class OwnedPartitions {
   readonly consumer: Consumer
   readonly group: string
   /**
-   * The connection of the last successful offset commit or fetch, which proves that the coordinator has finished
-   * loading.
+   * The connection on which an OffsetCommit or OffsetFetch last succeeded. That success proves that the coordinator at
+   * the other end has finished loading.
    */
   servedBy: WireConnection | null = null
   private readonly client: SimClient

@@ -1,6 +1,6 @@
-// Computes the maximum lag that a consumer may have, by modeling an ideal consumer of the same records. The model
-// shares no code with the client. It serves keys or partitions round-robin, and each handler call takes all waiting
-// records.
+// Computes the maximum lag that a real consumer is allowed, by modeling an ideal consumer of the same records. The
+// ideal consumer serves keys or partitions round-robin, and each handler call takes all waiting records. The model
+// shares no code with the client.
 import { type Draw, getOrInsert } from '@millrace/base'
 import {
   BACKLOG,
@@ -33,8 +33,8 @@ const SLOWDOWN = 1.1
 /** The allowed multiple of the ideal lag, since a real consumer may serve its partitions in a different order. */
 const LAG_FACTOR = 1.5
 /**
- * The network round trips allowed per record. A record can arrive just too late for a fetch, and a queue may have to
- * send acknowledgements before it fetches again.
+ * The number of network round trips allowed in a record's lag. One is not enough: a record can just miss a fetch, and a
+ * queue consumer may have to send acknowledgements before it fetches again.
  */
 const ROUND_TRIPS = 3
 /** Extra lag allowed for the producer, the broker's fsync and the client's short timers. */
@@ -43,8 +43,8 @@ const SLACK_MS = 100
 const MAX_SENDS_PER_SECOND = 200
 const MAX_TRAFFIC_MS = 40_000
 /**
- * How long traffic continues after the recovery, in addition to twice the lag bound. This exposes a lag that keeps
- * growing.
+ * After the consumer has recovered from the pause, traffic continues for this long plus twice the allowed lag. That
+ * gives a steadily growing lag time to exceed the limit.
  */
 const TAIL_MS = 3_500
 

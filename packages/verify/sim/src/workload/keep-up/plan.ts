@@ -30,8 +30,9 @@ export type Situation = 'live traffic' | 'one busy partition' | 'a retried key' 
 const ALL_MODES = Object.keys(MODES) as readonly Mode[]
 
 /**
- * The cases that the seeds cycle through. Not every combination is listed: a slow handler blocks a mode without
- * concurrency, and can fill all of a queue's slots.
+ * The combinations of consumer mode and situation that the seeds cycle through. Combinations that cannot keep up are
+ * omitted: a slow handler blocks all records in a mode without concurrency, and can occupy all handler slots of a
+ * queue.
  */
 export const CASES: readonly (readonly [Mode, Situation])[] = [
   ...ALL_MODES.map((mode) => [mode, 'live traffic'] as const),
@@ -53,7 +54,9 @@ export interface KeepUpPlan {
   readonly roundTripMs: number
   readonly recordsPerSecond: number
   readonly partitions: number
-  /** The share of the records that have the hot key, in partition 0. The others are spread evenly. */
+  /**
+   * The percentage of records that have the hot key, which is in partition 0. The remaining records are spread evenly.
+   */
   readonly hotPercent: number
   /** The number of concurrent handler calls for the live traffic. One more is added if there is a slow partition. */
   readonly concurrency: number
@@ -73,7 +76,7 @@ export const PAUSE_AT_MS = 3_000
 export const FULL_BATCH_RECORDS = 500
 /** The records of a backlog or a slow partition. Their total size is several times `SMALL_BUFFERS`. */
 export const BACKLOG = { records: 1_500, valueBytes: 2_000, recordMs: 10 } as const
-/** The consumer's default buffer sizes divided by 32, so that a small backlog fills them. */
+/** The consumer's default buffer sizes divided by 32, so that even a small backlog fills the buffers. */
 export const SMALL_BUFFERS = { prefetchBytes: 1 << 20, maxPartitionBytes: 1 << 15 } as const
 
 /** The latency that a broker adds when it has to replicate and sync a write. */
@@ -133,9 +136,9 @@ export function fixedCostMs({ mode, callMs, roundTripMs }: KeepUpPlan): number {
 }
 
 /**
- * Returns the fraction of the total work that the busiest key or partition may have to wait for. This includes its own
- * records, and other records that occupy all handler slots. The result is multiplied by one plus the number of
- * backlogged partitions.
+ * Returns the fraction of all handler work that can delay the busiest key or partition. That work consists of the
+ * records of that key or partition, plus other records whenever they occupy all handler slots. Backlogged partitions
+ * compete for the handlers too, so the fraction is multiplied by `1 + backlogPartitions`.
  */
 function serialShare({ mode, partitions, hotPercent, concurrency, backlogPartitions }: KeepUpPlan): number {
   const { order } = MODES[mode]

@@ -199,9 +199,9 @@ class OpenTimer implements ClientTimer {
 }
 
 /**
- * Calls `run`, then removes the listeners from all signals that it created with `AbortSignal.any`. Node keeps such
- * signals in a global set while they have listeners. Clients in killed processes never remove their listeners, which
- * would keep the whole run in memory.
+ * Calls `run`, then removes the listeners from all signals that `AbortSignal.any` created during the call. This
+ * prevents a memory leak. Node keeps such signals in a global set while they have listeners, and a client in a killed
+ * process never removes its listeners. The signals would therefore keep the whole simulation in memory.
  */
 export async function releasingSignals<T>(run: () => Promise<T>): Promise<T> {
   const before = Object.getOwnPropertyDescriptor(AbortSignal, 'any') as PropertyDescriptor

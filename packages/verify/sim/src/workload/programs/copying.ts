@@ -115,7 +115,8 @@ export class CopyingProgram extends Program<CopierPlan> {
   }
 
   /**
-   * Handles a consumer that stopped by itself. After some errors, only a new process can find out what was committed.
+   * Closes the process after its consumer has stopped unexpectedly. A restart is needed because, after some errors,
+   * only a new process can find out what was committed.
    */
   private onUnexpectedEnd(consumer: GroupConsumer, error: unknown): void {
     this.trace(`copying has ended: ${String(error)}`)

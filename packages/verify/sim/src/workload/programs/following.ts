@@ -67,8 +67,8 @@ export class FollowingProgram extends Program<FollowerPlan> {
   }
 
   /**
-   * Handles a consumer failure. A starting consumer gives up if its topics stay unknown for too long, but a running
-   * consumer retries forever.
+   * Handles a consumer that stopped with an error. That is allowed during startup, when the consumer gives up if its
+   * topics stay unknown for too long. After startup it is a violation, because a running consumer must retry forever.
    */
   private failed(consumer: Consumer, error: unknown): void {
     this.trace(`reading has ended: ${String(error)}`)

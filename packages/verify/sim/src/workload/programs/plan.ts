@@ -1,8 +1,8 @@
 import type { Codec, Draw } from '@millrace/base'
 
 /**
- * Describes a program that uses the real client (`@millrace/client`) as plain data. The program executes its steps in
- * order, then works steadily until the run ends. Any step can be omitted.
+ * Describes, as plain data, a program that uses the real client (`@millrace/client`). The program executes its steps in
+ * order, then works steadily until the run ends. The plan stays valid if any step is removed.
  */
 export type ProgramPlan = ProducerPlan | MemberPlan | FollowerPlan | CopierPlan | RecreatorPlan
 
@@ -210,7 +210,10 @@ function drawFollower(draw: Draw, shared: Shared, forMs: number): FollowerPlan {
   return { kind: 'follower', name: 'follower-1', ...shared, steps: drawRareSteps(draw, forMs) }
 }
 
-/** Draws the programs for `RECREATED_TOPIC`: one that occasionally recreates it, a producer and a group. */
+/**
+ * Draws the programs that use `RECREATED_TOPIC`: a producer, a consumer group, and a program that occasionally
+ * recreates the topic.
+ */
 function drawRecreated(draw: Draw, shared: Shared, forMs: number): readonly ProgramPlan[] {
   const protocol = draw.pick(['auto', 'classic', 'consumer'] as const)
   const recreator: RecreatorPlan = {

@@ -186,8 +186,8 @@ export class ProducingProgram extends Program<ProducerPlan> {
         count === 1 && records[0] !== undefined
           ? producer.send(records[0], options).then((result) => [result])
           : producer.sendAll(records, options)
-      // Overwrite the values, like a program that reuses its buffers. Skip this if a loading format may still need
-      // them.
+      // Overwrite the values, like a program that reuses its buffers. Skip this if the value format may have to load a
+      // schema first, because the values may then not be encoded yet.
       if (!this.plan.loadsFormat) for (const { value } of records) (value as Uint8Array).fill(0)
       return sending
     })
@@ -201,7 +201,8 @@ export class ProducingProgram extends Program<ProducerPlan> {
 
   private acknowledged(operation: Operation, sent: readonly SentRecord[]): Operation {
     operation.values.forEach((value, at) => (value.offset = sent[at]?.offset ?? -1))
-    // A broker may acknowledge a duplicate batch without returning its offsets.
+    // Treat the outcome as unknown (`info`) if offsets are missing. That can happen when a broker acknowledges a
+    // duplicate batch.
     return this.end(
       operation,
       operation.acks === 0 || operation.values.every(({ offset }) => offset >= 0) ? 'ok' : 'info',

@@ -162,7 +162,8 @@ export abstract class Program<P extends ProgramPlan = ProgramPlan> {
         limitMs,
         process.run(() => part.close(options)),
       )
-    // A close that timed out may leave an open transaction, so `client.close` needs time to try to end it.
+    // If the producer or consumer has already closed in time, `client.close` must finish at once. If not, give
+    // `client.close` the full time limit, because it may still have to end an open transaction.
     const isDone = what === 'part' && this.nowUs - begunUs < limitMs * 1_000
     const left = isDone ? 0 : limitMs
     await this.within(

@@ -35,8 +35,8 @@ export class Programs {
   private readonly handled = new Map<string, Set<string>>()
   private readonly cohorts: readonly Cohort[]
   /**
-   * The hosts with idempotent producers, whose records must be in `send` order. Without idempotence, an abandoned
-   * request may still arrive late.
+   * The hosts with idempotent producers, whose records must be in the log in the order of the `send` calls. Other
+   * producers are exempt, because a request that they abandoned may still arrive late.
    */
   private readonly orderly: ReadonlySet<string>
   private isOver = false

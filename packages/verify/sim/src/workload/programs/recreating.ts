@@ -7,7 +7,7 @@ const RETRY_MS = 200
 
 /** Repeatedly deletes and recreates a topic. */
 export class RecreatingProgram extends Program<RecreatorPlan> {
-  /** The time since which the topic has existed without being deleted, or Infinity while it may be missing. */
+  /** When the current incarnation of the topic was created, or Infinity while the topic may not exist. */
   livingSinceUs = Number.POSITIVE_INFINITY
   protected readonly part = null
   protected readonly closeMs = 1_000
@@ -52,8 +52,8 @@ export class RecreatingProgram extends Program<RecreatorPlan> {
   }
 
   /**
-   * Retries a call until it succeeds. Resolves with null on the error `done`, which means that an earlier attempt
-   * succeeded although it seemed to fail.
+   * Retries a call until it succeeds. `done` names an error code that shows that an earlier attempt succeeded although
+   * it seemed to fail. On that error, resolves with null.
    */
   private async retry<T>(done: string | null, call: (client: Client) => Promise<T>): Promise<T | null> {
     for (;;) {

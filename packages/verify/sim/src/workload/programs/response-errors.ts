@@ -29,8 +29,9 @@ const OF_COORDINATORS = [
 const OF_LEADERS = [UNKNOWN_SERVER_ERROR, NOT_LEADER_OR_FOLLOWER, KAFKA_STORAGE_ERROR, LEADER_NOT_AVAILABLE] as const
 
 /**
- * The errors to inject, by API. They stand in for faults that simulated nodes never have. The broker still executes the
- * request, so for APIs that change state, only errors that can follow a successful execution are listed.
+ * The errors to inject into responses, by API. They stand in for faults that simulated nodes never have. Only the
+ * response is altered, and the broker still executes the request. An API that changes state therefore lists only errors
+ * that a real broker could return after making the change.
  */
 const ERRORS: Readonly<Partial<Record<string, readonly ErrorCode[]>>> = {
   Produce: [

@@ -14,8 +14,8 @@ import type { QueueContext } from './context.ts'
 
 const RETRY_US = 200_000
 /**
- * A long timeout for changes, which wait for the share coordinator. A request that timed out early could take effect
- * after its own retry.
+ * The timeout for requests that change offsets. It is long because these requests wait for the share coordinator. With
+ * a short timeout, the original request could take effect after its retry.
  */
 const CHANGE_US = 12_000_000
 /** Errors that mean that the group or its state has already been deleted. */

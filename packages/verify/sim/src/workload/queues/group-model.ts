@@ -55,7 +55,10 @@ export class GroupModel {
   private readonly sessions = new Map<string, Session>()
   /** The times of fetches that got no response. Each may have increased the delivery count of any record. */
   private readonly lostFetchesUs: number[] = []
-  /** The time of each record's last known delivery or, if it has had none, the time when it was first expected. */
+  /**
+   * The time of each record's last known delivery. For a record that has not been delivered yet, the time when it was
+   * produced.
+   */
   private readonly seenUs = new Map<Job, number>()
 
   constructor(context: QueueContext) {
@@ -71,7 +74,10 @@ export class GroupModel {
     this.period = { starts, resets, states: new Map(), passed: new Set(), sinceUs: this.nowUs }
   }
 
-  /** Registers a new partition. If the group has already read its topic, the partition starts at offset 0. */
+  /**
+   * Registers a new partition. The group is expected to start that partition at offset 0 if it resets to `earliest`, or
+   * if it already reads other partitions of the topic.
+   */
   adding(log: JobLog): void {
     const { period, context } = this
     if (context.plan.from === 'earliest' || context.jobs.logsOf(log.topic).some((other) => period?.starts.has(other)))
@@ -116,15 +122,18 @@ export class GroupModel {
     }
   }
 
-  /** Whether a broker has confirmed that the record was accepted, and no reset can have brought it back. */
+  /**
+   * Whether a broker has confirmed that the record was accepted, and no offset reset can have made the record
+   * deliverable again.
+   */
   isAccepted({ log, offset }: Job): boolean {
     return this.periods === 1 && this.period?.states.get(`${log.name}@${offset}`)?.finished?.type === 'accept'
   }
 
   private unseenDeliveries(period: ResetPeriod, job: Job): number {
     const sinceUs = Math.max(period.sinceUs, this.seenUs.get(job) ?? 0)
-    // Count long-pending requests as possible deliveries, because their acquisition locks can expire before the broker
-    // responds.
+    // Count each long-pending request as a possible delivery. Such a request may have acquired the record, and the lock
+    // may have expired before the broker sent a response.
     const oldUs = this.nowUs - this.context.plan.lockMs * 900
     const held = [...this.sessions.values()].flatMap(({ calls }) => [...calls]).filter(({ readUs }) => readUs < oldUs)
     return held.length + this.lostFetchesUs.filter((atUs) => atUs >= sinceUs).length

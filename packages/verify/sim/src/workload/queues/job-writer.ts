@@ -141,7 +141,10 @@ export class JobWriter {
     await this.retry(() => this.client.admin.createTopic({ name, partitions, configs }, CALL), 'TOPIC_ALREADY_EXISTS')
   }
 
-  /** Retries a call until it succeeds or fails with `done`, which means that an earlier attempt succeeded. */
+  /**
+   * Retries a call until it succeeds. `done` names an error code that also counts as success, because it shows that an
+   * earlier attempt took effect.
+   */
   private async retry<T>(call: () => Promise<T>, done?: string): Promise<T> {
     for (;;) {
       try {

@@ -1,6 +1,6 @@
 import type { Uuid } from '@millrace/base'
 
-/** A record that the writer has sent. Its value begins with its id. */
+/** A record that the writer has sent. The record's value begins with `id`. */
 export interface Job {
   readonly id: number
   readonly log: JobLog

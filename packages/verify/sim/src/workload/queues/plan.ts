@@ -41,7 +41,10 @@ const STEPS = {
  * An event that affects a worker, a topic or the group. `on` is the index of the worker or topic, modulo their count.
  */
 export interface QueueStep {
-  /** The kind of step. `power-cut` cuts the power of all nodes as soon as a broker next confirms an accepted record. */
+  /**
+   * The kind of step. `power-cut` waits until a broker confirms an `accept` acknowledgement, then immediately cuts the
+   * power of all nodes.
+   */
   readonly do: keyof typeof STEPS | 'power-cut'
   readonly on: number
   /** The delay before the step. */

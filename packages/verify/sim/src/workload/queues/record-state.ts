@@ -4,8 +4,8 @@ import type { Ack, Delivery, ShareCall } from './share-calls.ts'
 import type { QueueContext } from './context.ts'
 
 /**
- * The fraction of the lock duration for which a lock is guaranteed to hold. It is below 1 because clocks drift, and a
- * broker reads its clock only once per event loop turn.
+ * The fraction of the configured lock duration for which the checks assume that a lock is held. The fraction is below 1
+ * because clocks drift, and because a broker reads its clock only once per event loop turn.
  */
 const LOCK_SHARE = 0.98
 
@@ -32,7 +32,10 @@ export class RecordState {
   private readonly context: QueueContext
   private readonly name: string
   private lock: Lock | null = null
-  /** The last release that a broker has confirmed. Its delivery count is durable. */
+  /**
+   * The last release of the record that a broker has confirmed. The confirmation guarantees that the delivery count,
+   * `count`, is durable.
+   */
   private released: { readonly count: number; readonly atUs: number } | null = null
 
   constructor(context: QueueContext, name: string) {
@@ -103,7 +106,7 @@ export class RecordState {
       this.context.fail('one-lock', `${call.session.name} may ${type} ${this.name}, while ${describe(lock)}`)
   }
 
-  /** The delivery count that the broker knew when it read the request. */
+  /** Returns a lower bound on the record's delivery count, as known to the broker when the request arrived. */
   private countBefore(call: ShareCall): number {
     const { lock, released } = this
     const inMemory = lock !== null && lock.writtenUs < call.readUs && haveOneLeader(call, lock)

@@ -35,7 +35,10 @@ export interface Delivery {
 /** The share session of a member on a broker. */
 export interface Session {
   readonly name: string
-  /** A counter that increases whenever the broker may release the member's records without an acknowledgement. */
+  /**
+   * A counter that is incremented by every event that allows the broker to release the member's records without an
+   * acknowledgement.
+   */
   generation: number
   readonly connections: Set<TappedConnection>
   /** The in-flight requests. */
@@ -51,8 +54,8 @@ export interface ShareCall {
   readonly generation: number
   readonly acks: readonly Ack[]
   /**
-   * Identifies this broker's leadership of each partition: `terms` as of when the request was read, and `termOf` as of
-   * now. A change of leadership releases the partition's locks.
+   * Identifies this broker's period of leadership for each partition, as of when the broker read the request. `termOf`
+   * returns the current value. If the two differ, leadership has changed and the partition's locks have been released.
    */
   readonly terms: ReadonlyMap<JobLog, string>
   termOf(log: JobLog): string

@@ -27,7 +27,7 @@ interface Held extends Ack {
   renewUs: number
 }
 
-/** The share session of a wire worker with one broker. It has one request in flight. */
+/** The share session between a raw protocol worker and one broker. At most one request is in flight. */
 export class WireSession {
   private readonly deps: SessionDeps
   private readonly held = new Map<string, Held>()
@@ -71,8 +71,8 @@ export class WireSession {
   }
 
   /**
-   * Starts a new session, which loses all locks. Some stale acknowledgements are still sent, to test that they do not
-   * affect the records' new owners.
+   * Starts a new session, which releases all of the worker's locks. Sometimes the worker still acknowledges records
+   * from the old session, to test that stale acknowledgements do not affect the records' new owners.
    */
   private restart(): void {
     this.epoch = 0

@@ -4,8 +4,8 @@ import type { SimClient } from '../client.ts'
 import type { PartitionView } from '../cluster-view.ts'
 
 /**
- * The name prefix of the topics that are repeatedly recreated. Clients that rely on their records being kept ignore
- * these topics.
+ * The name prefix of the topics that are repeatedly deleted and recreated. The regular clients ignore these topics,
+ * because those clients expect records to be kept.
  */
 export const RECURRING = '__recurring'
 
@@ -26,7 +26,10 @@ export class RecurringTopics {
   readonly names: readonly string[]
   /** The time after which topics are no longer deleted. Missing topics are still created. */
   readonly calmFromUs: number
-  /** The operations on these topics. They are kept out of the main history, where a name identifies a single topic. */
+  /**
+   * The operations on the recreated topics. They are kept out of the main history, whose checks assume that a name
+   * always refers to the same topic.
+   */
   readonly history: Operation[] = []
   private offsets = 0
   private marks = 0

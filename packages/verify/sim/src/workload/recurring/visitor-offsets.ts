@@ -7,7 +7,7 @@ import { sendRequest } from '../transactions/transactional-producer.ts'
 import type { WireConnection } from '../wire.ts'
 import { findPartitionResponse, byTopic, toPartitionRef, type RecurringTopics } from './recurring-topics.ts'
 
-/** The group that commits offsets for recurring topics. It has no members. */
+/** The group under which offsets are committed for the repeatedly recreated topics. The group has no members. */
 const GROUP = 'visitors'
 /** The API version ranges that use topic names and topic IDs. */
 const COMMIT = { named: [2, 9], byId: [10, 10] } as const

@@ -13,8 +13,8 @@ import {
 } from './ledger.ts'
 
 /**
- * A timeout longer than any run, so that each record is written exactly once and only a restore can end an open
- * transaction.
+ * A timeout that never expires during a run. No send is ever abandoned, so each record is written exactly once. No
+ * transaction times out either, so only a restore can end a transaction that is left open.
  */
 const TIMEOUT_MS = 600_000
 const RETRY_MS = 300

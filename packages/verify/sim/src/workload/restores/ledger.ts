@@ -9,7 +9,10 @@ export const COMPACTED_STEPS = 'compacted-steps'
 export const STEP_TOPICS = ['plain', 'tiered', COMPACTED_STEPS] as const
 /** Each transfer is a transaction across these topics. */
 export const TRANSFER_TOPICS = ['debits', 'tiered-credits'] as const
-/** A group copies `plain` to `copies` in transactions, and a share group copies it to `handled` at least once. */
+/**
+ * All topics of the scenario. A consumer group copies `plain` to `copies` in transactions. A share group copies `plain`
+ * to `handled` with at-least-once delivery.
+ */
 export const TOPICS = [...STEP_TOPICS, ...TRANSFER_TOPICS, 'copies', 'handled'] as const
 export const PARTITIONS = [0, 1] as const
 export const COPIER_GROUP = 'copier'

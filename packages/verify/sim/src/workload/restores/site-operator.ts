@@ -75,14 +75,18 @@ export class SiteOperator {
       const ends = await this.ends(['plain'])
       for (const [group, offsets] of Object.entries(await this.groupOffsets())) {
         if (offsets.join() === ends.join()) continue
-        // A transactional consumer commits only when it has records, so its offset can stop short of trailing markers.
+        // The copier may be finished without having reached the log end. It commits offsets only when it receives
+        // records, so its offset does not advance over transaction markers at the end of the log.
         if (hasMarkers && group === 'copierOffsets' && (await this.followLastRecords(offsets, ends))) continue
         throw new Error(`${group} are ${offsets.join()}, not ${ends.join()}`)
       }
     })
   }
 
-  /** Whether each offset is between the last committed record and the end of its partition of `plain`. */
+  /**
+   * Whether, for each partition of the topic `plain`, the given offset is past the last committed record but not past
+   * the log end.
+   */
   private async followLastRecords(offsets: readonly number[], ends: readonly number[]): Promise<boolean> {
     const rows = (await this.readRows()).filter(({ topic }) => topic === 'plain')
     return (

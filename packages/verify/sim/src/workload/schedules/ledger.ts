@@ -2,7 +2,7 @@ import { type ConsumedRecord, partitionOfKey, type RecordHeader } from '@millrac
 import { assertInvariant } from '../../invariants/assert-invariant.ts'
 import { DEAD_LETTER_TOPIC, MAX_MESSAGE_BYTES, TARGET_PARTITIONS } from './plan.ts'
 
-/** The header that identifies a record, because its value may be null. */
+/** The header that identifies a record. The value cannot serve as an identifier, because it may be null. */
 export const SERIAL_HEADER = 'serial'
 const DEAD_LETTER_HEADER_PREFIX = '__connect.errors.'
 
@@ -34,11 +34,11 @@ type Scheduled = Change & { readonly content: Content }
 type Headers = Pick<ConsumedRecord, 'headers'>
 
 /**
- * Tracks the records that programs schedule, replace and cancel, and checks the delivery invariants. All times are free
- * of clock skew.
+ * Tracks the records that programs schedule, replace and cancel, and checks the delivery invariants. All times are true
+ * times, without clock skew.
  *
- * A program changes a schedule ID only after it knows the outcome of the previous change, so each ID's changes are in
- * the log in call order.
+ * A program replaces or cancels a scheduled record only after it knows the outcome of its previous call for that
+ * schedule ID. The changes for each ID therefore appear in the log in call order.
  */
 export class ScheduleLedger {
   readonly changes: Change[] = []

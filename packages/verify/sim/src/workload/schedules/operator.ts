@@ -16,7 +16,8 @@ import {
 const RETRY_MS = 300
 const TARGET_CONFIGS = {
   'max.message.bytes': String(MAX_MESSAGE_BYTES),
-  // Prevent actual compaction: the checks need every record, even after the target becomes a compacted topic.
+  // The operator may make the target a compacted topic. This huge lag keeps compaction from removing anything, because
+  // the checks need every record.
   'min.compaction.lag.ms': String(1e15),
 }
 
@@ -53,7 +54,7 @@ export class ScheduleOperator {
     if (replicas !== null) await this.create({ name: SCHEDULE_TOPIC, assignments: [replicas], configs })
   }
 
-  /** Configures small segments for the schedule topic if it is created implicitly by a send. */
+  /** Configures small segments for the schedule topic. This is needed only if the topic was auto-created by a send. */
   async configureSchedule(): Promise<void> {
     if (this.deps.plan.replicas !== null) return
     await this.retry(() => this.client.admin.alterTopicConfigs(SCHEDULE_TOPIC, this.compaction))

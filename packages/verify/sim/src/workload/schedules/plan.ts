@@ -12,16 +12,16 @@ export type OperatorStep =
   /** Another replica becomes the leader of the schedule topic. */
   | { readonly kind: 'move-leader'; readonly atUs: number }
   /**
-   * Toggles whether the target topic decompresses batches. While it does, it rejects large records that are already
-   * scheduled.
+   * Toggles whether the target topic stores batches uncompressed. Some records that are already scheduled fit the size
+   * limit only when compressed, so the topic then rejects them.
    */
   | { readonly kind: 'switch-codec'; readonly atUs: number }
   /** Makes the target topic compacted, so that it rejects records without a key. */
   | { readonly kind: 'compact-target'; readonly atUs: number }
 
 /**
- * A fault that hits the schedule topic's leader during the first delivery transaction after `atUs`. Random faults
- * rarely hit that moment.
+ * A fault that hits the schedule topic's leader during the first delivery transaction after `atUs`. The fault is
+ * targeted because random faults rarely coincide with a delivery.
  */
 export interface DeliveryFault {
   readonly kind: 'kill' | 'power-cut' | 'pause' | 'isolate'

@@ -6,13 +6,16 @@ import { type Change, type Content, type ScheduleLedger, SERIAL_HEADER } from '.
 import { MAX_MESSAGE_BYTES, type SchedulesPlan, TARGET, TARGET_PARTITIONS } from './plan.ts'
 
 /**
- * The minimum delay for records that must never become due during a run. A broker that trusted a badly wrong clock
- * would deliver them.
+ * The minimum delay for records that must never become due during a run. These records expose a broker that trusts a
+ * clock that is far ahead, because such a broker would deliver them.
  */
 export const DISTANT_MS = 3_600_000
 const PRODUCER = { lingerMs: 0, requestTimeoutMs: 2_000, deliveryTimeoutMs: 5_000 }
 const TRANSACTION_TIMEOUT_MS = 3_000
-/** A run has at least this many tasks, even if its faults have ended before the topics exist. */
+/**
+ * The minimum number of tasks in a run. It ensures that the run does some work even if the fault phase ends before the
+ * topics have been created.
+ */
 const MIN_TASKS = 10
 const MAX_RUNNING_TASKS = 20
 const MAX_CHANGES_OF_ID = 4
@@ -202,7 +205,8 @@ export class SchedulingPrograms {
       key,
       value: draw.chance(5) ? null : value,
       partition: draw.chance(15) ? draw.between(0, TARGET_PARTITIONS - 1) : null,
-      // The timestamp is earlier than any skewed clock, so no broker rejects it as being in the future.
+      // Use a timestamp in 1970, so that even a broker whose clock is far behind does not reject it as being in the
+      // future.
       timestamp: draw.chance(10) ? draw.between(1, 1e6) : null,
     }
   }

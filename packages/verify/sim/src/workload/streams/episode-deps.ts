@@ -12,7 +12,7 @@ import type { Writer } from './writer.ts'
 export interface Brokers {
   killOne(forMs: number): void
   cutPower(forMs: number): void
-  /** Starts an empty cluster with a copy of the bucket, and redirects the application to it. */
+  /** Starts a new, empty cluster that has a copy of the bucket, and redirects the application to the new cluster. */
   replace(): void
 }
 

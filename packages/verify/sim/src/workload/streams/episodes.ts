@@ -18,8 +18,8 @@ const QUICK_COMPACTION = {
 }
 
 /**
- * The faults and changes that a running application goes through. An episode can begin while the application is still
- * recovering from the previous one.
+ * Plays episodes: the faults and changes that a running application goes through. An episode can begin while the
+ * application is still recovering from the previous episode.
  */
 export class Episodes {
   private readonly deps: EpisodeDeps
@@ -156,8 +156,8 @@ export class Episodes {
     await process.sleep(2 * plan.sessionTimeoutMs)
     for (const heal of cuts) heal()
     await judge.settle()
-    // Check the results now, because later records could hide an overwritten result. This is possible for at-least-once
-    // programs, since they have no windows that must close first.
+    // Check the results now, because later records could hide that a result was wrongly overwritten. Only at-least-once
+    // programs can be checked this early, since they have no windows that must close first.
     if (plan.guarantee === 'atLeastOnce') await process.sleep(2_000).then(() => judge.resultsAgree())
   }
 
@@ -196,8 +196,9 @@ export class Episodes {
   }
 
   /**
-   * Restores the cluster while the workers keep running, so their state and snapshots are ahead of the restore point.
-   * The `absent` worker stays away until the changelogs have grown past its stored offsets again.
+   * Restores the cluster from a restore point while the workers keep running, so the workers' state and snapshots are
+   * ahead of the restored topics. The `absent` worker is stopped, and returns only after the changelogs have grown past
+   * the offsets in its local state.
    */
   private async restore(absent: WorkerMachine | null): Promise<void> {
     const { client, writer, brokers, draw, process, judge, plan } = this.deps
@@ -218,8 +219,8 @@ export class Episodes {
   }
 
   /**
-   * Adds an input partition. Writes pause until the workers discover it, because only then does it hold back the
-   * watermark.
+   * Adds an input partition. Further writes wait until the workers have discovered the new partition, because an
+   * undiscovered partition does not hold back the watermark.
    */
   private async growInput(): Promise<void> {
     const { writer, draw, judge } = this.deps
@@ -234,7 +235,10 @@ export class Episodes {
     await writer.send(round.filter((record) => !first.includes(record)))
   }
 
-  /** Grows the global table's topic. Keys are written first to their old partition, then to their new one. */
+  /**
+   * Adds a partition to the global table's topic. Values are written before and after, so a key can have an old value
+   * in one partition and a newer value in another.
+   */
   private async growGlobal(): Promise<void> {
     const { writer } = this.deps
     await writer.send(writer.drawPrices())
@@ -242,7 +246,10 @@ export class Episodes {
     await writer.send(writer.drawPrices())
   }
 
-  /** Grows the global table's topic while a worker is paused, so that it fetches old and new values together. */
+  /**
+   * Adds a partition to the global table's topic while a worker is paused. When the worker resumes, it fetches the
+   * values from before and after the change together.
+   */
   private async growGlobalWhileFollowed(machine: WorkerMachine): Promise<void> {
     const { writer, judge } = this.deps
     await judge.settle()
@@ -276,7 +283,10 @@ export class Episodes {
     await judge.settle()
   }
 
-  /** Cuts a worker off for days, during which a key is deleted and compaction removes its tombstone. */
+  /**
+   * Simulates a worker that is disconnected for days: while the worker is away, a key is deleted and compaction removes
+   * the tombstone.
+   */
   private async cutForDays(machine: WorkerMachine): Promise<void> {
     const { writer, judge, site, client, process } = this.deps
     await writer.send(writer.drawPrices())

@@ -146,7 +146,8 @@ export class Judge {
     const [start = 0, end = 0] = [state.position.begins?.[store], state.position.changelogs[store]]
     const topic = `${this.deps.program.app.name}-${store}-changelog`
     const records = await collect(this.client.consumer({ assign: [{ topic, partition }], until: 'end' }))
-    // Skip the local state of a deleted topic, which stays on disk until its task runs on that machine again.
+    // Skip local state that belongs to a deleted topic. Such state stays on disk until the task runs on this machine
+    // again.
     const topicId = this.client.cachedMetadata(topic)?.topicId
     if ((state.position.topicIds[topic] ?? topicId) !== topicId) return null
     const toText = (bytes: Uint8Array | null): string | null => bytes && Buffer.from(bytes).toString('latin1')

@@ -14,7 +14,10 @@ export class Losses {
     this.write = write
   }
 
-  /** Deletes and undeletes an input or internal topic. In between, one worker's tasks move to the others. */
+  /**
+   * Deletes and then undeletes an input or internal topic. While the topic is missing, one worker is killed, so that
+   * its tasks move to the other workers.
+   */
   async undelete(machine: WorkerMachine): Promise<void> {
     const { client, draw, process, program, writer } = this.deps
     const internal = program.internalTopics.map(({ name }) => name)
@@ -28,9 +31,9 @@ export class Losses {
   }
 
   /**
-   * Deletes an internal topic, which an operator or a starting worker may then recreate, and later undeletes the
-   * original. Workers may refuse to run meanwhile, but must not commit anything that would be lost with the temporary
-   * topic.
+   * Deletes an internal topic and later undeletes it. In between, an operator or a starting worker may create a
+   * temporary topic with the same name. Workers may refuse to run during that time. They must not commit anything that
+   * would be lost when the original topic replaces the temporary topic.
    */
   async replaceInternalTopic(
     kind: 'changelog' | 'repartition',
@@ -55,8 +58,8 @@ export class Losses {
   }
 
   /**
-   * Undeletes the global table's topic without its last records. New records reuse their offsets while a worker is
-   * stopped.
+   * Deletes the global table's topic, and undeletes it from a restore point that lacks the latest records. New records
+   * then reuse the offsets of the lost records. One worker is stopped throughout.
    */
   async undeleteGlobal(machine: WorkerMachine): Promise<void> {
     const { client, writer, judge } = this.deps
@@ -104,7 +107,10 @@ export class Losses {
     await client.admin.backUpAndDeleteTopic(topic)
   }
 
-  /** Lets workers stop with this error during a fault, and starts them again afterwards. */
+  /**
+   * Runs `fault`, during which workers are allowed to stop with the given error. Restarts the stopped workers
+   * afterwards.
+   */
   private async tolerate(error: RegExp, fault: () => Promise<void>): Promise<void> {
     const { machines } = this.deps
     for (const machine of machines) machine.expectedError = error

@@ -3,13 +3,15 @@ import type { Draw } from '@millrace/base'
 /** The compacted topic behind a global table that changes during the run and is used only for queries. */
 export const PRICES = 'prices'
 
-/** The faults of one worker. `close-client` closes its client without closing the worker first. */
+/**
+ * The faults that affect a single worker. `close-client` closes the worker's client without closing the worker first.
+ */
 export const WORKER_FAULTS = ['kill', 'power-cut', 'wipe', 'stop', 'close-client', 'pause', 'cut'] as const
 const BROKER_FAULTS = ['kill-broker', 'power-cut-of-brokers'] as const
 const GLOBAL_CHANGES = ['grow-global', 'grow-global-during-load', 'recreate-global', 'cut-for-days'] as const
 /**
- * Plan overrides that temporarily lose a topic, a disk or a machine. They apply to every eighth seed of each listed
- * theme.
+ * Alternative plans, by theme, in which a topic, a disk or a machine is temporarily unavailable. Every eighth seed of a
+ * theme uses the alternative.
  */
 const LOSSES: Partial<Record<Theme, Partial<StreamsPlan>>> = {
   faults: { pattern: 'window', episodes: ['undelete-after-restart'] },
@@ -78,8 +80,8 @@ const THEMES = {
     pattern: 'repartition',
     episodes: drawEpisodes(draw, WORKER_FAULTS, 2).toSpliced(1, 0, 'grow-input'),
   }),
-  // Only this theme enables the idle timeout, because it has no worker faults. Otherwise a partition could become idle
-  // while its task is down, and its records would then count as late.
+  // The idle timeout is enabled only in this theme, which has no worker faults. With worker faults, a partition could
+  // be marked idle while its task is down, and the partition's records would then count as late.
   outage: (draw: Draw) => ({
     idleMs: 6_000,
     pattern: 'keyBy.*window',

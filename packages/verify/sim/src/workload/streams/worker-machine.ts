@@ -35,7 +35,10 @@ interface Running {
 
 /** Runs one real worker after another on the same disk. */
 export class WorkerMachine {
-  /** Matches an error that is currently tolerated. A worker that stops with it stays down without failing the run. */
+  /**
+   * Matches the error that is currently tolerated. If the worker stops with that error, the worker stays down and the
+   * run does not fail.
+   */
   expectedError: RegExp | null = null
   readonly host: string
   readonly disk: MemoryDisk
@@ -84,7 +87,8 @@ export class WorkerMachine {
     const { app } = this.deps.program
     process.run(run).catch((error: unknown) => {
       if (this.expectedError?.test(String(error)) === true) return this.kill()
-      // An old worker stops when it receives a task that the new version has changed. Restart it with the new version.
+      // During an upgrade, a worker on the old version stops if it is assigned a task that the new version has changed.
+      // That is expected, so restart the worker on the new version.
       if (app === this.deps.program.app || !String(error).includes('A newer version')) return failed(error)
       this.kill()
       this.start()
@@ -97,7 +101,10 @@ export class WorkerMachine {
     this.running = null
   }
 
-  /** Closes the worker or its client. The process ends when the worker has finished, or at once if it is starting. */
+  /**
+   * Closes the worker or its client. The process exits once the worker has stopped. If the worker is still starting,
+   * the process is killed instead.
+   */
   close(what: 'worker' | 'client'): void {
     const { running } = this
     if (running === null || running.worker === null) return this.kill()
@@ -105,8 +112,8 @@ export class WorkerMachine {
   }
 
   /**
-   * Resolves after `count` writes to the databases that `counts` selects. A new call supersedes the previous one, which
-   * then never resolves.
+   * Resolves after `count` writes to the databases that `counts` selects. If this method is called again in the
+   * meantime, the earlier promise never resolves.
    */
   afterWrites(count: number, counts: (database: string) => boolean): Promise<void> {
     let left = count

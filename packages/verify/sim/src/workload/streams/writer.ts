@@ -21,11 +21,15 @@ export interface WriterDeps {
 
 const PARTITIONS = 2
 const KEYS = ['a', 'b', 'c', 'd', 'u0', 'u1', 'u2']
-/** The tables that never change, because the model assumes that they are constant while streams look them up. */
+/**
+ * The lookup tables that are written only once, before the run. The reference model assumes that these tables do not
+ * change while streams look up values in them.
+ */
 const CONSTANT_TOPICS = ['t2', RATES]
 /**
- * The delay between writing table versions and writing the records that look them up. It exceeds the 100 ms for which a
- * task assumes that an empty partition is still empty.
+ * The delay between writing to a versioned table and writing the records that look up the new versions. A task that has
+ * found a partition empty assumes for 100 ms that it is still empty, so with a shorter delay the task could miss the
+ * new versions.
  */
 const VERSION_LEAD_MS = 150
 const DAY_MS = 86_400_000
@@ -81,7 +85,10 @@ export class Writer {
     return Array.from({ length: 10 }, (_, at) => this.drawRecord(PRICES, `p${this.firstPrice + at}`))
   }
 
-  /** Deletes the oldest price key. Every partition gets the tombstone, because the key may have changed partitions. */
+  /**
+   * Returns tombstones for the oldest price key. There is one tombstone per partition, because adding partitions may
+   * have moved the key.
+   */
   drawDeletion(): InputRecord[] {
     const tombstone = { ...this.drawRecord(PRICES, `p${this.firstPrice++}`), value: null }
     return Array.from({ length: this.partitionCounts.get(PRICES) ?? 0 }, (_, partition) => ({

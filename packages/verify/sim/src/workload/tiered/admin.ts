@@ -24,7 +24,10 @@ export class TieredAdmin {
     this.draw = new Draw(context.env.random.fork('administration'))
   }
 
-  /** Recreates the topic whenever it is missing, and resumes its uploads after the faults. Never returns. */
+  /**
+   * Recreates the topic whenever it is missing. Once the faults have ended, also re-enables the topic's uploads if they
+   * are disabled. Never returns.
+   */
   async maintain(topic: TieredTopic): Promise<void> {
     const { name, partitions, replicas, configs } = topic
     for (;;) {
@@ -76,7 +79,10 @@ export class TieredAdmin {
       model.goneBelow = Math.max(model.goneBelow, before)
   }
 
-  /** Reassigns a partition. The replica count varies, so that even a three-broker cluster creates new replicas. */
+  /**
+   * Reassigns a partition with a random number of replicas. Varying the number creates new replicas even in a
+   * three-broker cluster.
+   */
   private async reassign({ log }: TierModel, topic: TieredTopic): Promise<void> {
     const { draw, admin } = this
     const free = [...this.context.brokers]
@@ -90,7 +96,10 @@ export class TieredAdmin {
     await this.attempt('elects preferred leaders', admin.electLeaders('preferred', undefined, CALL))
   }
 
-  /** Toggles tiered storage. After disabling it, usually re-enables it, sometimes immediately. */
+  /**
+   * Toggles tiered storage. If that turns tiered storage off, usually turns it back on after a delay of up to two
+   * seconds.
+   */
   private async switchTiering(model: TierModel): Promise<void> {
     if (model.isTiered) {
       await this.alter(model, { 'remote.storage.enable': 'false', 'remote.log.delete.on.disable': 'true' })
@@ -100,7 +109,10 @@ export class TieredAdmin {
     await this.alter(model, { 'remote.storage.enable': 'true' })
   }
 
-  /** Toggles uploads. While they are disabled, local retention must equal total retention. */
+  /**
+   * Toggles uploads. Disabling uploads requires local retention to equal total retention, which is what the value -2
+   * means.
+   */
   private switchCopying(model: TierModel): Promise<boolean> {
     return model.settings.get(COPY_DISABLED) === 'true'
       ? this.alter(model, { [COPY_DISABLED]: 'false', ...drawLocalRetention(this.draw) })

@@ -43,7 +43,8 @@ export function drawTiered(draw: Draw, shape: Omit<TopicSpec, 'name' | 'partitio
     ...shape,
     name: isVolatile ? 'volatile' : 'archive',
     partitions: draw.pick([1, 1, 2]),
-    // Avoid transactions with unclean elections, which can lose a marker and leave its transaction open.
+    // Do not use transactions if unclean elections are enabled. Such an election can lose a transaction marker, which
+    // would leave the transaction open.
     isTransactional: shape.isUnclean !== true && draw.chance(isVolatile ? 25 : 70),
     isVolatile,
     configs: {

@@ -87,8 +87,9 @@ export class TieredReader {
   }
 
   /**
-   * Looks up a timestamp and seeks to the result. ListOffsets has no topic ID, so it is sent only to a leader that
-   * knows the current incarnation of the topic.
+   * Looks up the offset for a timestamp, and seeks to that offset. ListOffsets identifies topics only by name, so a
+   * stale leader could respond for a deleted topic of the same name. The request is therefore sent only once the leader
+   * knows the current topic.
    */
   private async lookUp(model: TierModel, timestamp: number): Promise<boolean> {
     const { topic, partition, leader } = model.log.state
@@ -105,7 +106,10 @@ export class TieredReader {
     return true
   }
 
-  /** Fetches the partitions that a broker leads, and during the faults sometimes those that it follows. */
+  /**
+   * Fetches the partitions that `broker` leads. During the fault phase, sometimes also requests partitions that the
+   * broker does not lead.
+   */
   private async fetch(broker: number): Promise<void> {
     const { context, client, positions } = this
     const connection = client.connectionTo(broker)

@@ -39,7 +39,10 @@ const CLIENT_ADDS_UNTIL = 3
 
 export interface TransactionalOptions {
   readonly transactionalId: string
-  /** Whether to use KIP-890: every transaction bumps the epoch, and leaders add partitions to it implicitly. */
+  /**
+   * Whether to use the KIP-890 protocol: every transaction bumps the producer epoch, and partition leaders add their
+   * partitions to the transaction implicitly.
+   */
   readonly raisesEpoch: boolean
   readonly timeoutMs: number
   readonly codec: Codec
@@ -61,11 +64,11 @@ const FINAL: ReadonlySet<number> = new Set([
 ])
 
 /**
- * A transactional producer, as in Kafka's clients. It retries every request until it gets a response, and sends delayed
- * duplicates of some on other connections.
+ * A transactional producer that behaves like Kafka's clients. It retries every request until a response arrives. It
+ * also sends delayed duplicates of some requests on separate connections.
  *
- * Without KIP-890, a delayed EndTxn could end the wrong transaction, so the producer then requests a new epoch after
- * any lost response.
+ * Without KIP-890, a delayed EndTxn could end the wrong transaction. In that mode, the producer therefore requests a
+ * new epoch after any lost response.
  */
 export class TransactionalProducer {
   private readonly client: SimClient
@@ -89,7 +92,10 @@ export class TransactionalProducer {
     this.echoes = client.newConnections()
   }
 
-  /** Requests a new epoch if necessary, which fences the previous instance. Returns whether it did so. */
+  /**
+   * Requests a new producer epoch if necessary, which fences the previous producer instance. Returns whether a new
+   * epoch was requested.
+   */
   async prepare(): Promise<boolean> {
     this.added = new Set()
     if (this.identity !== null && !this.isUnsure) return false
@@ -194,7 +200,8 @@ export class TransactionalProducer {
         return
       }
       if (error !== null && FINAL.has(error)) {
-        // The transaction has timed out. With KIP-890, the producer can abort it to obtain the next epoch.
+        // The commit failed because the transaction timed out. With KIP-890, send an abort instead, to obtain the next
+        // producer epoch.
         if (error === ErrorCode.INVALID_TXN_STATE && commit && raisesEpoch) return this.end(transaction, false)
         // The outcome of a fenced commit stays unknown, because an earlier attempt may have succeeded.
         if (!commit || error === ErrorCode.INVALID_TXN_STATE) transaction.outcome = 'aborted'

@@ -54,7 +54,7 @@ export class Transfers extends TransactionalRole {
     await this.transfer(abandoned, ledger.begin(options.transactionalId, name, client.nowUs), accounts)
   }
 
-  /** Takes amounts from some accounts and gives them to another one. */
+  /** Moves random amounts from up to three accounts into one account. */
   private async transfer(
     producer: TransactionalProducer,
     transaction: LedgerTransaction,

@@ -47,7 +47,7 @@ export class WriteLedger {
     return new Set(this.writes.filter(({ outcome }) => outcome === 'acknowledged'))
   }
 
-  /** Marks all of a topic's records so far as possibly lost, except those in `saved`. */
+  /** Marks every record written to the topic so far as possibly lost, except for the records in `saved`. */
   writeOff(topic: string, saved: ReadonlySet<Write>): void {
     for (const write of this.writes.filter((candidate) => candidate.topic === topic)) {
       write.mayBeLost ||= !saved.has(write)
@@ -78,8 +78,8 @@ export class WriteLedger {
   }
 
   /**
-   * Checks the compacted topic. Each key must have its latest value that is guaranteed to survive, a newer value, or a
-   * value from a delayed request.
+   * Checks the final value of each key in the compacted topic. The allowed values are the last acknowledged write that
+   * cannot have been lost, any later write, and any write with an unknown outcome, whose request may have arrived late.
    */
   private checkTable(rows: readonly Row[]): void {
     const table = this.writes.filter(({ topic }) => topic === COMPACTED_STEPS)

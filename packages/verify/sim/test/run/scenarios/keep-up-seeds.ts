@@ -1,6 +1,9 @@
 import { runSeed } from '../../../src/run/run.ts'
 
-/** Runs a seed and returns how many live records were handled. A violation throws, with the command that repeats it. */
+/**
+ * Runs a seed and returns how many live records were handled. On a violation, throws an error that includes the command
+ * to reproduce the run.
+ */
 export async function handledInTime(seed: number): Promise<number> {
   const { violation, counts } = await runSeed(seed, 'keep-up')
   if (violation === null) return counts.valuesRead

@@ -38,7 +38,10 @@ function planned(acts: readonly Action[], wallOffsetMs = 0): Plan {
   }
 }
 
-/** Kills each node in turn, so that it misses topic recreations, and coordinators and controllers move. */
+/**
+ * Kills each node in turn. Every node thus misses some topic recreations, and the coordinators and the active
+ * controller have to fail over.
+ */
 const IN_TURN: readonly Action[] = [1, 2, 3].map((id, at) => ({
   kind: 'kill',
   atUs: (3 + at * 3) * S,

@@ -87,7 +87,8 @@ async function begin(request: ChangeRequest, purpose: Purpose): Promise<ChangeRe
   refuseSecond(cluster)
   const made = takePlan(visitor, purpose, form['plan'])
   const moving = await visitor.client.admin.reassignments()
-  // Another user may have started a job in the meantime, and it may even have completed.
+  // Another user may have started a reassignment job in the meantime. Reject the plan if such a job is still running,
+  // or has ended since the plan was made.
   refuseSecond(cluster)
   if ((jobOf(cluster)?.endedMs ?? 0) >= made.madeMs) throw tooOld()
   if (moving.length > 0)

@@ -46,12 +46,15 @@ const SLICE_MS = 10
 const LONGEST_MS = 300_000
 const VALID_MS = 600_000
 /**
- * How long to cache a planning result that has no moves to execute. A result that was slow to compute is kept for
- * `REST` times its computation time.
+ * How long to cache a planning result that has no moves to execute. A result that was slow to compute is cached longer:
+ * for the computation time multiplied by `REST`.
  */
 const ANSWER_MS = 5_000
 const REST = 10
-/** How long a request waits for a plan, so that small clusters show it without polling. */
+/**
+ * How long a page request waits for a plan to be computed. On a small cluster this is long enough to show the plan
+ * without polling.
+ */
 const MAX_WAIT_MS = 500
 
 /**
@@ -72,7 +75,7 @@ export async function planFor(visitor: Visitor, purpose: Purpose): Promise<Plann
   return entry.planning
 }
 
-/** Removes the plan that a form refers to from the cache, and returns it. */
+/** Returns the cached plan that a form refers to, and removes it from the cache. */
 export function takePlan(visitor: Visitor, purpose: Purpose, id: string | undefined): ProposedPlan {
   const own = plans.get(visitor)
   const planning = own?.get(cacheKey(purpose))?.planning

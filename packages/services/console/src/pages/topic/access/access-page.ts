@@ -23,7 +23,7 @@ async function view(request: PageRequest): Promise<PageView> {
   })
 }
 
-/** The ACLs that concern the topic, or why there are none to show. */
+/** Returns the ACLs that apply to the topic, or a message that explains why they cannot be listed. */
 async function readTopicAcls({ visitor }: PageRequest, { name }: TopicState): Promise<readonly Acl[] | string> {
   const filter = { resourceType: 'topic', resourceName: name, patternType: 'match' } as const
   const acls = await tryRead(listAcls(visitor.client.admin, filter), 'ACLs')

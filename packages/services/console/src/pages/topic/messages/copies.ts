@@ -3,7 +3,10 @@ import type { ClusterSnapshot } from '@millrace/diagnostics'
 import { type DecodedPart, type DecodedRecord, textOrBytes } from '@millrace/query'
 import { compactJson, shownValue } from './json-text.ts'
 
-/** The forms in which a record can be copied: commands that read it, or the record itself. */
+/**
+ * The formats for copying a record to the clipboard: a `millrace` or `kcat` command that reads the record, or the
+ * record itself as JSON.
+ */
 export const COPIES = {
   millrace: { name: 'millrace', text: millrace },
   kcat: { name: 'kcat', text: kcat },

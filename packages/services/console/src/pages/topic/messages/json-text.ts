@@ -8,7 +8,10 @@ export interface JsonLimits {
   /** A nested array or object longer than this is collapsed to a count of its elements. */
   readonly partCharacters: number
   readonly stringCharacters: number
-  /** The limit for the whole output, including indentation, which can far exceed the size of a deeply nested value. */
+  /**
+   * The maximum length of the whole output. Indentation counts too, because for a deeply nested value the indentation
+   * can be far longer than the data.
+   */
   readonly characters: number
   /** The top-level fields to highlight, because the user searched for them. */
   readonly marked?: ReadonlySet<string>
@@ -28,8 +31,8 @@ export const MAX_CHARACTERS = 1_000_000
 const MAX_LEVELS = 200
 
 /**
- * Returns a decoded key or value for display: parsed, or as raw text if it is too long or too deeply nested. Returns
- * undefined if it has no text.
+ * Returns a decoded key or value in parsed form for display. Text that is too long or too deeply nested is returned
+ * unparsed. Returns undefined if the key or value has no text.
  */
 export function shownValue(part: DecodedPart, max = MAX_CHARACTERS): unknown {
   const { text } = part
@@ -145,8 +148,8 @@ class JsonWriter {
 }
 
 /**
- * Returns the space left on a line after a value's compact form, or a negative number if it does not fit. It stops
- * early for large values.
+ * Estimates how many characters remain on a line after `value` is written in compact form. Returns a negative number as
+ * soon as the value is known not to fit, without measuring the rest.
  */
 function remainingAfter(value: unknown, remaining: number): number {
   if (typeof value === 'string') return remaining - value.length - 2

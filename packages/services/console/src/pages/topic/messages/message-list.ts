@@ -25,7 +25,10 @@ export interface MessageList {
   readonly notes: readonly ResultNote[]
 }
 
-/** Reads the records of a list: newest first, or in time order when starting from the oldest record or a timestamp. */
+/**
+ * Reads the records for the message list. They are sorted newest first, unless the list starts at the oldest record or
+ * at a timestamp, in which case they are sorted oldest first.
+ */
 export async function readMessages({ client }: Pick<Visitor, 'client'>, wanted: Wanted): Promise<MessageList> {
   const { topic, start, untilMs, partition, count, signal } = wanted
   const partitions = partitionsOf(topic, partition)
@@ -103,7 +106,7 @@ class LiveLists {
 
 const live = new LiveLists()
 
-/** Whether any record on the page has since been deleted from its partition. */
+/** Whether any record on the page has been deleted from its partition since the page was read. */
 async function hasDeleted({ admin }: Client, topic: string, { records }: RecordPage): Promise<boolean> {
   const topicPartitions = [...new Set(records.map(({ partition }) => partition))].map((partition) => ({
     topic,
@@ -115,8 +118,8 @@ async function hasDeleted({ admin }: Client, topic: string, { records }: RecordP
 }
 
 /**
- * Updates a page with newer records. Returns null if it must be reread, because all of its records would be displaced
- * or some were deleted.
+ * Adds newly written records to a page that was read earlier. Returns null if the page must be read from scratch,
+ * because the new records would replace all the old ones, or because some old records have been deleted.
  */
 async function newerThan(client: Client, old: RecordPage, request: Request): Promise<RecordPage | null> {
   const at = { after: old.after, topicId: old.topicId }

@@ -33,7 +33,8 @@ async function view(request: PageRequest): Promise<PageView> {
     key: address.decoders.key ?? undefined,
     value: address.decoders.value ?? undefined,
   }
-  // Searches use a strict decoder, so that they fail instead of silently skipping records whose schema is denied.
+  // Searches use a strict decoder. If the user may not read a record's schema, the search then fails instead of
+  // silently skipping the record.
   const strict = new RecordDecoder(options)
   const decoder = new RecordDecoder({ ...options, onForbidden: 'report' })
   const [search, list, pane] = await Promise.all([

@@ -9,7 +9,10 @@ export type Start = 'newest' | 'live' | 'oldest' | { readonly timeMs: number }
 /** The URL parameters of a topic's messages page. */
 export interface MessagesUrl {
   readonly start: Start
-  /** Freezes a list of the newest records, so that new ones do not shift it while it is being read. */
+  /**
+   * The time at which a list of the newest records is frozen, so that new records do not shift the rows while the user
+   * reads.
+   */
   readonly untilMs: number | null
   /** The selected partition, or null for all. */
   readonly partition: number | null

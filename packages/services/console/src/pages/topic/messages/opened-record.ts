@@ -2,7 +2,10 @@ import { type DecodedPart, type DecodedRecord, readPage, type RecordDecoder, typ
 import { buildUrl, type PageRequest } from '../../page.ts'
 import { subjectFilter, userRegistry } from '../../schemas/user-schemas.ts'
 
-/** The record that a URL opens, or the next one if there is none at its offset. */
+/**
+ * The record that the URL selects for the side pane. If no record exists at the selected offset, this holds the next
+ * record.
+ */
 export interface OpenedRecord {
   readonly partition: number
   readonly offset: number
@@ -36,7 +39,10 @@ export async function openRecord(request: PageRequest, { partition, offset, deco
   return { partition, offset, next, schemas: { key, value } }
 }
 
-/** Finds the subject for a record's schema ID. If several subjects have that schema, the topic's own is preferred. */
+/**
+ * Finds the subject for a record's schema ID. If the schema is registered under several subjects, the subject named
+ * after the topic (`usual`) is preferred.
+ */
 async function findSchemaLink(
   request: PageRequest,
   usual: string,

@@ -28,9 +28,12 @@ export class SearchJob implements Job {
   readonly askedMs: number
   private readonly options: SearchOptions
   private search: TopicSearch
-  /** When a page last showed the search as running, or null if it has since been shown in another state. */
+  /** The time at which a page last displayed this search, or null if the search was not running at that time. */
   private shownRunningMs: number | null = null
-  /** Whether the search has an error that has not been shown yet. It is not retried until then. */
+  /**
+   * Whether the search has failed with an error that the user has not seen yet. The search is not retried until the
+   * error has been shown.
+   */
   private hasFailed = false
   private running: AbortController | null = null
   private startedMs = 0
@@ -73,8 +76,8 @@ export class SearchJob implements Job {
   }
 
   /**
-   * Extends a repeated search to newly written records. This is skipped while a page is polling, or the search would
-   * never finish on a busy topic.
+   * Extends the search to newly written records when the user repeats it. Does nothing while a page is polling for the
+   * result, because a search of a busy topic would never finish if each poll extended it.
    */
   async addNewRecords(): Promise<void> {
     if (this.isRunning || this.isAwaited || this.hasFailed || this.state.position === null) return
@@ -170,8 +173,8 @@ function searchKey({ params, query }: PageRequest): string {
 }
 
 /**
- * Returns the reference time for relative times such as "2 h ago". While a page polls a search, it stays at the time of
- * the first request.
+ * Returns the time against which relative times such as "2 h ago" are resolved. While a page polls a running search,
+ * this is the time of the first request, so that every poll refers to the same search.
  */
 export function searchBegunMs(request: PageRequest): number {
   const question = searchKey(request)
@@ -183,14 +186,14 @@ function jobName({ topic, address: { filter, start, partition, decoders } }: Wan
   return JSON.stringify([topic.id, filter, start, partition, decoders])
 }
 
-/** Extends the search in the URL to the records written since it started. */
+/** Extends the search that the URL specifies, so that it includes records written since the search started. */
 export async function renewSearch({ visitor }: PageRequest, wanted: Wanted): Promise<void> {
   if (!wanted.address.isStopped) await searches.touch(visitor, jobName(wanted))?.addNewRecords()
 }
 
 /**
- * Returns the search that the URL specifies, and resumes it unless the URL pauses it. Throws if the condition is
- * invalid.
+ * Returns the search that the URL specifies. The search is resumed, unless the URL marks it as paused. Throws if the
+ * search filter is invalid.
  */
 export function searchFor(request: PageRequest, decoder: RecordDecoder, wanted: Wanted): SearchJob {
   const { visitor } = request

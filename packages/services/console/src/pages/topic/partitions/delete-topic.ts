@@ -51,7 +51,8 @@ export function deletionPanel(topic: TopicState, { visitor, snapshot, query }: P
 
 function recoveryText({ backup }: PageRequest['snapshot'], { skipsPoint }: { readonly skipsPoint: boolean }): string {
   if (skipsPoint) return 'No restore point is taken, so records that no earlier one has cannot be recovered.'
-  // A user who may not describe the cluster does not see its backups either.
+  // A missing backup status does not prove that there is no bucket, because the status is hidden from users who may not
+  // describe the cluster.
   if (backup === undefined) return 'Unless the cluster has a bucket, the records cannot be recovered.'
   return 'A restore point is taken first, from which you can undelete the topic until that point expires.'
 }
@@ -80,8 +81,8 @@ async function remove(request: ChangeRequest): Promise<ChangeResult> {
 }
 
 /**
- * Starts a deletion that first takes a restore point. Its outcome appears on the restore points page. Resolves with
- * false if the cluster has no bucket.
+ * Starts a background job that takes a restore point and then deletes the topic. The job's outcome appears on the
+ * restore points page. Resolves with false if the cluster has no bucket.
  */
 async function startSafeDeletion(
   { visitor }: ChangeRequest,

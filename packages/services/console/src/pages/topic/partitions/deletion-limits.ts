@@ -4,7 +4,7 @@ import { DELETE_PROTECTION, parseBoolean } from '@millrace/settings'
 
 const MAX_GROUPS = 5
 
-/** Returns the reason why the console may not delete this topic or its records, or null if it may. */
+/** Returns the reason why the console refuses to delete this topic or its records, or null if deletion is allowed. */
 export function deletionRefusal({ isInternal, settings }: TopicState): string | null {
   if (isInternal) return 'Not possible here: this is an internal topic.'
   if (!parseBoolean(settings.get(DELETE_PROTECTION) ?? '')) return null

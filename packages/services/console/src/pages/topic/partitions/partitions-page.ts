@@ -8,7 +8,10 @@ import { deletionPanel } from './delete-topic.ts'
 import { recordsPanel } from './delete-records.ts'
 import { growthPanel } from './raise-partitions.ts'
 
-/** The most brokers that fit as columns. With more, each row lists its brokers instead. */
+/**
+ * The maximum number of brokers for which the partition table has one column per broker. With more brokers, each row
+ * lists the partition's brokers instead.
+ */
 const MAX_COLUMNS = 6
 
 const PANELS = new Map<string, (topic: TopicState, request: PageRequest) => Markup | Promise<Markup>>([

@@ -37,7 +37,7 @@ export interface Row extends Pick<ScheduleEntry, 'scheduleId' | 'dueMs'> {
 
 export interface Schedule extends ScheduleSummary {
   readonly readMs: number
-  /** The waiting retries, or null unless this is a retry topic and its whole schedule was read. */
+  /** The waiting retries of a retry topic. Null for other topics, or if the schedule was read only in part. */
   readonly retries: WaitingRetries | null
   readonly histogram: Histogram
   /** The first records, in the order of their delivery. */
@@ -63,7 +63,8 @@ async function readSchedule(
   topic: string,
   { signal, onProgress, decoder }: Pick<DeadLetterOptions, 'signal' | 'onProgress'> & { decoder: RecordDecoder },
 ): Promise<ScanResult> {
-  // List the topics first. The snapshot may be stale, and requesting a missing schedule topic would create it.
+  // Check that the schedule topic exists, because a request for a missing schedule topic would create it. List the
+  // topics instead of using the snapshot, which may be stale.
   if (!scheduledTargets(await client.admin.listTopics(signal && { signal })).includes(topic)) return 'no-schedule'
   using reader = await ScheduleReader.open(client, topic, {
     ...READ_LIMITS,

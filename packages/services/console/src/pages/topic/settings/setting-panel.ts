@@ -60,8 +60,8 @@ async function renderPreview(setting: ConfigEntry, to: string | null, options: P
   const { name, value, documentation } = setting
   const then = to ?? inheritedValue(setting) ?? ''
   const change = { name, from: value ?? '', to: then, replicas: topic.partitions[0]?.replicas.length ?? 1 }
-  // Removing an override is a change even if it equals the default, because the topic then follows future changes of
-  // the default.
+  // Removing an override counts as a change even if its value equals the default. Without the override, the topic
+  // follows future changes to the default.
   const isUnchanged = to === null ? setting.source !== 'topic' : to === value
   const refusal = isUnchanged
     ? 'It has this value already.'
