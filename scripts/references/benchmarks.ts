@@ -15,9 +15,9 @@ import { barChart, type Table } from './bar-chart.ts'
 
 const DERIVED: Readonly<Record<string, () => Table>> = {
   // `bench:versus --save` writes these two files, and `bench:streams --results` the third.
-  'default-batches': () => defaultBatches(read('default-batches')),
-  neighbours: () => neighbourRows(read('neighbours')),
-  nexmark: () => nexmarkRows(compare(read<{ measured: Measurement[] }>('nexmark').measured)),
+  'default-batches': () => defaultBatches(read('default-batches') as Result[]),
+  neighbours: () => neighbourRows(read('neighbours') as Parameters<typeof neighbourRows>[0]),
+  nexmark: () => nexmarkRows(compare((read('nexmark') as { measured: Measurement[] }).measured)),
   headline,
 }
 
@@ -26,7 +26,7 @@ const DERIVED: Readonly<Record<string, () => Table>> = {
  * that selects the row to copy from that result.
  */
 const HEADLINE: readonly (readonly [title: string, result: string, row: string])[] = [
-  ['Records/s of 1 KB, default batches', 'default-batches', '1 KB'],
+  ['Records/s of 1 KB with TLS, batches of 256 KB', 'kafka-producers', 'Batches of 256'],
   ['Records/s with lz4 and TLS', 'kafka-producers', 'lz4'],
   ['Records/s with TLS and a p99 within 100 ms', 'kafka-ramp', 'Only producers'],
   ['p99 beside a bulk load, both with fsync (ms)', 'neighbours', 'A bulk load'],
@@ -60,12 +60,12 @@ export function benchmarkCharts(): readonly (readonly [file: string, svg: string
   })
 }
 
-function read<T>(name: string): T {
-  return JSON.parse(readFileSync(join(ROOT, 'docs/reference/benchmarks/results', `${name}.json`), 'utf8')) as T
+function read(name: string): unknown {
+  return JSON.parse(readFileSync(join(ROOT, 'docs/reference/benchmarks/results', `${name}.json`), 'utf8'))
 }
 
 function tableOf(name: string): Table {
-  return DERIVED[name]?.() ?? read(name)
+  return DERIVED[name]?.() ?? (read(name) as Table)
 }
 
 /** Removes the emphasis and a final parenthesis from a cell. */

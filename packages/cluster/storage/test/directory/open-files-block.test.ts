@@ -26,7 +26,7 @@ describe('where open files prevent renames', () => {
     expect(complaints(world)).toEqual([])
   })
 
-  it("it is logged when another program keeps a deleted log's folder in use", () => {
+  it("logs when another program keeps a deleted log's folder in use", () => {
     const opened = openDirectory(windows())
     const { world, directory } = opened
     const { log } = createLog(opened)
