@@ -240,7 +240,7 @@ export class Stream<K, V> {
 
   /**
    * Writes the records to a topic. By default, keys and values are written in the formats in which they were read, and
-   * values that a step has computed are written as JSON. Pass `value` or `options.key` to choose other formats.
+   * values that a step has computed are written as JSON. Pass `value` or the `key` option for other formats.
    */
   to(topic: string, value: Format<V> = this.origin.value, options: { readonly key?: Format<K> } = {}): void {
     checkOptions('stream.to', KEY, options)

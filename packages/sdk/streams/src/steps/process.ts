@@ -32,7 +32,7 @@ export interface KeyState<T> {
 export interface KeyTimers {
   /**
    * Schedules a call of `onTimer` at the time `at`, in milliseconds since 1970. Fractions are rounded up. The timer
-   * uses event time, unless you pass `clock: 'wall'`.
+   * uses event time, unless the `clock` option is `'wall'`.
    */
   set(name: string, at: number, options?: { readonly clock?: ProgramClock }): void
   /** Cancels the timer with this name, if the key has one. */
