@@ -107,6 +107,11 @@ async function prepare(context: RestoreContext, now: number): Promise<Missing[]>
     const from = isUsable ? position.changelogs[changelog.store.name] : undefined
     missing.push({ ...changelog, from: from ?? changelog.earliest })
   }
+  // State whose changelog was replaced starts over, so forget the IDs of the topics that it was computed from. A mix of
+  // old and new IDs would look as if only some of the internal topics had been deleted.
+  const isReplaced = ({ start, topic, topicId }: Changelog): boolean =>
+    start !== FROM_SOURCE_TOPIC && (position.topicIds[topic] ?? topicId) !== topicId
+  if (missing.some(isReplaced)) state.position = { ...state.position, topicIds: {} }
   await state.write([], {
     topicIds: Object.fromEntries(missing.map(({ topic, topicId }) => [topic, topicId])),
     begins: context.storeStarts,
