@@ -1,5 +1,12 @@
 import { ErrorCode, exponentialBackoff, isRetriable } from '@millrace/base'
-import { BatchError, findAuthorizationError, KafkaError, SendAllError, type WorkGroup } from '@millrace/client'
+import {
+  BatchError,
+  findAuthorizationError,
+  KafkaError,
+  type NewOffset,
+  SendAllError,
+  type WorkGroup,
+} from '@millrace/client'
 import { type SubTopology, taskId } from '../../graph/topology.ts'
 import type { InputWatch } from '../input/input-watch.ts'
 import { AtLeastOnce, type Commit, ExactlyOnce, type Outputs } from '../commit/outputs.ts'
@@ -16,7 +23,7 @@ import type { State } from '../state/state.ts'
 import type { Versions } from '../versions/stored-topology.ts'
 import { TaskLoop, type TaskDeps } from './task-loop.ts'
 import { openTaskState, type TaskState } from '../state/task-state.ts'
-import { checkTask } from '../versions/task-version.ts'
+import { checkTask, findRemovedTask } from '../versions/task-version.ts'
 import { restoreLogger } from '../worker-log.ts'
 import { writtenBy, WrittenTopics } from '../commit/written-topics.ts'
 import { sleep } from '../world.ts'
@@ -206,6 +213,15 @@ export class TaskRunner {
     }
   }
 
+  /**
+   * Aborts the open transaction of a task that an upgrade has removed. Such a task never starts again, so a transaction
+   * that its crashed worker left behind would stay open until it times out.
+   */
+  private async fenceIfRemoved(input: NewOffset): Promise<void> {
+    const task = findRemovedTask(this.deps, input)
+    if (task !== null) await this.fence(task)
+  }
+
   private async runWith({ state, snapshots }: TaskState, given: Outputs, batchBytes: number): Promise<void> {
     const { world, client, topology, subTopology, partition, settings, version, history } = this.deps
     const { signal } = this.ending
@@ -213,8 +229,8 @@ export class TaskRunner {
     const isTransactional = settings.guarantee === 'exactlyOnce'
     const task = { world, client, topology, subTopology, partition, state }
     const { gracePeriods, committed } = await checkTask(this.deps, (other) => this.fence(other))
-    const { position } = state
-    const facts = await readResumeFacts(client, { ...task, committed, position, since: history.since, onOutOfRange })
+    const known = { ...task, committed, position: state.position, since: history.since, onOutOfRange }
+    const facts = await readResumeFacts(client, { ...known, onBlocked: (input) => this.fenceIfRemoved(input) })
     if (!isTransactional) checkNoTransaction(task, facts.logs)
     const decided = decideResumption(facts)
     const found = { ...decided, version, unchecked: await uncheckedTopics({ ...task, progress: decided }) }
