@@ -1,5 +1,5 @@
-// Builds the `millrace` package in place, for git installs and the container image. npm also runs this script as
-// `prepare` after every install in a checkout, but then the script does nothing.
+// Builds the `millrace` package in place, for git installs and the container image. Does nothing when npm runs it as
+// `prepare` after an install in a checkout.
 //
 // The TypeScript build scripts are compiled first, because not every supported Node version can run TypeScript.
 import { execFileSync } from 'node:child_process'

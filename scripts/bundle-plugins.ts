@@ -70,7 +70,7 @@ function lazyPackage(specifier) {
     })
 }`
 
-/** Changes the code of the files that contain `filter`. */
+/** Creates a plugin that applies `change` to every file whose code matches `filter`. */
 function inPlace(name: string, change: (code: string) => string, filter: string | RegExp): Plugin {
   return {
     name,

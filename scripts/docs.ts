@@ -44,7 +44,7 @@ function check(page: string, what: string, candidates: readonly string[]): void 
     problems.push(`${page} names ${what}, which does not exist`)
 }
 
-/** Returns the page with each code block that names a file refreshed from that file. */
+/** Returns the updated page. If a code block names a file, the block gets that file's current content. */
 function withSources(page: string, text: string): string {
   return text.replace(/^(```\w+ (\S+)\n)(.*?)^```$/gms, (block, start: string, file: string) => {
     if (existsSync(join(ROOT, file))) return `${start}${readFileSync(join(ROOT, file), 'utf8')}\`\`\``

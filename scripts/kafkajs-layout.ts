@@ -26,7 +26,10 @@ export const KAFKAJS_MANIFEST = {
   typesVersions: { '<5.7': { 'types*': [`${STANDALONE_TYPES}/index.d.ts`] } },
 }
 
-/** An expression for `module.exports`, or one for each named export. */
+/**
+ * A module's exports as source code: either one expression for `module.exports`, or a map from export names to
+ * expressions.
+ */
 type Module = string | Readonly<Record<string, string>>
 
 /** The variables that `Module` expressions may use, and the file that each is loaded from. */

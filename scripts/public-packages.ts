@@ -51,8 +51,8 @@ const COMMAND_LINE = 'cli'
  */
 const KAFKAJS = 'kafkajs'
 /**
- * A dependency that is available only as an ES module. It is bundled into the CommonJS build, because that build is for
- * loaders that cannot `require` ES modules.
+ * A dependency that is available only as an ES module. The CommonJS build must bundle it, because the loaders that use
+ * that build cannot `require` ES modules.
  */
 const ONLY_MODULE = 'jose'
 
@@ -330,8 +330,8 @@ export class PackageBuilder {
   }
 
   /**
-   * Returns the version range with which package `of` depends on `name`. For a third-party dependency, the root
-   * manifest takes precedence over the manifest of `of`.
+   * Returns the version range for the dependency `name`. The parameter `of` is the dependent package. For a third-party
+   * dependency, the root manifest takes precedence over that package's manifest.
    */
   private version(name: string, of: string): string {
     const directory = workspaceName(name)

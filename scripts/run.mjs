@@ -38,7 +38,9 @@ function say(text) {
   if (!process.env.MILLRACE_QUIET) process.stderr.write(`${text}\n`)
 }
 
-/** Runs a command, and prints the elapsed time in growing intervals. Resolves with true if it succeeded. */
+/**
+ * Runs a command, and resolves with true if it succeeded. While it runs, prints the elapsed time at doubling intervals.
+ */
 function finished(what, [file, ...args], options) {
   say(`millrace: ${what}`)
   const since = Date.now()

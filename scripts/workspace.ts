@@ -45,7 +45,7 @@ export function libraryTypes(name: string, entry = 'index'): readonly string[] {
   return [`./dist/${name}/${entry}.d.ts`]
 }
 
-/** The entry that a specifier of the workspace imports, such as `client/index` or `client/internal`. */
+/** Maps a workspace import to its entry point. For example, `@millrace/client` becomes `client/index`. */
 export function entryOf(specifier: string): string {
   const [, name, file = 'index'] = specifier.split('/')
   return `${name}/${file}`
@@ -67,7 +67,7 @@ export function installedSpecifier(specifier: string, provided: ReadonlyMap<stri
   return specifier.replace(/^@millrace\/([^/]+)/, (whole, name: string) => provided.get(name) ?? whole)
 }
 
-/** The packages whose code the package `millrace` exports. */
+/** Returns the workspace packages that the published `millrace` package re-exports. */
 export function exportedPackages({ exports = {} }: Manifest): readonly string[] {
   const files = Object.values(exports).map((entry) => (typeof entry === 'string' ? entry : entry['default']))
   return files.flatMap((file = '') => /^\.\/dist\/([^/]+)\/index\.js$/.exec(file)?.[1] ?? [])

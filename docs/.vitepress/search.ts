@@ -2,7 +2,10 @@
 // anything outside their own bodies.
 import type { DefaultTheme, MarkdownRenderer } from 'vitepress'
 
-/** Gives an anchor to each table row that begins with a compound name, such as a setting, metric or error code. */
+/**
+ * Adds an anchor to each table row that begins with a multi-word identifier, such as `retention.ms` or
+ * `NOT_CONTROLLER`.
+ */
 export function addRowAnchors(markdown: MarkdownRenderer): void {
   markdown.core.ruler.push('row-anchors', ({ tokens }) => {
     const used = new Set<string>()

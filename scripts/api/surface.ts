@@ -21,7 +21,7 @@ export interface PublicMember extends Pick<Reference, 'isReversed'> {
   readonly node: Member
   /** The path from the declaration to the member, such as `RunOptions.retry.attempts`. */
   readonly path: string
-  /** Whether the member belongs to an object type, and not directly to a class or an interface. */
+  /** Whether the member is in a type literal (`{ ... }`), instead of directly in a class or an interface. */
   readonly isInline: boolean
 }
 

@@ -26,7 +26,7 @@ export function unwrap(statement: Node): Node {
   return (statement.type === 'ExportNamedDeclaration' && statement.declaration) || statement
 }
 
-/** Whether what a statement declares exists at run time. */
+/** Whether a statement declares a runtime value, as opposed to only a type. */
 export function declaresValue(statement: Node): boolean {
   return !/^TS(?:Interface|TypeAlias)/.test(unwrap(statement).type)
 }

@@ -3,8 +3,8 @@ export interface Target {
   /** The source files to mutate. `!` excludes files. */
   readonly mutate: readonly string[]
   /**
-   * The test files. Together they should take only about a second, because all tests that cover a mutant are run unless
-   * one of them kills the mutant.
+   * The test files. Together they should take only about a second, because each surviving mutant runs every test that
+   * covers it.
    */
   readonly tests: readonly string[]
 }

@@ -68,7 +68,7 @@ function tableOf(name: string): Table {
   return DERIVED[name]?.() ?? (read(name) as Table)
 }
 
-/** Removes the emphasis and a final parenthesis from a cell. */
+/** Removes bold markers and a trailing note in parentheses from a cell. */
 function plainText(cell: string): string {
   return cell.replaceAll(/\*\*| \(.*\)$/g, '')
 }

@@ -1,4 +1,4 @@
-// Generates the keys of docs/reference/cluster-file.md from the declaration of the format.
+// Generates the tables of keys in docs/reference/cluster-file.md from the cluster file's JSON Schema.
 import { JSON_SCHEMA } from '../../packages/services/operations/src/apply/file/format.ts'
 import type { JsonSchema } from '../../packages/services/operations/src/apply/file/shapes.ts'
 import { code, table } from './markdown.ts'

@@ -9,7 +9,7 @@ import { ROOT } from '../workspace.ts'
 const DIRECTORY = 'packages/cluster/rpc/src'
 const MODULES = ['control', 'hello', 'kafka', 'offsets', 'raft', 'replication', 'requests']
 
-/** The text of each file, by its path from the root. */
+/** Returns the text of each generated .proto file, keyed by its root-relative path. */
 export function protoFiles(): ReadonlyMap<string, string> {
   const sources = new Map(MODULES.map((name) => [name, readFileSync(join(ROOT, DIRECTORY, `${name}.ts`), 'utf8')]))
   const all = declarationsIn(Object.values(rpc))

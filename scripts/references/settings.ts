@@ -1,4 +1,4 @@
-// Generates docs/reference/settings.md from the declarations with which a node checks its settings.
+// Generates docs/reference/settings.md from the same definitions that a node uses to validate its settings.
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { BROKER_KEYS, type ConfigKey, GROUP_KEYS, TOPIC_KEYS } from '../../packages/core/settings/src/index.ts'

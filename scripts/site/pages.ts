@@ -17,7 +17,7 @@ const IMAGE = /\.(?:png|svg)$/
 const LINK = /\[([^[\]]*)\]\(([^)#:]+)(#[^)]*)?\)/g
 const LINK_OR_CODE = new RegExp(`${LINK.source}|(\`+).*?\\4`, 'gs')
 
-/** Returns the path that a file of the repository has among the sources of the site. */
+/** Maps a repository file to its path in the site's source directory. */
 export function sitePath(file: string): string {
   if (file === INDEX) return '/index.md'
   // VitePress skips names that begin with a dot.

@@ -5,7 +5,7 @@ import { SCENARIO_NAMES } from '../../packages/verify/sim/src/run/scenarios/scen
 import { HAS_SERVERS, WITHOUT_SERVERS } from '../../packages/verify/test-servers/src/index.ts'
 import { owningPackage, ROOT } from '../workspace.ts'
 
-/** The factor by which random tests run more cases than in CI. */
+/** Randomized tests multiply their number of cases by this factor, compared with CI. */
 const DEPTH = process.env['MILLRACE_DEPTH'] ?? '6'
 
 export interface Search {

@@ -13,7 +13,7 @@ export const TOPICS = Array.from(topics.declared, ([name, { configs }]) => ({
 export const APPLICATIONS = applications
 
 export type Service = 'checkout' | 'customers' | 'revenue' | 'reports' | 'billing' | 'emails'
-/** The services that run all the time, each as a process. */
+/** The long-running services. Each has its own process. */
 export const SERVICE_NAMES: readonly Service[] = ['checkout', 'customers', 'revenue', 'reports', 'billing', 'emails']
 
 /** The support tool, which runs on demand instead of as a permanent process. */

@@ -28,7 +28,10 @@ export interface ShopOptions {
   /** The URL of a PostgreSQL server. The shop creates a database on it, which `close` drops. */
   readonly databaseUrl: string
   readonly ordersPerSecond: number
-  /** Starts the services from a copy of this source directory, so that modified services can be deployed. */
+  /**
+   * The source directory from which the services run. Defaults to this file's directory. To deploy modified services,
+   * pass an edited copy.
+   */
   readonly sources?: string
 }
 

@@ -41,7 +41,7 @@ async function runSql(postgres: TestServer, file: string): Promise<Client> {
   return client
 }
 
-/** The connectors of the example, with the addresses and logins of these servers. */
+/** Returns the example's connectors, reconfigured to use the test servers. */
 function connectorsFor({ settings }: TestServer, endpoint: string): readonly object[] {
   const { HOST: host = '', PORT: port = '', USER: user = '', PASSWORD: password = '' } = settings
   const servers: Readonly<Record<string, object>> = {

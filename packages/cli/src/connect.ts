@@ -17,7 +17,7 @@ const CLOSE_TIMEOUT_MS = 5_000
 
 /**
  * Runs `use` with a client, and closes the client afterwards. If the cluster is unreachable, the error includes a hint
- * for the user. `outlivesReader` is passed to `watchReader`.
+ * for the user. With `outlivesReader`, the command keeps running if its standard output is closed.
  */
 export async function withClient<T>(
   options: ClusterOptions,

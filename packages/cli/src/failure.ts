@@ -30,8 +30,8 @@ const CLIENT_ERROR_NAME = /^(?:Kafka|Batch|SendAll|Connection|Timeout|Protocol)E
 /** Prints the message of an error and what to do about it. */
 export function report(error: unknown): void {
   const { name = '', message = String(error), fix } = error as { name?: string; message?: string; fix?: string | null }
-  // Escape line breaks in errors from the client library. Its own messages are single lines, so a line break can only
-  // be part of text that a server sent.
+  // Escape line breaks in client library errors. The library writes only single-line messages, so any line break came
+  // from a server.
   printError(`${withProgramName(CLIENT_ERROR_NAME.test(name) ? displayName(message) : message)}\n`)
   if (typeof fix === 'string') printError(`${withProgramName(fix)}\n`)
   if (process.env['MILLRACE_STACK'] !== undefined && error instanceof Error) printError(`${error.stack}\n`)

@@ -30,7 +30,7 @@ const RECORD_ERRORS: ReadonlySet<number> = new Set([
 
 type Failure = Error & { readonly fix?: string | null }
 
-/** Replaces the message of `ClosedError`, which is written for applications. */
+/** The text to show for a `ClosedError`, whose own message is meant for programmers who use the client library. */
 const ENDED = {
   message: 'no broker acknowledged it before the command was stopped; it may have been written',
   fix: 'Check that the brokers are running: millrace health.',

@@ -1,6 +1,8 @@
 #!/usr/bin/env node
-// The CLI entry point. It is plain JavaScript, so that after the first run Node can use its compile cache without
-// loading the TypeScript compiler (16 MB). Each command is loaded on demand.
+// The CLI entry point. Each command is loaded on demand.
+//
+// This file is plain JavaScript, because it runs before the compile cache is enabled. If it were TypeScript, Node would
+// have to load the TypeScript compiler (16 MB) on every run.
 import { enableCompileCache } from 'node:module'
 import { setFlagsFromString } from 'node:v8'
 
@@ -24,6 +26,7 @@ if (['server', '--service-process'].includes(process.argv[2] ?? ''))
 if (typeof MILLRACE_COMMIT === 'undefined')
   globalThis.MILLRACE_COMMIT = (await import('./source-commit.js')).findSourceCommit()
 
-// A node starts its service process through this file too, because this file exists in every kind of installation.
+// The service process, which runs the console and the registry, also starts here. It uses this file because every kind
+// of installation has it.
 if (process.argv[2] === '--service-process') (await import('./services/program.ts')).runServiceProcess()
 else await (await import('./command-line.ts')).runCommandLine(process.argv)

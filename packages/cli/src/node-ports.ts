@@ -18,8 +18,8 @@ export function sparePort(port: number): number {
 }
 
 /**
- * Returns the registry and console ports of a local node. They are 100 and 200 away from the client port, so 99 nodes
- * can have consecutive client ports without a conflict.
+ * Returns the registry and console ports of a local node, at offsets of 100 and 200 from its client port. That leaves
+ * room for 99 nodes with consecutive client ports.
  */
 export function servicePorts(port: number): { readonly registry: number; readonly console: number } {
   return { registry: atOffset(port, 100), console: atOffset(port, 200) }

@@ -97,8 +97,9 @@ function inFile(path: string): { readonly settings: readonly Property[]; readonl
 const DIRECTORY_KEYS = ['log.dirs', 'log.dir', 'metadata.log.dir']
 
 /**
- * Replaces a configured data directory with its garbled name if only the garbled directory has data. An earlier version
- * read Latin-1 properties files as UTF-8, so it created directories with U+FFFD in place of non-ASCII characters.
+ * Keeps using data directories that were created under a garbled name. An earlier version read Latin-1 properties files
+ * as UTF-8, which turned non-ASCII characters into U+FFFD. If the garbled path has data and the configured path does
+ * not, we use the garbled path.
  */
 function withUsedDirectories(settings: readonly Property[], file: Buffer): readonly Property[] {
   if (isUtf8(file)) return settings

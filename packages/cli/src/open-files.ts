@@ -36,8 +36,8 @@ export function maxConnections(listeners: readonly string[], properties: Readonl
 /**
  * Returns how many segments each log directory may keep open. `limits` is the text of /proc/self/limits.
  *
- * The directories share half of the descriptors that are not reserved for connections. The margin matters: running out
- * of descriptors would block writes until clients disconnect.
+ * After reserving descriptors for connections, we divide half of the rest among the directories. The other half is a
+ * safety margin, because running out of descriptors would block writes until clients disconnect.
  */
 export function openFilesPerDirectory(limits: string, logDirectories: number, connections: number): number {
   const descriptors = Number(/^Max open files +(\d+)/m.exec(limits)?.[1] ?? 0)

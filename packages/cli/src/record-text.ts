@@ -64,7 +64,7 @@ export function asPlainRecord(record: DecodedRecord): ConsumedRecord {
 
 /** The options for printing records as lines. */
 export interface LineOptions {
-  /** Print the key and this text before the value. */
+  /** If set, the key is printed too, with this separator between key and value. */
   readonly keySeparator?: string
   readonly headers?: boolean
   /** The text to print for a null key or value. */

@@ -6,8 +6,8 @@ import { constants, getPriority, setPriority } from 'node:os'
  */
 const HELPER_NICENESS = 8
 /**
- * The nice increment for the console and registry. When they compete with a busy broker for one core, this gives them a
- * quarter of its time.
+ * The nice increment for the console and registry. If they share a core with a busy broker, they get a quarter of that
+ * core.
  */
 const SERVICE_NICENESS = 5
 

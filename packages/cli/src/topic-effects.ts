@@ -95,8 +95,9 @@ async function countRecords(
 }
 
 /**
- * Describes the scheduled records that would be deleted with the topic. Only Millrace deletes them, and we recognize a
- * Millrace cluster by its schedule topics being marked as internal.
+ * Describes the scheduled records that would be deleted with the topic. They are stored in a separate schedule topic,
+ * which Millrace deletes too but Kafka does not. We can tell the two apart because only Millrace marks that topic as
+ * internal.
  *
  * We list all topics, because requesting the schedule topic by name would auto-create it.
  */

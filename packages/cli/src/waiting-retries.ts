@@ -39,7 +39,8 @@ export async function reportedRetries(
 }
 
 /**
- * Reports groups that have retries pending because of an outage. Returns no result if no group uses delayed retries.
+ * Reports groups whose pending retries suggest an outage, because consecutive records are failing. Returns no result if
+ * no group uses delayed retries.
  */
 export async function checkRetries(
   client: Client,

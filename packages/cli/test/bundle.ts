@@ -86,8 +86,8 @@ const externalPackages: Plugin = {
 }
 
 /**
- * Makes `import.meta` in bundled code refer to the original source file, because the code locates other files relative
- * to its source. References to `../main.js` are exempt, so that child nodes also run from the bundle.
+ * Points `import.meta` in bundled code at the original source file, so that relative paths still work. The path to
+ * `../main.js` is not redirected, so that child nodes also run from the bundle.
  */
 const sourcePaths: Plugin = {
   name: 'source-paths',

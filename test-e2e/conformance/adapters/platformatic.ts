@@ -128,8 +128,8 @@ const failures = new Map<string, unknown>()
 
 function attach(name: string, member: Member): void {
   members.set(name, member)
-  // Do not clear the queue on a rebalance, because the queued records would not be redelivered. The stream does reset
-  // to the committed offsets, but a fetch that is already in flight continues from after the queued records.
+  // Keep the queue on a rebalance, or its records would be lost. Although the stream rewinds to the committed offsets,
+  // a fetch that is already in flight moves it past the queued records again.
   member.stream.on('data', (message) => {
     if (!owned(member).includes(message.partition)) return
     member.queue.push({ ...read(message), leaderEpoch: message.leaderEpoch })

@@ -7,7 +7,7 @@ import { cached, has, HERE, step } from '../core/install.ts'
 const JACKSON = 'com.fasterxml.jackson.core:jackson-databind:2.21.2'
 /** The JWT library that Kafka's client needs to validate tokens, but does not include. */
 const JOSE = 'org.bitbucket.b_c:jose4j:0.9.6'
-/** Small heaps and only the fast compiler, because these programs run for seconds. */
+/** A small heap and only the C1 JIT compiler, because these programs run for just a few seconds. */
 export const JAVA_OPTIONS = ['-Xmx256m', '-XX:+UseSerialGC', '-XX:TieredStopAtLevel=1', '-Xshare:auto']
 
 /** Checks that Java and Maven are installed. Returns a message if something is missing. */

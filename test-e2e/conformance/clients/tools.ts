@@ -32,7 +32,7 @@ const CLASSES: Readonly<Record<string, string>> = {
   transactions: `${TOOLS}.TransactionsCommand`,
 }
 
-/** Returns the command line of a tool, which does not need the shell scripts of Kafka's distribution. */
+/** Returns the command line that runs a tool without Kafka's shell scripts. */
 export type ToolCommand = (name: string, args: readonly string[]) => { command: string; args: string[] }
 
 function toolRunner(command: ToolCommand): ToolRunner {

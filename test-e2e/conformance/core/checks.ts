@@ -76,7 +76,7 @@ function short(text: string | undefined): string {
 }
 
 /**
- * Polls `reached` until it returns true. Until then, `reached` returns a description of the current state. On timeout,
+ * Polls `reached`, which returns true when the wait is over and otherwise describes the current state. On timeout,
  * throws {@link Difference} with the last description.
  */
 export async function eventually(

@@ -6,7 +6,7 @@ import type { Limitations, ToolRunner } from './test-context.ts'
 export interface ReadyClient {
   /** Starts the client. If `login` is given, it connects over TLS. */
   start(bootstrap: string, login?: Login): Adapter
-  /** Runs Kafka's command line tools. Defined only if they are the client under test. */
+  /** Runs Kafka's command line tools. Undefined when any other client is under test. */
   readonly tool?: (bootstrap: string) => ToolRunner
 }
 

@@ -54,7 +54,10 @@ export async function has(command: string, ...args: string[]): Promise<boolean> 
   return (await runProgram(command, args)).status === 0
 }
 
-/** Returns a cache directory, calling `fill` if it is missing or `contents` has changed. */
+/**
+ * Returns a cache directory. `contents` is the cache key: if it has changed or the directory is missing, `fill` is
+ * called to rebuild the directory.
+ */
 export async function cached(
   name: string,
   contents: string,

@@ -141,7 +141,7 @@ export class ReferenceClient {
     return records
   }
 
-  /** Returns the start (-2), the end (-1), or the first offset at or after a time. */
+  /** Returns the first offset at or after `timestamp`. Pass -2 for the start offset or -1 for the end offset. */
   offset(topic: string, partition: number, timestamp: number): Promise<number> {
     return this.atLeader(topic, partition, async (wire) => {
       const partitions = [{ partitionIndex: partition, currentLeaderEpoch: -1, timestamp }]

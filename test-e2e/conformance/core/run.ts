@@ -28,7 +28,7 @@ export interface RunOptions {
   readonly plain: TestedCluster | null
   /** The cluster with TLS and SASL, or null if no test needs it or an external cluster is being tested. */
   readonly secured: SecuredCluster | null
-  /** The nodes of `plain`, if the tests have started them. */
+  /** The processes of the `plain` cluster, or null if the tests did not start that cluster. */
   readonly processes: ProcessCluster | null
   /** A client with `group.protocol=consumer`, for groups that have members of both protocols. */
   readonly newProtocolClient: ReadyClient

@@ -15,7 +15,7 @@ export interface Limitations {
   readonly noTimestamps?: boolean
   /** The client cannot choose the partition, so topics must have only one. */
   readonly noPartitionChoice?: boolean
-  /** The names of the `SHAPES` records that the client cannot write or does not preserve. */
+  /** The test records that the client cannot write unchanged, by their names in `SHAPES`. */
   readonly cannotWrite?: readonly string[]
 }
 

@@ -4,7 +4,8 @@ import type { Feature } from './feature.ts'
 import { shows, toolOf } from './tools.ts'
 
 /**
- * Describes the group while the console consumer is a member, then writes the last record so that the consumer exits.
+ * Describes the group while the console consumer is a member. Then writes one more record, so that the consumer reaches
+ * `--max-messages` and exits.
  */
 async function describesMember(context: TestContext): Promise<void> {
   const { reference, group, name: topic } = context

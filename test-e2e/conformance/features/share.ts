@@ -173,7 +173,8 @@ async function survivesConsumer(context: TestContext): Promise<void> {
 }
 
 /**
- * Kills each broker in turn, so that the partition leaders and both coordinators die while the member holds records.
+ * Kills each broker in turn while the member holds records. This covers the partition leaders, the group coordinator
+ * and the share coordinator.
  */
 async function survivesBrokers(context: TestContext): Promise<void> {
   const { reference, name: topic } = context

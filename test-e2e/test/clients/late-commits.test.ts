@@ -17,7 +17,10 @@ const cluster = await createTestCluster({
 })
 afterAll(() => cluster.close())
 
-/** Returns a `ClientWorld` in which periodic offset recommits start only when `renew` is called. */
+/**
+ * The client periodically commits its offsets again to keep them from expiring. Returns a `ClientWorld` in which that
+ * timer fires only when `renew` is called.
+ */
 function controlRenewals(): { world: ClientWorld; renew: () => void } {
   const { promise, resolve: renew } = Promise.withResolvers<void>()
   let isFirst = true

@@ -17,7 +17,7 @@ async function tool(cluster: TestCluster, name: KafkaTool, ...args: readonly str
   return out
 }
 
-/** The brokers that Kafka's tool names as replicas, sorted. */
+/** Returns the sorted IDs of the brokers that host replicas, according to `kafka-topics --describe`. */
 async function replicas(cluster: TestCluster): Promise<readonly number[]> {
   const described = await tool(cluster, 'topics', '--describe')
   const ids = [...described.matchAll(/Replicas: ([\d,]+)/g)].flatMap(([, list = '']) => list.split(',').map(Number))

@@ -16,7 +16,10 @@ const NOT_LEADER = 6
 interface Seen {
   readonly victim: number
   readonly newLeader: number
-  /** The first responses on existing connections, for requests sent during the pause and just after it. */
+  /**
+   * The old leader's responses to the requests sent while it was paused. `afterPause` covers those sent just after it
+   * resumed. Both use connections opened before the pause.
+   */
   readonly duringPause: readonly { request: string; error: number }[]
   readonly afterPause: readonly { request: string; error: number; offset?: number }[]
   readonly lost: readonly string[]

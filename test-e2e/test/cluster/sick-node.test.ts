@@ -8,7 +8,7 @@ import { SickCluster } from '../../src/faults/sick-node/sick-cluster.ts'
 const missing = whyNoNamespaces() ?? (hasKcat() ? null : 'kcat is not installed')
 const why = missing === null ? '' : ` (skipped: ${missing}; npm run setup -- programs installs programs)`
 const TIMEOUT_MS = 180_000
-/** The time that a fault needs to take effect. Only records written after this delay count. */
+/** The time that a fault needs to take effect. The clients must deliver records that were written after this delay. */
 const ONSET_MS = 2_000
 
 describe.skipIf(missing !== null)(`running and new clients write and read all partitions${why}`, () => {

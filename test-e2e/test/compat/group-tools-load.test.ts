@@ -1,6 +1,5 @@
-// Compares Kafka's kafka-consumer-groups with `millrace group describe` for twenty groups under load. The values keep
-// changing, so one tool runs just before and just after the other. The values of the middle run must lie between those
-// of the outer two.
+// Compares Kafka's kafka-consumer-groups with `millrace group describe` for twenty groups under load. The offsets keep
+// changing, so the tools run in the order A, B, A. B's values must lie between A's two results.
 import { execFile } from 'node:child_process'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { promisify } from 'node:util'
@@ -114,7 +113,7 @@ describe.skipIf(!hasKafka)('kafka-consumer-groups and millrace group describe un
 
   it('were tested under load', async () => {
     const [writtenBefore, commitsBefore] = [written, commits]
-    // Repeat the call, because a single one could finish between two writes.
+    // Run Kafka's tool several times, because one run may be too short to overlap a write.
     for (let round = 0; round < 10; round++) await theirs()
     expect(written).toBeGreaterThan(writtenBefore)
     expect(commits).toBeGreaterThan(commitsBefore + MOVING.length)

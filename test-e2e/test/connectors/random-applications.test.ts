@@ -1,5 +1,5 @@
-// Runs small rounds of `npm run e2e -- random-applications`. At the default test depth, each database is tested once,
-// with a single worker that gets killed.
+// Runs small rounds of `npm run e2e -- random-applications`, with a single worker that gets killed. By default, there
+// is one round per database.
 import { join } from 'node:path'
 import { HAS_SERVERS } from '@millrace/test-servers'
 import { expect, inject, it } from 'vitest'

@@ -39,7 +39,7 @@ const QUESTIONS: readonly Question[] = [
   { question: 'Who is noisy?', clicks: [], answer: ['web-tracker'] },
   { question: 'Who deleted the topic?', clicks: [], answer: [/mara\s+deleted topic order-events/] },
   { question: 'Which topics are at risk?', clicks: ['Topics'], answer: [/promo-codes\s+one replica/] },
-  // A forecast needs ten minutes of data, so "measuring" is accepted too.
+  // The console shows "measuring" until it has the ten minutes of data needed to forecast disk usage.
   {
     question: 'When is a disk full?',
     clicks: [],

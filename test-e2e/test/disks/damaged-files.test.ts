@@ -85,7 +85,7 @@ describe('a node in a cluster of three', () => {
 
   const log = (data: string): string => segmentFiles(data, TOPIC, 0, '.log')[0] as string
   const index = (data: string, ending: string): string => segmentFiles(data, TOPIC, 0, ending)[0] as string
-  /** Returns the current Raft store's directory, which changes when a node rejoins. */
+  /** Returns the directory with the node's Raft data. The directory changes when the node rejoins the quorum. */
   const raft = (data: string): string => {
     const directory = join(data, '__cluster_metadata')
     const identity = JSON.parse(readFileSync(join(directory, 'quorum-identity.json'), 'utf8')) as { store?: string }

@@ -59,7 +59,7 @@ describe('a node whose log directory was wiped', () => {
     rmSync(victim.data, { recursive: true })
     victim.start()
     await victim.listening()
-    // While the wiped node returns, only nodes with all records may lead the partition.
+    // Check that the wiped node does not lead the partition before it has caught up.
     const watching = watchLeaders()
     await view.inSync(REPLICATED, 3)
     seenLeading = await watching

@@ -82,7 +82,10 @@ export function testOwnConnector(directory: string, tarballs: () => Promise<stri
 
   afterAll(() => stop?.())
 
-  /** Installs a second connector package, which imports the library copy in the first package's directory. */
+  /**
+   * Installs a second connector package. It imports `@millrace/connect` from the first connector's `node_modules`,
+   * rather than from the worker's.
+   */
   async function addOwnCopy(): Promise<void> {
     const own = join(connector, 'own-copy')
     mkdirSync(own)

@@ -82,7 +82,7 @@ function createProject(name: string, manifest: string): string {
   return project
 }
 
-/** Returns the first code block of a page that contains a text. */
+/** Returns the page's first code block that contains `text`. */
 function readBlock(page: string, text: string): string {
   const blocks = readFileSync(join(ROOT, 'docs', page), 'utf8').matchAll(/^```\w*\n(.*?)\n```$/gms)
   const block = Array.from(blocks, ([, code = '']) => code).find((code) => code.includes(text))

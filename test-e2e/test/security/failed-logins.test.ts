@@ -6,8 +6,8 @@ it.each([true, false])('a client whose logins keep failing does not affect other
   // The limits below scale with the actual duration, because a busy machine takes longer than planned.
   const { seconds, refused, closed, failures, memory, lines } = await measureFailedLogins({ seconds: 5, rate, tls })
   expect(refused + closed).toBeGreaterThan(900)
-  // The node rate-limits failed logins to a burst of 50 and then 50 per second. The upper bound adds `rate` for
-  // attempts on connections that were already open.
+  // The node rate-limits failed logins to a burst of 50 and then 50 per second. Allow one more second's worth of
+  // attempts (`rate`), for connections that were already open.
   expect(refused).toBeGreaterThan(200)
   expect(refused).toBeLessThan(50 + 50 * seconds + rate)
   expect(failures).toEqual([])

@@ -77,8 +77,8 @@ describe.each(releases)('release %s', (release) => {
       ['old', old],
     ] as const) {
       await view.createTopic(topic, [[1]], { 'retention.ms': '-1', 'segment.ms': '100' })
-      // In the topic `young`, the second record is new, but the batch header gets the old timestamp. That is because
-      // kafkajs uses the first record's timestamp for the batch if the last record has no explicit timestamp.
+      // For the topic `young`, this writes a new record in a batch whose header has a week-old timestamp. kafkajs puts
+      // the first record's timestamp in the header if the last record has no explicit timestamp.
       const messages = [
         { value: 'first', timestamp: old },
         { value: 'second', ...(second && { timestamp: second }) },

@@ -88,7 +88,7 @@ async function expectNothingLost(): Promise<void> {
   expect(Object.keys(CONFIG).map((key) => [key, set.get(key)])).toEqual(Object.entries(CONFIG))
 }
 
-/** Starts node 1 with today's version and two nodes of a release. */
+/** Starts a cluster in which node 1 runs the current version, and the other two nodes run `release`. */
 async function startMixed(release: string, protocol: string): Promise<void> {
   cluster = await ProcessCluster.prepare(3, [], await releasedProgram(release))
   view = new ClusterView(cluster)
@@ -102,7 +102,7 @@ async function startMixed(release: string, protocol: string): Promise<void> {
   await upgradeNode(cluster, 1)
 }
 
-/** Writes a record with acks=all to the leader of a topic, which must be this node. */
+/** Writes a record with acks=all to node `id`, which must be the topic's leader. */
 async function writeTo(id: number, topic: string, value: string): Promise<void> {
   const write = async (): Promise<true | null> =>
     (await view.askNode(id, (wire) => wire.produce(topic, value))).error === 0 ? true : null

@@ -22,8 +22,7 @@ function bill({ id: orderId, customerId, cents }: Order) {
   return [
     { topic: 'invoices', key: orderId, value: { orderId, cents } },
     { topic: 'emails', key: orderId, value: { orderId, customerId, subject, invoicedAt } },
-    // The cluster holds the reminder until it is due. If the customer pays first, the schedule ID is used to cancel the
-    // reminder.
+    // The cluster holds the reminder until it is due. `scheduleId` lets us cancel it if the customer pays first.
     { ...reminder, deliverAfter: PAYMENT_TERM_MS, scheduleId: orderId },
   ]
 }

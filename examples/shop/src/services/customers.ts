@@ -1,4 +1,4 @@
-// Customers: a source connector that copies each change of the table `customers` to the topic of that name (CDC).
+// Customers: a CDC source connector that copies changes from the `customers` table to the `customers` topic.
 
 export function customersConnector(database: URL): Record<string, string> {
   const name = database.pathname.slice(1)

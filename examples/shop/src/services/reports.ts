@@ -1,4 +1,4 @@
-// Reports: a sink connector that keeps the latest totals of the topic `revenue` in the table of that name.
+// Reports: a sink connector that upserts the totals from the `revenue` topic into the `revenue` table.
 
 export function reportsConnector(database: URL): Record<string, string> {
   return {

@@ -4,8 +4,9 @@ import { KafkaError, type PartitionMove } from '@millrace/client'
 import { UsageError } from '../failure.ts'
 
 /**
- * Plans new assignments for the partitions of a topic that do not have `factor` replicas. The preferred leader is kept,
- * and retained replicas are not moved. New replicas go to other racks and to the brokers with the fewest replicas.
+ * Plans the reassignments that give every partition of a topic `factor` replicas. It only adds or removes replicas, and
+ * keeps the preferred leader. For a new replica, it prefers racks that the partition does not use yet, and brokers with
+ * few replicas.
  *
  * Throws `UsageError` if there are too few brokers.
  */

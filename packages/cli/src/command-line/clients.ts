@@ -128,7 +128,10 @@ function withEntity(command: Command): Command {
     .option('--ip-defaults', 'default quota for all IP addresses')
 }
 
-/** The application kinds are repeated here so that parsing the command line does not load the client. */
+/**
+ * A copy of the client library's application kinds. Importing them would load the library just to parse the command
+ * line.
+ */
 const APPLICATION_KINDS: readonly ApplicationKind[] = [
   'producer',
   'consumer',

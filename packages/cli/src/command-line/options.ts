@@ -11,7 +11,7 @@ export function alias(
   const other = new Option(flags).hideHelp().argParser(parse)
   return command.addOption(other).on(`option:${other.name()}`, () => {
     const value = command.getOptionValue(other.attributeName()) as unknown
-    // A flag without an argument maps to a fixed value of the aliased option.
+    // If the alias takes no argument, its value is `true`. In that case, `parse` supplies the value to set.
     command.setOptionValueWithSource(option, value === true ? parse('') : value, 'cli')
   })
 }

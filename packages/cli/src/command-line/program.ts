@@ -43,7 +43,10 @@ export function expandPaths(command: Command): void {
     if (/^(files?|directory)$/.test(argument.name())) command.processedArgs[at] = expandHome(command.processedArgs[at])
 }
 
-/** Expands `~` unless the literal path exists, because that path may hold the data of an earlier run. */
+/**
+ * Expands a leading `~` to the home directory. If the path exists under a directory that is actually named `~`, it is
+ * left unchanged, because it may hold the data of an earlier run.
+ */
 export function expandHome(path: unknown): unknown {
   if (Array.isArray(path)) return path.map(expandHome)
   return typeof path === 'string' && /^~([\\/]|$)/.test(path) && !existsSync(path) ? homedir() + path.slice(1) : path

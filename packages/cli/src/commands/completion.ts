@@ -7,7 +7,10 @@ import { print, watchReader } from '../output.ts'
 
 /** The timeout for fetching topic or group names. It is short because the shell blocks meanwhile. */
 const TIMEOUT_MS = 2_000
-/** Only names without shell metacharacters are offered, because any client can choose a group ID. */
+/**
+ * Matches names without shell metacharacters. We offer no others, because any client could create a group with a
+ * malicious name.
+ */
 const PLAIN_NAME = /^[\w.@%+/,-]+$/
 
 const SCRIPTS = {

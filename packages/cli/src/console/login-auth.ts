@@ -41,8 +41,8 @@ export function loginAuth(
 }
 
 /**
- * Whether the registry shares its user accounts with the cluster. We assume that it does unless the console itself uses
- * a different login for each. A registry with separate accounts must not be sent users' cluster passwords.
+ * Whether the registry has the same user accounts as the cluster. If not, we must not send it users' cluster passwords.
+ * We assume separate accounts only if the console's registry login differs from its cluster login.
  */
 function hasClusterUsers({ url, auth }: RegistryConnection, consoleUser: string): boolean {
   if (auth !== undefined) return 'username' in auth && auth.username === consoleUser
@@ -55,9 +55,11 @@ function withoutCredentials({ url, tls }: RegistryConnection): RegistryConnectio
 }
 
 /**
- * Returns a registry client that logs in as the user, or null if the registry allows anonymous access. To find out, we
- * send a request without credentials. Only a 401 response shows that the registry enforces access control, so only then
- * is `authorizesUser` true.
+ * Probes the registry without credentials, and returns null if it allows anonymous access. Otherwise returns a client
+ * that logs in as the user.
+ *
+ * `authorizesUser` is true only if the probe got a 401. Other failures do not prove that the registry enforces access
+ * control.
  */
 async function registryAs(
   registry: RegistryConnection,

@@ -8,8 +8,8 @@ export interface DevOptions {
   /** The bind address of everything except the inter-node listener. Default: 127.0.0.1. */
   readonly host?: string
   /**
-   * The addresses to advertise, as `host` or `host:port`. Each has its own listener. The first listener binds to the
-   * `port` option, and the others bind to the port in their address.
+   * The addresses to advertise, as `host` or `host:port`. Each gets its own listener. The first listens on
+   * `DevOptions.port`, and each of the others on the port that it advertises.
    */
   readonly advertise?: readonly string[]
   /** A file that contains the first advertised address. Startup waits until the file has been written. */
@@ -54,8 +54,8 @@ export interface NodePorts {
   /** The schema registry's port, or null if this node has no registry. Only the first node can have one. */
   readonly registry: number | null
   /**
-   * The port of the extra client listeners. They serve clients that connect directly to one of this machine's
-   * addresses, and that may be unable to reach the address that the main listener advertises.
+   * The port of the extra listeners for clients that connect directly to one of this machine's addresses. Such clients
+   * may be unable to reach the main listener's advertised address.
    */
   readonly spare?: number
   /** Overrides for the default settings, which make the node listen on 127.0.0.1. */

@@ -30,8 +30,8 @@ export function devSupervisor(memory: SharedMemory, options: DevLogOptions = {})
 }
 
 /**
- * Adds a console to a development cluster. On shutdown, the console stops first. The console is run by this command
- * instead of a node, so it stays up when a node is killed.
+ * Adds a console to a development cluster. The console does not belong to any node, so it stays up when a node is
+ * killed. On shutdown, it stops before the cluster.
  */
 export function withConsole(cluster: DevCluster, options: EmbeddedConsoleOptions): DevCluster {
   return {

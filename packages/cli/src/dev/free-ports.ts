@@ -141,8 +141,8 @@ async function otherPort(port: number, nodes: number, host: string): Promise<num
 }
 
 /**
- * Whether the port is free on all addresses. If another process used the same port on a different address, its clients
- * could reach us by mistake.
+ * Whether the port is free on all addresses. If another server had the same port on a different address, that server's
+ * clients could reach us by mistake.
  */
 async function isAlone(port: number): Promise<boolean> {
   return (await listenProblem('::', port)) !== 'EADDRINUSE'

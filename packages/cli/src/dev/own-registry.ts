@@ -2,8 +2,8 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { printError } from '../output.ts'
 
 /**
- * How long to wait for the registry. The first request starts the process that hosts the registry, so this matches the
- * watchdog's timeout for starting that process.
+ * How long to wait for the registry. Its process starts only on the first request, so we allow the full startup timeout
+ * of that process.
  */
 const TIMEOUT_MS = 60_000
 const POLL_INTERVAL_MS = 50

@@ -97,8 +97,8 @@ function extraNodeOverrides(config: NodeConfig, at: number): readonly string[] {
 /**
  * Resolves `--nodes` to a count. `auto` means one node per core, or fewer if memory is short.
  *
- * Every node that already has data on this machine must run, or its records would go missing. `auto` therefore never
- * chooses fewer nodes than that, and a lower explicit count is rejected.
+ * The count must include every node that already has data on this machine, or records would go missing. `auto` is
+ * raised to this minimum, and an explicit count below it is rejected.
  */
 export function nodeCount(
   wanted: string,

@@ -13,8 +13,8 @@ interface BrokerDirectory {
 }
 
 /**
- * Returns the other nodes on the same machine that may still have replicas on the drained directory's disk. Nodes that
- * are down are included, because we cannot query their replicas.
+ * Returns the other nodes that share a disk with the log directory `drained` and may still have replicas there. Nodes
+ * that are down are included, because we cannot query their replicas.
  */
 export async function undrainedNodes({ admin }: Client, drained: BrokerDirectory): Promise<readonly number[]> {
   const { brokers } = await admin.describeCluster({ includeFenced: true })
@@ -30,7 +30,10 @@ export async function undrainedNodes({ admin }: Client, drained: BrokerDirectory
   return others.filter(({ id, fenced }) => fenced || used.some(({ broker }) => broker === id)).map(({ id }) => id)
 }
 
-/** Returns the `log.dirs` entry in the machine's shared properties file that this directory belongs to. */
+/**
+ * Maps a node's log directory to its `log.dirs` entry in the shared properties file. The first node uses that path
+ * itself, and the other nodes use subdirectories.
+ */
 function configuredPath({ broker, path }: BrokerDirectory): string {
   return join(path, broker < ID_DISTANCE ? '.' : '../..')
 }

@@ -13,8 +13,7 @@ export interface EncodeOptions extends RegistryOptions {
   /** The other schemas that the value schema references. */
   readonly reference?: readonly string[]
   /**
-   * Whether `--registry` was given on the command line. Giving it without an option that uses the registry is a usage
-   * error.
+   * Whether `--registry` was given on the command line. This is a usage error unless another option needs the registry.
    */
   readonly hasRegistry?: boolean
   /** Selects the message type if the Protobuf schema defines several. */

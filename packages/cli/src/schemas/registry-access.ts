@@ -75,9 +75,8 @@ function isHttps(url: string): boolean {
 }
 
 /**
- * Returns the client settings without the security settings that only a broker connection needs, so that an error in
- * those cannot break a registry command. The `ssl.*` settings are kept for an HTTPS registry, even if the brokers do
- * not use TLS.
+ * Removes the TLS and SASL settings that the registry connection does not need, so that a mistake in them cannot break
+ * a registry command. An HTTPS registry can use the `ssl.*` settings even if the brokers do not use TLS.
  */
 function settingsFor(url: readonly string[], settings: Settings): Settings {
   const entries = Object.entries(settings)

@@ -33,8 +33,8 @@ export function withUnregistered(
   const { references = [], ...rest } = toRegister(schema, known)
   const filled = references.map((reference) => {
     const used = reference.version === undefined ? dir.get(reference.subject ?? '') : undefined
-    // Do not inline a reference to the schema's own subject. Such a reference comes from `--reference`, and means an
-    // earlier version of the subject, not this file.
+    // With `--reference`, a schema can refer to an earlier version of its own subject. Leave that reference alone, or
+    // we would inline this file into itself.
     if (used === undefined || used.subject === schema.subject) return reference
     const { schema: text, references: inner = [] } = withUnregistered(used, dir, known)
     return { ...reference, schema: text, references: inner }

@@ -13,7 +13,7 @@ const RSS = { perHeapByte: 1.25, extraMib: 96 }
 const INHERITED_OPTION = /^--(?:use-(?:\w+-ca|env-proxy)|tls-m\w+-v[\d.]+|(?:enable|force)-fips|dns-result-order=.*)$/
 const KEPT_OUTPUT_CHARACTERS = 8_000
 
-/** The memory that a node shares with its service process, and the parts that use it. */
+/** The combined memory limit of a node and its service process, and the components that share this limit. */
 export interface SharedMemory {
   readonly limitBytes: number | null
   readonly users: MemoryUsers

@@ -44,7 +44,10 @@ export function runServiceProcess(): void {
   readMessages(process.stdin, (message) => channel.receive(message as ChannelMessage))
 }
 
-/** Raises this process's OOM score, so that the OOM killer picks it after any query process but before the node. */
+/**
+ * Raises this process's OOM score. The OOM killer should pick SQL query processes first, then this process, and the
+ * node last.
+ */
 function raiseOomScore(): void {
   try {
     const path = '/proc/self/oom_score_adj'

@@ -60,7 +60,7 @@ async function transact(cluster: TestCluster, topics: readonly string[]): Promis
   await write('decided', () => {})
 }
 
-/** Stalls a node's downloads of the backup packs that match `isHeld`, until the node restarts. */
+/** Stalls a node's downloads of backup data (`.pack` files) until the node restarts. `isHeld` selects the files. */
 function holdPacks(cluster: TestCluster, id: number, isHeld: (key: string) => boolean): void {
   const store = tieringOf(cluster, id).unguardedStore
   const get = store.get.bind(store)

@@ -24,7 +24,7 @@ class Site extends PointSite {
   }
 }
 
-/** Returns a site with a bucket written by an earlier release. Use `record-bucket.ts` to record such a bucket. */
+/** Loads a test bucket that an earlier release wrote. Use `record-bucket.ts` to record such a bucket. */
 function releasedSite(release: string): PointSite {
   const site = new PointSite()
   const objects = JSON.parse(readFileSync(new URL(`bucket-${release}.json`, import.meta.url), 'utf8')) as Record<
@@ -320,7 +320,7 @@ describe('millrace restore from a snapshot', { timeout: 120_000 }, () => {
     for (const group of ['a', 'b', 'c'])
       await lost.client.admin.groups.alterOffsets(group, [{ topic: 'orders', partition: 0, offset: 1 }])
     await site.snapshot()
-    // Wait for a snapshot with all groups, because a snapshot omits the groups of a slow coordinator.
+    // If a coordinator responds slowly, the snapshot omits its groups. Wait for a snapshot that has all three.
     await until(async () => (await site.report(lost, '--dry-run')).counts.groups === 3)
     lost.kill(1)
     const killedAt = Date.now()

@@ -61,8 +61,8 @@ it.each(['azp', 'service'])(
     expect(await register('salaries-value', ada)).toBe(403)
     expect(await register('orders-value', token({ [claim]: 'bob', sub: 'ada' }))).toBe(403)
     expect(await register('orders-value', token({ sub: 'ada' }))).toBe(401)
-    // If a user name contains a comma, the registry cannot have the brokers confirm it. The registry then takes the
-    // name from the same claim that held the user name in earlier tokens.
+    // The registry normally asks the brokers to confirm a token's user name, but cannot do so if the name contains a
+    // comma. It then relies on the claim that held the name in earlier tokens.
     expect(await register('bills-value', token({ [claim]: 'CN=bob,O=shop' }))).toBe(200)
   },
 )

@@ -12,8 +12,8 @@ const FAULTS = {
   throw() {
     throw new Error('a planted exception')
   },
-  // The two memory faults allocate from a timer, so that the event loop stays responsive. Otherwise, on a busy machine,
-  // the watchdog could kill the process as hung before it runs out of memory.
+  // `heap` and `buffers` allocate in a timer callback, to keep the event loop responsive. Otherwise, on a busy machine,
+  // the process could look hung and be killed before it runs out of memory.
   heap() {
     const numbers = Array.from({ length: 100_000 }, () => 0.5)
     setInterval(() => kept.push(numbers.slice()), 1)

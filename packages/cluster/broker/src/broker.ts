@@ -78,7 +78,7 @@ export interface Broker {
   readonly tiering: BrokerTiering | null
   /** Restore points. Null without `remote.log.storage.url`. */
   readonly backups: Backups | null
-  /** The time that most clocks of the cluster have reached; see `TrustedClock.reachedMs`. */
+  /** The current time according to a majority of the cluster's clocks; see `TrustedClock.reachedMs`. */
   reachedMs(): number
   /** Called after each metadata change. `hasNewConfigs` is true if any topic's settings may have changed. */
   onImageChanged: (hasNewConfigs: boolean) => void
@@ -132,8 +132,8 @@ class BrokerNode implements Broker, BrokerInspection {
     const { schedule, pending, responses } = turn
     const partitionLogger = new PartitionLogger(host.log, schedule)
 
-    // Wrap the host's clock and disk. All components use the trusted clock. If a log directory stalls, log I/O (through
-    // `logWorld`) waits for it to recover, while other disk calls (through `world`) fail fast.
+    // Build two wrappers around `host`, both with a `TrustedClock`. They differ when a log directory stalls:
+    // `logWorld`, used for log I/O, waits for the disk to recover, while `world` fails fast.
     const clock = (this.clock = new TrustedClock(host, config.nodeId))
     const logWorld = Object.create(host, { clock: { value: clock } }) as World
     const logEnv: BrokerEnv = { world: logWorld, config, counters, partitionLogger, schedule }
@@ -193,7 +193,7 @@ class BrokerNode implements Broker, BrokerInspection {
     const replicaSet = (this.replicaSet = new ReplicaSet(env, { slots, disks, replicaDeps }))
     this.diskMoves = new DiskMoves(env, { membership, directories, slots, moveList: disks.moveList, replicaSet })
 
-    // What happens at the end of each turn, in this order.
+    // These steps run in order at the end of each event loop turn.
     turn.stage(() => pending.write())
     turn.stage(() => membership.alterRequests.flush())
     turn.stage(() => streams.flush())

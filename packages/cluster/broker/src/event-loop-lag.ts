@@ -43,12 +43,12 @@ export class EventLoopLag {
   }
 
   /**
-   * Estimates how much of a wait for disks or followers was really caused by a busy event loop, which notices a
-   * completion only in its next turn.
+   * Estimates how much of a request's waiting time was due to a busy event loop, rather than to disks or followers. A
+   * busy loop adds delay because it notices completed I/O only in its next turn.
    *
-   * A write takes about two turns, and a timer is late by half a turn on average, so the estimate is four times the
-   * average timer lag. If the event loop stalled for longer during the wait, the estimate is the length of that stall,
-   * even if no tick has detected it yet.
+   * A write takes about two turns, and a timer is late by half a turn on average. The estimate is therefore four times
+   * the average timer lag. If a longer stall occurred during the wait, we use its length instead, even if no tick has
+   * detected it yet.
    */
   shareOf(fromUs: number, nowUs: number): number {
     const stalledUs = this.stallEndedUs - Math.max(fromUs, this.stallBeganUs)

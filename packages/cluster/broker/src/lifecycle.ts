@@ -113,9 +113,8 @@ export class Lifecycle {
     membership.pauseDetector.mayServe()
     this.checkStarted()
     disks.clockCheckpoints.tick()
-    // Do not advance the directory generations while fenced. If a directory was restored from a backup, a new
-    // generation would make the controller stop treating it as stale, and leader elections may still depend on that
-    // information.
+    // Do not advance the directory generations while fenced. An old generation tells the controller that a directory
+    // was restored from a backup, and the controller may still need to know that when it elects leaders.
     if (this.phase === 'running' && !membership.fenced) disks.generations.tick()
   }
 

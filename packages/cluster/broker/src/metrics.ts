@@ -26,7 +26,7 @@ export interface BrokerCounters {
   leaderFrames: number
   followerFrames: number
   refusedAppends: number
-  /** The total number of state machine inputs and shutdowns across all replicas. */
+  /** Increases whenever any replica changes, for example when it processes an input or shuts down. */
   replicaSteps: number
   isrChanges: number
   truncations: number

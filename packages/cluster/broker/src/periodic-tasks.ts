@@ -47,8 +47,8 @@ export class PeriodicTasks {
   private readonly leaderless = new LeaderlessReport()
   private readonly longTransactions: LongTransactions
   /**
-   * The clock for expiring idle producers. It never jumps, so a producer does not suddenly age when the broker accepts
-   * a change of the wall clock.
+   * The clock for expiring idle producers. It changes only gradually, so a jump of the wall clock cannot suddenly
+   * expire them.
    */
   private producerTime: SteadyTime | null = null
   private ticks = 0

@@ -101,7 +101,7 @@ export interface ReplicaSlice extends LogSlice {
   readonly isPending?: boolean
 }
 
-/** The special offsets that ListOffsets requests with the timestamps -4, -5 and -6. */
+/** The offsets that a client can look up by sending the special timestamps -4, -5 and -6 in ListOffsets. */
 export type TierBoundary = 'earliestLocal' | 'latestTiered' | 'earliestPendingUpload'
 
 /** The constraints of an offset lookup. */
@@ -169,8 +169,8 @@ export interface Replica {
   readonly transactions: ReplicaTransactions
   readonly copied: CopiedLog & LoadedLog
   /**
-   * A version number that lets a reader at the end of the log skip `fetchState`: while the number is unchanged, so is
-   * the result. No two replicas on this broker have the same number. Null if the version is unknown.
+   * A version number that changes whenever the result of `fetchState` may have changed. A reader at the end of the log
+   * uses it to skip that call. No two replicas on this broker have the same number. Null if the version is unknown.
    */
   readonly revision: number | null
   fetchState(offset: number, limits: ReadLimits): FetchState

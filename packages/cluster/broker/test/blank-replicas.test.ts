@@ -80,7 +80,7 @@ describe('a partition whose brokers all restarted before one of them had created
     )
     await sleep(100)
     expect(cluster.controller.partition('t')).toMatchObject(waiting)
-    // The controller remembers the reports of empty replicas when these brokers restart.
+    // Brokers 1 and 2 have reported that their replicas are empty. The controller must remember this when they restart.
     for (const id of [1, 2]) cluster.broker(id).kill()
     for (const id of [1, 2]) await cluster.broker(id).start()
     expect(cluster.controller.partition('t')).toMatchObject(waiting)

@@ -26,8 +26,8 @@ export const SETTINGS = {
 }
 
 /**
- * Settings with a short session timeout, so that a broker notices when it is paused, or the controller is silent, for
- * one second. Tests do not use them by default, because any process can stall that long on a busy machine.
+ * Settings with a short session timeout, so that a broker notices a one-second process pause or controller outage. They
+ * are not the default in tests, because any process can stall that long on a busy machine.
  */
 export const ATTENTIVE = { sessionTimeoutMs: SETTINGS.sessionTimeoutMs }
 

@@ -81,7 +81,7 @@ export async function checkEqualReplicas(seed: number): Promise<void> {
     expect((await cluster.diskText(id)).includes('personal data'), `broker ${id} stores a deleted value`).toBe(false)
   }
 
-  // Switch to the delete policy, so that only retention can roll the last record's segment.
+  // Turn off compaction, to check that retention alone rolls the segment that holds the last record.
   const operations = [{ name: 'cleanup.policy', operation: 'set', value: 'delete' }] as const
   const resources = [{ kind: 2, name: 't', operations }]
   cluster.controller.decide({ kind: 'incrementalAlterConfigs', resources, validateOnly: false })

@@ -12,7 +12,10 @@ export interface Faults {
   forbidden: string | null
   /** While this is set, syncs and durable writes in the `under` directory are queued here instead of running. */
   held: (() => void)[] | null
-  /** While this is set, repaired logs wait before they are used. */
+  /**
+   * While this is set, removals of a log's `quarantined` file are queued here, which keeps a repaired log out of
+   * service.
+   */
   repairs: (() => void)[] | null
 }
 

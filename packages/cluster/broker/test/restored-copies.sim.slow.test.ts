@@ -36,9 +36,9 @@ class Outages {
       backups.set(id, { disk: partition.cluster.backup(id), keys: this.keys })
     }
     await this.write()
-    // Kill either the intact brokers or those to be restored, but never both. Detecting a restored disk needs state
-    // that a clean shutdown saves: either the restored broker's final directory generation, or an intact replica's high
-    // watermark.
+    // Kill either the intact brokers or those to be restored, but never both. A restored disk can be detected only if
+    // one of the two groups shuts down cleanly. A clean shutdown saves the evidence: the final generation number of the
+    // disk that will be restored, or the high watermark of an intact replica.
     const killed =
       restored.length === BROKERS.length ? 'none' : (['none', 'intact', 'restored'] as const)[this.below(3)]
     for (const id of this.shuffled()) await this.stop(id, killed === (backups.has(id) ? 'restored' : 'intact'))

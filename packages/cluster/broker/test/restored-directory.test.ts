@@ -54,7 +54,7 @@ describe('a broker whose log directory was restored from an older copy', () => {
     await cluster.broker(3).start()
     await wholeAgain(cluster)
     expect([1, 2, 3].some((id) => logged(cluster.broker(id), 'lacks acknowledged records'))).toBe(false)
-    // The directory has a current generation again, so a restart no longer reports an older copy.
+    // The directory has since received a new generation number, so a restart no longer reports it as an older copy.
     await cluster.broker(1).stop()
     await cluster.broker(1).start()
     expect(logged(cluster.broker(1), 'older copy')).toBe(false)

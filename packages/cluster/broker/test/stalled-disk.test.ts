@@ -24,8 +24,8 @@ async function restart(cluster: VirtualCluster, id: number): Promise<void> {
 }
 
 /**
- * Makes a journal write in `/data` fail by appending to `t`. It mutates the existing fault, because setting a new one
- * would release the hung calls.
+ * Makes a journal write in `/data` fail by appending to `t`. It modifies `hanging` in place, because installing a new
+ * fault would let the blocked disk calls complete.
  */
 async function failJournal(cluster: VirtualCluster, hanging: PersistentFault): Promise<void> {
   Object.assign(hanging, { affects: (path: string) => path.startsWith('/data/journal'), extraUs: 0, fails: 'append' })

@@ -157,8 +157,9 @@ export class ActiveController {
    * Completes a partition change that spans several log entries, if the previous controller left it unfinished. This
    * can elect leaders.
    *
-   * Call it only after dead brokers have been fenced. If the unfinished change was a fencing, it would otherwise hand
-   * partitions back to the dead broker, and with repeated failovers that fencing would never finish.
+   * Call it only after dead brokers have been fenced. The previous controller may have been halfway through fencing a
+   * dead broker. That broker still looks active, so this method would give its partitions back to it. With repeated
+   * failovers, the fencing would never finish.
    */
   private settlePartitions(): void {
     this.proposals.submit({ kind: 'settlePartitions' }, (partitions) => {

@@ -106,8 +106,8 @@ export class BrokerSessions implements SessionHandler {
   private decideRegistration(session: BrokerSession, frame: Register): void {
     const { proposals, liveness, machine, world } = this.deps
     if (!session.isOpen) return
-    // Check the version again. The hello was checked against the committed metadata, and the metadata level may have
-    // risen since.
+    // Check again that the broker's release can read our metadata. The check at connection time used the committed
+    // metadata level, and the level may have risen since.
     const unreadable = unreadableRefusal(machine.image, frame.version)
     if (unreadable !== null) {
       session.send(unreadable)

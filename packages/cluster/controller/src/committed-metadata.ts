@@ -74,11 +74,11 @@ export class CommittedMetadata {
   }
 
   /**
-   * Returns a snapshot to send to a broker. If a snapshot is already being sent to other brokers, it is shared,
-   * provided that the history still has all entries after it.
+   * Returns a snapshot to send to a broker. Brokers share a cached snapshot as long as the history has all entries
+   * after it.
    *
-   * A cached snapshot that no broker is reading is reused only for a starting broker. A running broker may already have
-   * newer metadata, and would reject that snapshot on every attempt.
+   * Once that snapshot has no readers, only a starting broker may reuse it. A running broker gets a new one, because it
+   * may already have newer metadata and would keep rejecting the cached snapshot.
    */
   joinSnapshot({ isStarting }: { readonly isStarting: boolean }): SharedSnapshot {
     if (!isStarting) this.sharedUntilUs = -Infinity

@@ -52,7 +52,7 @@ export interface Controller {
   /** The committed metadata on this node. Read-only. */
   readonly image: ClusterImage
   readonly status: QuorumStatus
-  /** The controllers that the metadata log lists as intended voters. Empty if the log has no such list yet. */
+  /** The controllers that should be voters according to the metadata log. Empty if the log has no such list yet. */
   readonly controllers: readonly VoterAddress[]
   /** The state of this node's Raft machine, for checks; null before the node belongs to a cluster. */
   readonly raft: RaftView | null

@@ -18,7 +18,7 @@ export type TaskKind = 'urgent' | 'broker' | 'client'
 
 export interface DecisionQueueDeps {
   readonly timers: Timers
-  /** Returns the total work done so far, measured in partitions. */
+  /** Returns a running total of the work done: partitions visited plus metadata records applied. */
   work(): number
   /** Whether an unfinished task must pause until `resume` is called. */
   mustWait(): boolean

@@ -14,9 +14,9 @@ const INTERVAL = 'leader.imbalance.check.interval.seconds'
 const QUICK_CHECK_US = 5_000_000
 
 /**
- * Periodically moves leadership back to the preferred leaders. A broker that is missing many of its leaderships, as
- * after a restart, is checked more often, so that it regains them soon after its replicas catch up. These extra checks
- * are off if the operator has set the check interval.
+ * Periodically moves leadership back to the preferred leaders. If a broker leads far fewer partitions than it should,
+ * as after a restart, it is checked more often. It then regains leadership soon after its replicas catch up. These
+ * extra checks are off if the operator has set the check interval.
  */
 export class LeaderBalance {
   private readonly deps: LeaderBalanceDeps

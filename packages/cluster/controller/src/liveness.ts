@@ -41,7 +41,10 @@ const TICKS_PER_SESSION = 18
  * briefly keep accepting connections.
  */
 const PROBE_AGAIN_MS = 10
-/** A broker that answers no probe for this long is considered dead. A paused process still accepts probes. */
+/**
+ * A broker is considered dead if no probe can connect to it for this long. A process pause does not trigger this,
+ * because the port still accepts connections.
+ */
 const LOST_US = 2_500_000
 /** How long to wait for messages that queued up while this node was blocked. */
 const PENDING_INPUT_US = 10_000

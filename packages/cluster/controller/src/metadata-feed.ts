@@ -25,8 +25,8 @@ export class MetadataFeed {
   /** The index of the last sent entry; null before the broker registered, and -1 while it needs a snapshot. */
   private sent: number | null = null
   /**
-   * The snapshot being sent. We stay registered as its reader until the entries after it have been sent too, because
-   * the history keeps more entries only while a snapshot has readers.
+   * The snapshot being sent. While a snapshot has readers, the entry history has a higher size limit. We therefore stay
+   * registered as a reader until the entries after the snapshot have been sent too.
    */
   private snapshot: SharedSnapshot | null = null
   private sentChunks = 0
@@ -50,9 +50,8 @@ export class MetadataFeed {
   /** Starts sending metadata after the broker's `appliedIndex`, which is negative if it has none. */
   start({ appliedIndex, version }: Register): void {
     this.readsCompressed = supports(version, 'compressedMetadata')
-    // Send a snapshot if the broker has no metadata, or if its index is above that of our image. Entries without
-    // records do not advance our image's index, but the broker may have loaded another controller's snapshot that ends
-    // at such an entry.
+    // Send a snapshot if the broker has no metadata or is ahead of our image. It can be ahead after loading another
+    // controller's snapshot: a snapshot's index counts entries without records, but our image's index does not.
     const known = appliedIndex >= 0 && appliedIndex <= this.committed.index
     this.sent = known ? appliedIndex : -1
     this.pump()
@@ -129,18 +128,17 @@ export class MetadataFeed {
 }
 
 /**
- * Whether a broker has applied an entry that is not in this leader's committed log.
+ * Whether a broker has applied an entry that is not in this leader's committed log. If so, either this leader has been
+ * replaced or the controllers have lost the entry. Confirming the leadership with a majority rules out the first case.
  *
- * That can simply mean that this leader has been replaced. But if a majority confirms its leadership, the controllers
- * have lost the entry. They may have written a different entry with the same index and term, so we also compare
- * checksums.
+ * We also compare checksums, because a lost entry's index and term may have been reused for a different entry.
  */
 export function hasUnknownEntry(frame: Register, quorum: Quorum, history: History): boolean {
   const { appliedIndex, appliedTerm, appliedChecksum } = frame
   const { commitIndex, term } = quorum.status
   if (appliedIndex < 0) return false
-  // Compare with the commit index, because our image's index does not count trailing entries without records. The
-  // broker may have loaded another controller's snapshot that ends at such an entry.
+  // Compare with the commit index, because a healthy broker can be ahead of our image. Entries without records do not
+  // advance our image's index, but they do count in a snapshot that the broker loaded from another controller.
   if (appliedIndex > commitIndex) return true
   if (appliedTerm === null) return false
   const entry = history.at(appliedIndex)

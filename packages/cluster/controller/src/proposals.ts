@@ -72,9 +72,9 @@ interface Submitted<K extends RequestKind> extends SubmitOptions {
 interface Waiting {
   readonly index: number
   /**
-   * Whether the response can be sent without a further check that this node is still the leader. If an entry was
-   * proposed in the request's turn, its commit serves as that check. Otherwise this stays false until a round of Raft
-   * heartbeats completes.
+   * False while the response waits for a round of Raft heartbeats to confirm that this node is still the leader. No
+   * such round is needed if an entry was proposed in the same event loop turn as the request, because committing that
+   * entry proves the leadership.
    */
   isConfirmed: boolean
   readonly run: (committed: boolean) => void
@@ -212,8 +212,8 @@ export class Proposals {
     this.waiting = []
     this.undecided = []
     this.discard()
-    // Fail all pending callbacks. If a request's records were already proposed, its callback replaces NOT_APPLIED with
-    // the index of their entry.
+    // Fail all pending callbacks. A request whose records were already proposed ignores the NOT_APPLIED argument, and
+    // reports the index of its entry instead.
     for (const run of lost) run(false, NOT_APPLIED)
     this.queue.end()
   }

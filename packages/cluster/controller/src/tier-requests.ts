@@ -12,9 +12,9 @@ interface TierDeps {
 }
 
 /**
- * Records a broker's remote storage location in the metadata, unless it is already recorded as both the broker's and
- * the cluster's location. This runs on every heartbeat, because setting the cluster's location may have to wait until
- * another node is upgraded or removed.
+ * Records a broker's remote storage location in the metadata, which holds one location per broker and one for the
+ * cluster. Does nothing if both already match. This runs on every heartbeat, because setting the cluster's location may
+ * have to wait until another node is upgraded or removed.
  */
 export function locateTier({ quorum, machine: { image }, proposals }: TierDeps, session: BrokerSession): void {
   const { brokerId, tierLocation: location } = session

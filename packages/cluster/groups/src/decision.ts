@@ -8,8 +8,9 @@ import type { GroupDecision, Rebalance } from './shard-interface.ts'
 export class GroupDecisionBuilder extends DecisionBuilder<GroupRecord> implements GroupDecision {
   readonly rebalances: Rebalance[] = []
   /**
-   * The timestamp for new records: the later of the monotonic and wall clocks. Expiry uses the earlier of the two, so a
-   * temporarily wrong clock cannot make offsets expire early.
+   * The timestamp for new records. The coordinator has a monotonic clock and a wall clock, which can disagree. Records
+   * are stamped with the later time and expiry is checked against the earlier time, so that a temporarily wrong clock
+   * cannot make offsets expire early.
    */
   readonly dateMs: number
   /** The budget for regex matching. All groups share it, because one call can touch every group in the shard. */

@@ -7,7 +7,7 @@ interface Entry {
 
 const byDueTime = (a: Entry, b: Entry): number => a.dueMs - b.dueMs
 
-/** The number of stale heap entries tolerated beyond one per group. */
+/** The heap is rebuilt when its stale entries outnumber its live entries by more than this. */
 const SPARE = 100
 
 /**

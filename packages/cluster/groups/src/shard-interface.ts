@@ -70,8 +70,8 @@ export interface GroupShard extends CoordinatorMachine<GroupRequest> {
   /** Removes the committed offsets of these partitions. */
   partitionsDeleted(gone: readonly MissingPartitions[]): GroupDecision
   /**
-   * Receives the result of `ShareStateStore.change`. All changes are committed, except possibly those for the topics in
-   * `failed`.
+   * Receives the result of `ShareStateStore.change`. For the topics in `failed`, the changes may or may not have been
+   * committed. For all other topics they have.
    */
   shareRoundEnded(round: ShareStateRound, failed: ReadonlySet<Uuid>, nowMs: number): GroupDecision
   /** Recreates delivery state that is missing although the share group has recorded it as ready. */

@@ -148,7 +148,8 @@ class Shard implements GroupShard {
   checkInvariants(): void {
     for (const [groupId] of this.registry.allOffsets())
       assert(this.registry.get(groupId) !== null, 'committed offsets have no group')
-    // Skip the checks until `loaded` has started the timeouts. Read-only requests may arrive before that.
+    // The remaining invariants hold only once `loaded` has started the timeouts. A read-only request may arrive
+    // earlier.
     if (!this.isLoaded) return
     for (const group of this.registry) {
       group.checkInvariants()

@@ -5,7 +5,7 @@ export function subscription(topics: readonly string[]): Uint8Array {
   return Uint8Array.from([0, 1, ...array(topics.map(text)), 0, 0, 0, 0, 0, 0, 0, 0])
 }
 
-/** An assignment in version 0, which also names topics without partitions. */
+/** Encodes a version 0 assignment. Unlike `assignmentOf`, it keeps topics whose partition list is empty. */
 export function assignment(topics: Readonly<Record<string, readonly number[]>>): Uint8Array {
   const entries = Object.entries(topics).map(([topic, partitions]) => [...text(topic), ...array(partitions.map(int32))])
   return Uint8Array.from([0, 0, ...array(entries), ...NO_BYTES])
@@ -24,7 +24,7 @@ export function assignmentOf(topics: Readonly<Record<string, readonly number[]>>
   return Uint8Array.from([0, 0, ...partitionsOf(topics), ...NO_BYTES])
 }
 
-/** The partitions of `t` in an assignment, or the owned ones in a subscription. */
+/** Decodes the partitions of topic `t` from an assignment, or from a subscription if `what` is 'owned'. */
 export function assigned(bytes: Uint8Array, what: 'assigned' | 'owned' = 'assigned'): number[] {
   if (bytes.length === 0) return []
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)

@@ -46,8 +46,8 @@ export interface Step {
 }
 
 /**
- * How far a slow clock is behind until it is corrected. All slow clocks are behind by the same amount, because two
- * different errors could partly cancel out.
+ * The error of a clock that is behind. Every such clock gets this same error, because two different errors could partly
+ * cancel each other out.
  */
 const LATE_MS = -30 * DAY_MS
 
@@ -156,7 +156,8 @@ export class RandomScenario {
         this.pass(DAY_MS)
         break
       case 'jump':
-        // This step also corrects a clock that was behind at startup.
+        // If both clocks are right, make the wall clock jump. Otherwise correct it, even if it has been wrong since
+        // startup.
         this.wallErrorMs = this.wallErrorMs === 0 && this.steadyErrorMs === 0 ? (amount - 50) * DAY_MS : 0
         break
       case 'lateStart':

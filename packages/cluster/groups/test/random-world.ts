@@ -410,7 +410,10 @@ function offsetsOf(shard: GroupShard, groupId: string): Map<string, number> {
 
 type Durable = 'under way' | { readonly view: unknown; readonly members: unknown; readonly offsets: unknown }
 
-/** The state of each group that the log must contain; null during a rebalance that is not written yet. */
+/**
+ * Returns, for each group, the state that replaying the log must reproduce. The value is 'under way' for a new or
+ * rebalancing classic group, whose state may not be written yet.
+ */
 function durableOf(shard: GroupShard, nowMs: number): Map<string, Durable> {
   const groups = new Map<string, Durable>()
   for (const view of shard.groups()) {

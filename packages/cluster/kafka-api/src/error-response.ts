@@ -64,7 +64,10 @@ function emptyValue({ kind, nullableSince, fields }: Type, version: number): unk
   }
 }
 
-/** The fields of a struct that are error codes, or structs and arrays of structs that contain some. */
+/**
+ * Where a struct's error codes are. If `nested` is null, the field is itself an error code. Otherwise the field is a
+ * struct, or an array of structs, with error codes inside.
+ */
 type ErrorFields = readonly { readonly name: string; readonly nested: ErrorFields | null }[]
 
 const ERROR_FIELDS = new Map<Api, ErrorFields>()

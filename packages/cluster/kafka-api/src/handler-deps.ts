@@ -53,7 +53,7 @@ interface AccessControl {
 
 /** The backups and restores that this broker runs. */
 export interface Restores {
-  /** Whether the cluster owns the bucket, as one of `OWNERSHIP_STATES`. */
+  /** One of `OWNERSHIP_STATES`, which says whether the remote storage bucket belongs to this cluster. */
   readonly ownership: string
   readonly backups: {
     /** The value of `backup.status`. */
@@ -99,7 +99,7 @@ export interface SharedDeps extends FetchResources {
   readonly hasCaughtUp: () => boolean
   /** Returns the backup and restore service, or null without remote storage. */
   readonly restores: () => Restores | null
-  /** Returns the node's debug interface, or null for a broker that is not part of a node. */
+  /** Returns the debug interface of the node that runs this broker, or null if the broker was created on its own. */
   readonly debug: () => Debug | null
 }
 

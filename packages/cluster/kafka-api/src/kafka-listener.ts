@@ -91,7 +91,8 @@ export class ServingListener implements KafkaListener, ConnectionHost {
     this.log = new RateLimitedLog(world.log, world.clock)
     const settings = new EffectiveSettings(broker)
     this.requestBudget = new RequestBudget(requestBudgetBytes(broker, settings))
-    // Beyond the budget, each connection may hold one request, plus one chunk that arrived before it stopped reading.
+    // Memory use may exceed the budget by two buffers per connection: one request, and one chunk that arrived before
+    // the connection stopped reading.
     trackRetained('the requests that have not started', () => ({
       views: [...this.connections].flatMap(({ frames }) => frames.views),
       limitBytes: this.requestBudget.limit + this.connections.size * LIMITS.exemptRequestBytes,

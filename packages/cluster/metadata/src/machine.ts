@@ -47,8 +47,9 @@ export interface ControllerMachine {
   /** Decides a request. `nowMs` is the wall-clock time, which no decision uses yet. */
   handle<K extends RequestKind>(request: RequestOf<K>, nowMs: number): Decision<ResponseOf<K>>
   /**
-   * Like `handle`, but in a large cluster it splits the decision into parts of bounded work. Decisions are not split
-   * while any node runs an older release, because such a node could not finish an interrupted decision.
+   * Like `handle`, but in a large cluster the records are produced in several parts, to limit the work done at a time.
+   * Decisions are not split while any node runs an older release, because such a node could not finish an interrupted
+   * decision.
    */
   decide<K extends RequestKind>(
     request: RequestOf<K>,
@@ -137,8 +138,8 @@ export function createControllerMachine(config: MachineConfig, from?: ClusterIma
       const decision = yield* dispatch({ ...context, hasOlderNodes }, request)
       // Never enable splitting during a registration, because the registering broker may run an older release.
       if (splits || !shouldSplit(state) || hasOlderNodes || request.kind === 'registerBroker') return decision
-      // Enable split decisions by appending a record to the current decision. Writing that record first, as a separate
-      // part, would delay the decision, and the checks that the caller has just made could be stale by then.
+      // Enable splitting for future decisions. The marker goes after this decision's records. Writing it first, as a
+      // separate part, would delay the decision, so the caller's checks could become stale.
       return { ...decision, records: [...decision.records, SPLIT_DECISIONS] }
     },
     get visited() {
@@ -157,8 +158,8 @@ export function createControllerMachine(config: MachineConfig, from?: ClusterIma
  */
 function shouldSplit(state: ImageState): boolean {
   if (state.partitionCount <= LIMITS.undividedPartitions) return false
-  // Every release with restore points also supports split decisions. So if such a release created the cluster,
-  // splitting does not prevent a rollback.
+  // Splitting is safe if every release that the cluster could roll back to supports it. `wasCreatedWithBackups` proves
+  // this too, because every release with backups (restore points) supports splitting.
   const keepsRollback = supports(metadataLevel(state), 'splitDecisions') || wasCreatedWithBackups(state)
   return keepsRollback || state.partitionCount > MAX_UNSPLIT_PARTITIONS
 }

@@ -95,10 +95,7 @@ export interface QuarantineReport extends ReplicaName {
    * The broker then reports the replica again if necessary.
    */
   readonly partitionEpoch: number
-  /**
-   * True if the broker sees no sign that the replica ever had records: it has no log, or an empty log that is not
-   * trusted as complete.
-   */
+  /** True if the replica's log is missing or empty, and the broker sees no sign that it ever had records. */
   readonly blank: boolean
   /** True if the replica was quarantined before the current leader epoch began, and so has not led in it. */
   readonly hasNotLed: boolean
@@ -241,7 +238,7 @@ export interface Requests {
       readonly error: ErrorCode
       readonly fenced: boolean
       readonly shuttingDown: boolean
-      /** How many partitions other brokers now lead because a log directory of this broker became full. */
+      /** The number of leaderships that moved to other brokers because a log directory of this broker became full. */
       readonly handedOver: number
     }
   }

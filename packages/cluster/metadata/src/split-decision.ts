@@ -16,8 +16,8 @@ import type { Decision } from './requests.ts'
 export type SplitDecision<R> = Generator<readonly MetadataRecord[], Decision<R>, void>
 
 /**
- * One stage of a split decision. The generator yields each full part. It returns the remaining records, to which the
- * next stage can add more.
+ * One stage of a split decision. The generator yields a part whenever the part reaches its size limit. It returns the
+ * records of the last, unfinished part, which the next stage continues.
  */
 export type PartSteps = Generator<readonly MetadataRecord[], MetadataRecord[], void>
 
@@ -52,8 +52,8 @@ export class DecisionSplitter {
   *each<T>(items: Iterable<T>, decide: (item: T) => MetadataRecord | null, open: MetadataRecord[] = []): PartSteps {
     let records = open
     for (const item of items) {
-      // Ending the part applies its records, although `item` has already been read. This is safe, because the records
-      // for one item never change another item.
+      // `endPart` applies the records of earlier items after `item` was read. `item` is still up to date afterwards,
+      // because the records for one item never change another item.
       if (this.isFull) records = yield* this.endPart(records)
       this.visited++
       const record = decide(item)

@@ -123,8 +123,8 @@ export function compareDivided(from: FollowedImage, properties: Properties, requ
 }
 
 /**
- * Returns the partitions whose leader would change on any controller failover, even without an interrupted decision.
- * This happens if a partition allows unclean elections and an earlier election skipped a quarantined replica.
+ * Returns the partitions for which a new controller would elect a leader even if no decision was interrupted. This
+ * happens if a partition allows unclean elections and an earlier election skipped a quarantined replica.
  */
 function unsettled(image: FollowedImage, properties: Properties): readonly string[] {
   const fork = new Fork(image, properties)

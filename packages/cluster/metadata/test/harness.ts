@@ -138,7 +138,7 @@ export class Harness {
     return this.image.topicByName(topic)?.partitions[partition] as PartitionImage
   }
 
-  /** Proposes this ISR as the leader with the present epochs, and returns the error code. */
+  /** Sends an ISR proposal on behalf of the partition's leader, using the current epochs. Returns the error code. */
   propose(
     topic: string,
     isr: readonly number[],

@@ -483,9 +483,9 @@ function checkHistory(world: World, partition: PartitionImage): void {
   }
   const assigned = old.directories.filter((id) => id !== UNASSIGNED)
   const blank = log.acked === 0 && assigned.length < 2
-  // Determine whether the controller treated the partition as empty, in which case it did not mark the leader as
-  // recovering. A partition with one replica is never marked, so there check whether the replica has no directory or
-  // was just reported blank.
+  // Determine whether the controller treated the partition as empty. Normally the sign is that the new leader is not
+  // marked as recovering. That mark is never set with a single replica. In that case, check whether the replica has no
+  // directory or has just reported that it never had records.
   const isNew =
     old.replicas.length === 1
       ? assigned.length === 0 || world.reportedBlank === leader

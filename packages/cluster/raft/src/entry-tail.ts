@@ -9,7 +9,7 @@ export class EntryTail {
   /** The array position of the first entry. Earlier slots are null, and are dropped once they exceed half the array. */
   #head = 0
   #bytes = 0
-  /** The index above which the last `shrinkTo` had to keep entries, regardless of the size limit. */
+  /** Entries above this index are kept even if they exceed the size limit. Set by `shrinkTo`. */
   #neededAbove = 0
 
   constructor() {

@@ -48,9 +48,10 @@ export function bestSuccessor(node: RaftNode, leadership: Leadership): Progress 
 }
 
 /**
- * Whether the other voters with healthy disks form a majority. If they do not, a leadership transfer would not help. A
- * lagging voter counts as healthy if it is only waiting for this leader to read entries or a snapshot from the stalled
- * disk, since the next leader can supply that data.
+ * Whether the other voters with healthy disks form a majority. If they do not, a leadership transfer would not help.
+ *
+ * A voter may lag only because it needs entries or a snapshot from this leader's stalled disk. Such a voter counts as
+ * healthy, because the next leader can supply that data.
  */
 function hasHealthyMajority(node: RaftNode, leadership: Leadership): boolean {
   const awaited = Math.min(node.log.durableIndex + 1, node.log.lastIndex)

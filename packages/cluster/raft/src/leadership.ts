@@ -3,7 +3,9 @@ import type { Progress } from './progress.ts'
 
 /** The state that a leader keeps for one term. */
 export interface Leadership {
-  /** The index of the no-op entry that began the term. Nothing new is committed before this entry is. */
+  /**
+   * The index of the no-op entry that began the term. The commit index cannot advance until a majority has this entry.
+   */
   readonly firstIndex: number
   readonly progress: Map<string, Progress>
   /** The end of the log at the last heartbeat. A peer that has the log up to here has caught up. */

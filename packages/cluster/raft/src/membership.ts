@@ -38,7 +38,7 @@ export class Membership {
     return this.#newest.index
   }
 
-  /** Whether the newest voter set may be uncommitted and replaces a set with a single voter. */
+  /** Whether a voter change may still be uncommitted, and there was only one voter before that change. */
   get followsSoleVoter(): boolean {
     return this.#sets.at(-2)?.voters.length === 1
   }

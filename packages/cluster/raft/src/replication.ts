@@ -61,8 +61,8 @@ function replicateTo(node: RaftNode, leadership: Leadership, progress: Progress)
 
 function wantsEntries(node: RaftNode, progress: Progress): boolean {
   if (progress.state === 'snapshot' || progress.reading !== 0 || progress.next > node.log.lastIndex) return false
-  // If this leader was the only voter, it must persist a change of the voter set before replicating it. Then, if a peer
-  // ever has a voter change that this node lacks, we know that this node has lost data.
+  // A leader that was the only voter must persist a voter change before replicating it. This makes data loss
+  // detectable: a peer can have a voter change that this node lacks only if this node has lost data.
   if (node.membership.followsSoleVoter && node.membership.index > node.log.durableIndex) return false
   return progress.state === 'probe' ? !progress.probed : progress.inflight.length < node.config.maxInflightAppends
 }

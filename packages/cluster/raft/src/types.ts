@@ -145,9 +145,9 @@ export interface RaftStart {
   /** The `voters` entries after the snapshot, in order. The last one is in effect, committed or not. */
   readonly voterEntries: readonly Entry[]
   /**
-   * False if this voter has lost durable state, such as votes or acknowledged entries. It then still replicates the
-   * log, but never again votes, campaigns or counts toward a commit or quorum. Copying the log again does not make it
-   * safe, because it may have acknowledged entries to a newer leader than the one that it copies from.
+   * False if this voter has lost durable state, such as votes or acknowledged entries. The node still replicates the
+   * log, but never again votes, campaigns or counts toward a commit or quorum. Copying the log again is not enough: the
+   * copy may come from an outdated leader, and lack entries that the node has acknowledged to a newer leader.
    *
    * To count again, the node must rejoin under a new identity, which has no earlier acknowledgements to honor.
    */

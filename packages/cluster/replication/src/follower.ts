@@ -104,9 +104,11 @@ export class Follower {
   }
 
   /**
-   * Handles a closed stream to the leader by sending a new Follow request after the backoff, or sooner if a stream
-   * opens. Just waiting for a stream to open is not enough. Two brokers share two streams, and the stream that this
-   * follower uses may have stayed open, in which case no open event would come.
+   * Called when a stream to the leader closes. Sends a new Follow request after the backoff, or sooner if a stream
+   * opens.
+   *
+   * The timed retry is needed because `peerOpened` may never be called. Each pair of brokers has two streams, and the
+   * one that this follower uses may have stayed open.
    */
   peerClosed(): void {
     if (this.phase !== 'stopped') this.retryLater()
@@ -158,12 +160,12 @@ export class Follower {
   }
 
   /**
-   * Whether this compacted log may be missing keys and must be copied again. A key goes missing if compaction removes
-   * its old records in favor of a newer record, and an election then discards that newer record. The leader may still
-   * have the old records.
+   * Whether this compacted log may be missing keys and must be copied again. For example, compaction keeps only a key's
+   * newest record, and an election then discards that record. The key is now gone from this log, but the leader may
+   * still have its older records.
    *
-   * The log is kept if it has records from a later epoch than the discarded records. That means that it was elected
-   * after the loss, so its set of keys is now the authoritative one.
+   * The log is kept if it has records from an epoch after the discarded records. They show that this version of the log
+   * won an election after the loss, so its set of keys is now authoritative.
    */
   private mayMissKeys(): boolean {
     const epoch = this.replica.log.incompleteEpoch()
@@ -208,7 +210,8 @@ export class Follower {
     const acknowledged = this.possiblyCommittedEnd(nextEpoch)
     if (target < acknowledged && !this.resolveConflict(target, acknowledged, nextEpoch)) return
     if (target === log.endOffset) {
-      // The response is invalid: a truncation to the log's end would lead to the same response again.
+      // The leader reported a divergence, but there is nothing to truncate. Back off, because an immediate retry would
+      // get the same invalid response.
       this.retryLater()
       return
     }
@@ -222,9 +225,8 @@ export class Follower {
    * Returns the offset below which this replica's records may have been acknowledged to producers. Normally that is the
    * high watermark.
    *
-   * If the leader may have a stale log, the log end is returned to be safe, because a crash can leave the local high
-   * watermark too low. The high watermark is still used if a leader with a complete log has since replaced this log's
-   * last records.
+   * A crash can leave the local high watermark too low. So if the leader may have a stale log, the log end is returned
+   * to be safe. This is unnecessary if this log's last records were already superseded by a leader with a complete log.
    */
   private possiblyCommittedEnd(nextEpoch: number | null): number {
     const { log } = this.replica

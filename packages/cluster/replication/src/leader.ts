@@ -100,8 +100,8 @@ export class Leader {
     const { from: to, session, endOffset, lastEpoch } = input
     const diverging = findDivergence(log, input.endOffset, input.lastEpoch)
     // A follower must copy the log again if it has missed tombstones or transaction markers that have since been
-    // purged. Otherwise it would keep deleted records forever, or never close a transaction. The latter can happen even
-    // if all the follower's records lie before this log's start.
+    // purged. Otherwise it would keep deleted records forever, or never close a transaction. A transaction can stay
+    // open even if all the follower's records lie before the leader's log start.
     const hasHistory = endOffset > Math.min(log.logStart, input.logStart)
     const missedPurge =
       hasHistory && !follower.isFreshCopy && (endOffset < log.purgedEnd || this.mayHaveLostKeys(follower, lastEpoch))
@@ -115,8 +115,9 @@ export class Leader {
   }
 
   /**
-   * Whether the follower may have keys that this leader has lost. That is possible if the leader's compacted log was
-   * missing keys when it was elected (see `incompleteEpoch`), and the follower has no records from after that election.
+   * Whether the follower may have keys that this leader has lost. A replica can be elected although its compacted log
+   * is missing keys (see `incompleteEpoch`). A follower with no records from after that election may still have those
+   * keys.
    */
   private mayHaveLostKeys({ brokerId, inMaximalIsr }: FollowerState, lastEpoch: number): boolean {
     const epoch = this.replica.log.incompleteEpoch()
@@ -187,8 +188,8 @@ export class Leader {
   peerClosed(peer: number): void {
     const follower = this.followers.get(peer)
     if (follower === undefined || !follower.connected) return
-    // End the session, which makes the follower send a new Follow request. The follower might not do so by itself,
-    // because two brokers share two streams and the stream that it uses may still be open.
+    // End the session, which makes the follower send a new Follow request. The follower might not notice the close by
+    // itself: each pair of brokers has two streams, and the follower's stream may still be open.
     this.followers.endSession(follower)
     this.reevaluate()
   }

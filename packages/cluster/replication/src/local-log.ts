@@ -119,8 +119,9 @@ export class LocalLog {
   }
 
   /**
-   * Applies a completed truncation. If the log was restarted above its old end, the durable end stays unchanged until
-   * the next sync, because a power failure could still bring back the old log.
+   * Applies a completed truncation. `restarted` means that the log was emptied and now begins at `endOffset`, which may
+   * be above its old end. Even then, `durableEnd` does not rise until the next sync, because a power failure could
+   * still bring back the old log.
    */
   truncated(endOffset: number, generation: number, restarted: boolean): void {
     this.endOffset = checkSafeInteger(endOffset)

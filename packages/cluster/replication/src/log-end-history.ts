@@ -25,7 +25,8 @@ export class LogEndHistory {
     }
     if (last !== undefined && nowUs - last.atUs < this.windowUs / ENTRIES_PER_WINDOW) return
     this.entries.push({ atUs: nowUs, endOffset })
-    // Drop entries older than two windows, because a follower that far behind is out of sync anyway.
+    // Drop entries older than twice the maximum replica lag (`windowUs`). A follower that far behind is out of sync
+    // anyway.
     while (this.entries.length > 1 && (this.entries[0] as LogEnd).atUs < nowUs - 2 * this.windowUs) this.entries.shift()
   }
 

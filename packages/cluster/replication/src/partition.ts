@@ -25,6 +25,7 @@ const EMPTY: readonly never[] = Object.freeze([])
 
 /**
  * Creates the state machine of one replica of a partition. It works with offsets and epochs, never with the records.
+ * Throws `BrokenInvariant` if the offsets in `log` contradict each other.
  *
  * | role | new role | cause |
  * |---|---|---|
@@ -33,11 +34,11 @@ const EMPTY: readonly never[] = Object.freeze([])
  * | leader or follower | the other one | a later leader epoch |
  * | leader or follower | none | no leader, or this broker is no longer a replica |
  *
- * A leader that stays leader ends all sessions. It also fails its waiting produce requests if it has skipped an epoch.
+ * A leader that stays leader in a new epoch ends all follower sessions. If it has skipped an epoch, it also fails its
+ * waiting produce requests.
  *
- * A state machine that quarantined its log does nothing more. The node reports it, replaces the log, and creates a new
- * one when the controller has removed the replica from ISR and ELR. Throws `BrokenInvariant` when the offsets in `log`
- * contradict each other.
+ * After quarantining its log, a state machine does nothing more. The node reports the quarantine to the controller.
+ * Once the replica is out of the ISR and ELR, the node starts over with a new log and a new state machine.
  */
 export function createPartition(
   identity: ReplicaIdentity,

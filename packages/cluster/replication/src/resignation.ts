@@ -7,8 +7,8 @@ import type { FollowerState } from './session.ts'
  */
 const RECONNECT_US = 2_000_000
 /**
- * The most that one tick can add to the time spent waiting for followers. After a process pause their messages are
- * still unread, so the pause must not count as silence.
+ * The maximum waiting time that one tick can count. This keeps a pause of the leader's process from counting as silence
+ * from the followers, whose messages may simply be unread.
  */
 const MAX_TICK_US = RECONNECT_US / 4
 

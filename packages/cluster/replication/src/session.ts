@@ -38,9 +38,9 @@ export class FollowerState implements FollowerProgress {
    */
   joining = false
   /**
-   * True if the follower has copied its whole log from this leader, and every purge since it started has affected only
-   * offsets that it had already copied. Such a follower has missed no tombstone or transaction marker, even if its log
-   * ends below `purgedEnd`.
+   * True if the follower has copied its whole log from this leader, and compaction has since purged only offsets that
+   * were already copied. Such a follower has missed no tombstone or transaction marker, even if its log ends below
+   * `purgedEnd`.
    */
   isFreshCopy = false
   /** When the follower's log last grew. */

@@ -313,8 +313,8 @@ export interface EpochHistory {
   /** Below this offset the log may lack tombstones and transaction markers, because compaction has removed them. */
   readonly purgedEnd?: number
   /**
-   * Compaction removes a record only because a newer record has the same key. This mark says where those newer records
-   * are: below `endOffset`, in the log of the broker that led in `epoch`.
+   * Locates the newer records that allowed compaction to remove older records with the same keys. The newer records are
+   * below `endOffset`, in the log of the leader of `epoch`.
    */
   readonly compactionMark?: { readonly epoch: number; readonly endOffset: number }
   /**
@@ -379,8 +379,8 @@ export interface FollowerProgress {
 }
 
 /**
- * The offset that a follower has acknowledged to its leader, or -1. `brokerEpoch` is -1 if the follower has no session
- * yet.
+ * What a follower has acknowledged to its leader. `durableEnd` is -1 without an ack, and `brokerEpoch` is -1 if the
+ * follower has no session yet.
  */
 export interface FollowerAck {
   readonly brokerId: number
@@ -425,8 +425,8 @@ export interface PartitionMachine extends PartitionView {
   /** Follower: whether the batches of this Append continue the log and may be written. Changes nothing. */
   mayWrite(from: number, append: Pick<AppendHeader, 'session' | 'baseOffset' | 'lastEpoch'>): boolean
   /**
-   * Leader: records that an Append in this session carried the current high watermark and log start, so that the next
-   * tick need not send a Progress message.
+   * Call this on a leader after an Append in this session has carried the current high watermark and log start. The
+   * next tick then need not send a Progress message.
    */
   offsetsSent(session: number): void
   readonly inspection: PartitionInspection

@@ -45,10 +45,7 @@ export const QuarantinedPartition = proto('QuarantinedPartition', {
    * The broker then reports the replica again if necessary.
    */
   partitionEpoch: field(4, sint32),
-  /**
-   * True if the broker sees no sign that the replica ever had records: it has no log, or an empty log that is not
-   * trusted as complete.
-   */
+  /** True if the replica's log is missing or empty, and the broker sees no sign that it ever had records. */
   blank: field(5, bool),
   /**
    * True if the replica was quarantined before the current leader epoch began, and so has never acted as leader in this
@@ -165,8 +162,8 @@ export type ClockReading = TypeOf<typeof ClockReading>
 export const ClusterClocks = proto('ClusterClocks', {
   readings: repeated(1, ClockReading),
   /**
-   * True while the controller is still waiting for some clock readings. A majority of `readings` then need not be a
-   * majority of the cluster.
+   * True while the controller is still waiting for some clock readings. Until they arrive, a majority of `readings` may
+   * be only a minority of the cluster.
    */
   incomplete: field(2, bool),
 })
@@ -276,7 +273,10 @@ export const BrokerFrame = frame('BrokerFrame', {
     6,
     proto('AllocateProducerIds', { requestId: field(1, uint64), brokerEpoch: field(2, sint64) }),
   ],
-  /** New tier heads, and the deleted topics whose objects were removed. Only in a cluster with tiered storage. */
+  /**
+   * Updates the tiered storage state of partitions, and reports deleted topics whose objects were removed. Sent only in
+   * a cluster with tiered storage.
+   */
   commitTiers: [
     7,
     proto('CommitTiers', {
@@ -284,9 +284,15 @@ export const BrokerFrame = frame('BrokerFrame', {
       brokerEpoch: field(2, sint64),
       commits: repeated(3, TierCommit),
       purged: repeated(4, string),
-      /** The ID of a claim on this broker's object store. The controller accepts only the first claim. */
+      /**
+       * The ID of a claim: an object in this broker's bucket that marks the bucket as this cluster's. The controller
+       * accepts only the first claim.
+       */
       claim: optional(5, string),
-      /** The bucket's new generation. It is ignored unless it is the current generation plus one. */
+      /**
+       * The new value of the counter of bucket changes (see `tierGeneration` in the metadata package). It is ignored
+       * unless it is the current value plus one.
+       */
       generation: field(6, uint64),
     }),
   ],

@@ -1,5 +1,5 @@
-// The messages between controllers. The control lane carries RaftFrame in both directions, over one connection per pair
-// of nodes, usually opened by the node with the lower id. The bulk lane carries SnapshotFrame.
+// The messages between controllers. RaftFrame is sent in both directions over a `control` stream. Each pair of nodes
+// has one such stream, usually opened by the node with the lower id. SnapshotFrame uses a separate `bulk` stream.
 import { ControllerAddress } from './hello.ts'
 import {
   bool,
@@ -36,7 +36,10 @@ export const RaftVoters = proto('RaftVoters', {
   clusterId: field(2, string),
   /** The target voter set. Empty until a leader has recorded it. */
   addresses: repeated(3, ControllerAddress),
-  /** True if no operator has changed the voters, even though addresses are recorded. Set only in log entries. */
+  /**
+   * True if no operator has ever changed the voters. The flag matters only if `addresses` is not empty, and is set only
+   * in log entries.
+   */
   isStatic: field(4, bool),
 })
 

@@ -22,8 +22,8 @@ const CODES: ReadonlyMap<string, IoErrorCode> = new Map<string, IoErrorCode>([
   ['EADDRINUSE', 'EADDRINUSE'],
   ['EIO', 'EIO'],
   // Report these errors as damaged data (EIO). EISDIR means that a directory was found where a file was expected. The
-  // others mean that the file system detected corruption. The last two are EBADMSG and EUCLEAN as libuv reports them,
-  // because it has no names for them.
+  // others mean that the file system detected corruption. libuv has no names for EBADMSG and EUCLEAN, and reports them
+  // as -74 and -117.
   ['EISDIR', 'EIO'],
   ['EILSEQ', 'EIO'],
   ['EBADMSG', 'EIO'],

@@ -40,9 +40,10 @@ export interface System {
    */
   readonly hasSignals: boolean
   /**
-   * The `spawn` options for a background process, which its parent can stop but Ctrl-C cannot. Windows needs different
-   * options. A `detached` process has no console there, so each of its children opens a window. A process that is not
-   * detached is killed when its parent exits.
+   * The `spawn` options for a background process. Ctrl-C does not reach such a process, but its parent can stop it.
+   *
+   * On Windows, a `detached` process has no console, so each of its children opens a window. Without `detached`,
+   * Windows kills the process when its parent exits.
    */
   readonly background: { readonly detached: boolean; readonly windowsHide: boolean }
 }

@@ -1,4 +1,4 @@
-// Shared benchmark helpers: a world on a real disk or in memory, and CPU time measurements.
+// Shared benchmark helpers, which open a log directory on disk or in memory, and measure CPU time.
 import { mkdtempSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Done, World } from '@millrace/base'

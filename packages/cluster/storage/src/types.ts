@@ -63,8 +63,8 @@ export interface LogEvents {
    */
   lastBatchOf?(producerId: number): number | null
   /**
-   * Returns the offset from which compaction must keep tombstones and transaction markers, because a follower or a
-   * restore point is about to copy them.
+   * Returns the offset from which compaction must keep tombstones and transaction markers, because they are about to be
+   * copied to a follower or into a restore point.
    */
   purgeLimit?(): number
   /**
@@ -176,8 +176,8 @@ export interface PartitionLog extends CompactedLog {
   readonly topic: string
   readonly topicId: Uuid
   /**
-   * Distinguishes the log of an undeleted topic from logs that had the same topic ID before the deletion. It is 0 for
-   * other topics.
+   * If a topic is deleted and then restored under the same topic ID, this number distinguishes its new logs from the
+   * old ones. It is 0 for other topics.
    */
   readonly incarnation: number
   readonly partition: number
@@ -401,7 +401,7 @@ export interface LogDirectory {
   readonly journalWrites: number | null
   /** The durations of the journal's writes, and of the syncs of large appends. */
   readonly fsyncs: Histogram
-  /** Writes the checkpoints: recovery points, high watermarks, log starts and compacted ends. */
+  /** Writes the checkpoints: each log's recovery point, high watermark, log start offset and compaction progress. */
   checkpoint(done: Done<void>): void
   /** Syncs, checkpoints, and writes the clean-shutdown marker. */
   close(done: Done<void>): void
@@ -494,7 +494,7 @@ export interface LogDirectoryOptions {
   readonly known?: (topicId: Uuid, partition: number) => boolean
 }
 
-/** An offset in the log as written by the leader of `epoch`. A mark covers no records of later epochs. */
+/** Marks a prefix of a log: the records below `endOffset` whose leader epoch is at most `epoch`. */
 export interface Mark {
   readonly epoch: number
   readonly endOffset: number
@@ -536,7 +536,7 @@ export interface CompactedLog {
 export interface LargeState {
   /** A lower bound for the size of a full snapshot, accurate within a small factor. */
   readonly minSnapshotBytes: number
-  /** Whether an increment can follow the snapshot that was taken at `offset`. */
+  /** Whether the snapshot taken at `offset` can be the base of an incremental snapshot. */
   knowsChangesSince(offset: number): boolean
   /**
    * Encodes the state in steps, either in full or as the changes since the snapshot at offset `since`. The result must
@@ -570,7 +570,10 @@ export interface LocalRetention extends RetentionLimits {
 export interface RetentionOptions {
   /** Corrects a timestamp that was taken while the wall clock was wrong. */
   readonly correctTimestamp?: ((timestampMs: number) => number) | undefined
-  /** Whether this replica is the leader. A follower retains every record that its leader retains. Defaults to true. */
+  /**
+   * Whether this replica is the leader, which is the default. A follower deletes only records that its leader has
+   * deleted.
+   */
   readonly isLeader?: boolean
   /** The offset from which a tiered log must keep all local records. Defaults to 0. */
   readonly deletableEnd?: number

@@ -93,8 +93,8 @@ function appends({ world, directory }: Opened, change: (log: PartitionLog) => vo
 }
 
 /**
- * A workload that compacts with little free space. The first group of segments must be rewritten one at a time, and the
- * second group is merged after a dry run.
+ * A workload that compacts two groups of segments with little free space. The segments of the first group must be
+ * rewritten one at a time. Those of the second are merged, after a dry run has shown that the result fits.
  */
 function compaction(opened: Opened): Workload {
   const { world, directory } = opened

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { baseOffset, leaderEpoch, nextOffset } from '@millrace/records'
 
-/** The content of a log between two changes that removed records. */
+/** One version of a log's content. Removing records starts a new version. */
 interface State {
   readonly batches: readonly Uint8Array[]
   readonly logStart: number

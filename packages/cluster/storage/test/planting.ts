@@ -1,7 +1,10 @@
 // Replaces class methods with buggy versions, to check that a random test detects the bug.
 type Method = (this: never, ...args: never[]) => unknown
 
-/** `Name` if `T` has such a member. Unlike `keyof`, an indexed access also finds private ones. */
+/**
+ * Resolves to `Name` if `T` has a member of that name, and to `never` otherwise. It uses an indexed access, because
+ * `keyof` omits private members.
+ */
 type Member<T, Name extends string> = (T & Record<string, 'missing'>)[Name] extends 'missing' ? never : Name
 
 const undo: (() => void)[] = []

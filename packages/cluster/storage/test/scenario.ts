@@ -66,7 +66,7 @@ export class Scenario {
   crashes = 0
   private config: LogConfig = SMALL
   protected epoch = 0
-  /** Batches up to this epoch are appended as by a follower, which never uses `writeThrough`. */
+  /** Appends up to this leader epoch simulate a follower, so they never use `writeThrough`. */
   protected copiedEpoch = -1
   protected lacking = false
   /** Whether a resource shortage has occurred since the last startup. */
@@ -194,7 +194,8 @@ export class Scenario {
     if (!this.tried(() => this.log.append(lent, nowMs, writeThrough))) return
     for (const batch of lent) batch.fill(0xdd)
     if (this.log.inspection.segments.length > count) this.checkRoll({ base, size }, batches)
-    // A batch that begins below the log start restarts the log, which invalidates earlier durable reports.
+    // Appending a batch that begins below the log start replaces the log's segments. Earlier `LogEvents.durable` calls
+    // then no longer apply.
     if (before > 0) {
       this.model.restart(this.log.logStart)
       this.reports.generation = -1
@@ -212,7 +213,8 @@ export class Scenario {
   private partBelowStart(): number {
     const { mode, log, random } = this
     if (mode === 'pagecache' || log.sizeBytes > 0 || log.logStart !== log.endOffset || random.chance(50)) return 0
-    // Start a new epoch, as after a restart, because only batches of a later epoch use `writeThrough`.
+    // Such an append resets the log, so start a new leader epoch, as `restart()` does. After a reset, only batches of a
+    // later epoch may use `writeThrough`.
     this.epoch++
     return Math.min(log.logStart, random.below(4))
   }

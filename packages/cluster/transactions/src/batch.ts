@@ -61,7 +61,7 @@ export interface AbortedTransaction {
 export type ProducerCheckResult =
   /** The batch is new and must be appended next. */
   | { readonly outcome: 'accepted' }
-  /** A retry of a batch that is accepted but not appended yet. Both get the same response. */
+  /** A retry of a batch that is accepted but not appended yet. The retry gets the same response as the original. */
   | { readonly outcome: 'staged' }
   /**
    * The batch is already in the log. Respond with the values of the first append once the high watermark has passed

@@ -67,7 +67,8 @@ export class CompletedTransactions {
   overlapping(from: number, below: number): readonly AbortedTransaction[] {
     const found: AbortedTransaction[] = []
     for (let entry = this.entryFrom(from); entry < this.end; entry++) {
-      // Skip whole pages without a match, because any number of transactions can end while a long one is open.
+      // Skip pages without a match. The scan could otherwise be slow: it must reach the marker of a long transaction,
+      // and any number of other transactions may end before that.
       if (this.pageOf(entry).lowest >= below) entry = this.endOfPage(entry) - 1
       else if (this.value(entry, FIRST_OFFSET) < below) found.push(this.at(entry))
       // Stop here, because all transactions that began before `below` had ended by this marker.

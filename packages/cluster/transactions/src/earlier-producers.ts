@@ -2,7 +2,8 @@ import { CHANGED_AT, COORDINATOR_EPOCH, EPOCH, ID, LAST_TIMESTAMP } from './prod
 import { ProducerTable } from './producer-table.ts'
 
 /**
- * Roughly how many producers are kept, preferring the most recent writers. This limits the snapshot to a few megabytes.
+ * The approximate number of producers to keep, which limits the snapshot to a few megabytes. The most recent writers
+ * are kept.
  */
 const KEPT_PRODUCERS = 10_000
 const SAMPLES = 10_000

@@ -51,8 +51,9 @@ export function checkKnownProducer(
       `the batch has epoch ${batch.producerEpoch}, but producer ${batch.producerId} has epoch ${epoch}`,
     )
   if (numbered && batch.baseSequence !== expectedSequence(rows, row, batch)) {
-    // Treat a producer that is known only from a marker as new: its earlier batches may have expired, so its sequence
-    // number is unknown. Without `unknownProducers`, Kafka's rule applies and only 0 is accepted.
+    // Treat the producer as new if it is known only from a marker. Its earlier batches may have expired, so the next
+    // sequence number is unknown. If `unknownProducers` is null, an ordinary client must start at sequence 0, as in
+    // Kafka.
     const isUnknown =
       batch.producerEpoch === epoch && rows.count(row) === 0 && (unknownProducers !== null || origin === 'serial')
     return isUnknown ? checkNewProducer(batch, origin, unknownProducers) : outOfOrder(rows, row, batch)

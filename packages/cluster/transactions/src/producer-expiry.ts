@@ -32,9 +32,9 @@ export interface ExpiryPass {
 }
 
 /**
- * Returns the offset of a producer's last batch if that batch is recent, or Infinity otherwise. A batch is recent until
- * the log's max timestamp has advanced by the expiration time. The caller takes the minimum over all producers, and
- * treats every batch from that offset on as recent, regardless of its timestamp.
+ * Returns the offset of a producer's last batch, or Infinity if that batch is old. A batch is old if the log's max
+ * timestamp has advanced by `expirationMs` since the batch was appended. The caller takes the minimum over all
+ * producers, and treats every batch from that offset on as recent, regardless of its timestamp.
  */
 export function recentOffset(rows: ProducerRows, row: number, expiry: ExpiryPass): number {
   return rows.count(row) === 0 || seemsOld(rows, row, expiry) ? Infinity : rows.lastOffset(row)
@@ -50,9 +50,9 @@ function seemsOld(rows: ProducerRows, row: number, { logTimeMs, expirationMs }: 
  * After a restart, last write times come from batch timestamps, which producers choose and which can be wrong. A time
  * is therefore reset if it is in the future, or if the producer looks expired right after being loaded.
  *
- * With that rule alone, a replica that copies or loads an old log would keep all its producers for a full expiration
- * period. So if there are many producers, old ones expire after just `GRACE_MS`. A producer counts as old if the log's
- * max timestamp has advanced by the expiration time since its last batch.
+ * These resets have a cost: a replica that copies or loads an old log would keep all its producers for a full
+ * expiration period. So if there are many producers, old ones expire after just `GRACE_MS`. A producer counts as old if
+ * the log's max timestamp has advanced by `expirationMs` since the producer's last batch.
  */
 export function hasExpired(rows: ProducerRows, row: number, expiry: ExpiryPass): boolean {
   const { nowMs, expirationMs, isRestored, areMany, recentFrom } = expiry

@@ -33,7 +33,7 @@ const IN_PAGE = PAGE_ROWS - 1
 const FIRST_CAPACITY = 2
 /** Tables up to this size are never shrunk, because the table of staged batches is filled and cleared all the time. */
 const KEPT_CAPACITY = 16
-/** One array shared by all empty tables, because each partition has several. */
+/** All empty tables share this array to save memory, because each partition has several tables. */
 const NO_DOUBLES = new Float64Array(0)
 const NO_INTEGERS = new Int32Array(0)
 /** The epoch of a producer without any appended batch. */

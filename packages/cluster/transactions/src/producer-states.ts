@@ -68,8 +68,8 @@ export class ProducerStates {
   /** The snapshot that is being encoded in steps. */
   private encoder: SnapshotEncoder | null = null
   /**
-   * The lowest offset that an incremental snapshot can build on. Earlier changes are not tracked, because they came
-   * from a snapshot or their producers have expired.
+   * The offset from which all changes are tracked. An incremental snapshot cannot start earlier. Loading a snapshot or
+   * expiring a producer can raise this offset.
    */
   private changesFrom: number
   /** The largest timestamp of the producers' batches. */
@@ -273,9 +273,9 @@ export class ProducerStates {
     this.aborted.truncate(endOffset)
     this.changesFrom = Math.min(this.changesFrom, endOffset)
     if (endOffset < this.undoLog.floor) {
-      // If the table is empty, all producers below `endOffset` have expired, so no rebuild is needed. The exception is
-      // a truncation that removes an abort marker. That transaction is open again, and must be restored so that its
-      // records stay invisible.
+      // An empty table means that all producers have expired, so there is nothing to rebuild from the log. The
+      // exception is a truncation that removes an abort marker. The aborted transaction is then open again, and must be
+      // restored so that its records stay invisible.
       const unknown = this.table.size === 0 && !undoesAbort
       this.table.clear()
       this.open.clear()

@@ -4,8 +4,8 @@ const NONE = -1
 /** The index of a table up to this size is never made smaller. */
 const KEPT_LENGTH = 64
 /**
- * The maximum number of hash buckets to free when a row is removed. A row can account for up to six buckets, because
- * loading a snapshot reserves one bucket per entry, and a producer has up to six entries.
+ * The maximum number of hash buckets to free when a row is removed. Loading a snapshot reserves one bucket per snapshot
+ * entry, and a producer has up to six entries, so there can be six buckets per row.
  */
 const MAX_FREED_BUCKETS = 6
 /** Producer IDs that differ only in this many low bits get adjacent hash buckets. */
@@ -97,8 +97,8 @@ export class ProducerTable extends ProducerRows {
   private added(row: number): number {
     if (row === this.next.length) this.resizeIndex(2 * row)
     if (row === this.buckets) {
-      // Linear hashing: fill the new bucket by splitting an existing one. That bucket's number is the new number with
-      // the highest bit cleared.
+      // Linear hashing: fill the new bucket by splitting an existing one. To find the bucket to split, clear the
+      // highest set bit of the new bucket's number.
       const bucket = this.buckets++
       this.heads[bucket] = NONE
       this.relink(bucket - (1 << (31 - Math.clz32(bucket))))

@@ -3,8 +3,8 @@ import type { ProducerBatch } from './batch.ts'
 /** The limit on tracked producers. It is far above the number that start writing to one partition at the same time. */
 const MAX_PRODUCERS = 10_000
 /**
- * How many recently expired producers are remembered, so that they can resume at any sequence number. A producer that
- * is no longer remembered has to retry its first batch once.
+ * How many recently expired producers are remembered. They can resume at any sequence number right away. Other expired
+ * producers get one retriable error when they resume.
  */
 const MAX_EXPIRED = 100
 
@@ -27,8 +27,8 @@ export class UnknownProducers {
   }
 
   /**
-   * Whether the producer may start above sequence 0 without a retry. That is allowed if it expired recently, or if
-   * there is no room to track its retry.
+   * Whether an unknown producer may start above sequence 0 without first being told to retry. That is allowed if the
+   * producer expired recently, or if there is no room to track another producer.
    */
   mayContinue(producerId: number): boolean {
     return this.forgotten.has(producerId) || this.lowest.size >= MAX_PRODUCERS

@@ -190,7 +190,7 @@ describe('the coordinator', () => {
     (wrongMs) => {
       const coordinator = new Coordinator()
       const producer = coordinator.init()
-      // The timeout clock starts from the wrong wall time, and converges to the right one only slowly.
+      // `nowMs`, the clock for timeouts, starts at the wrong wall time. It follows the correction only slowly.
       coordinator.nowMs += wrongMs
       coordinator.failOver()
       coordinator.wrongMs = -wrongMs

@@ -5,8 +5,8 @@ import { UnknownProducers, ProducerStates } from '../src/index.ts'
 import { batch } from './batches.ts'
 
 /**
- * What happens to a request: it is refused before the sequence check, its write fails after the check, or the check
- * alone decides.
+ * What happens to a request: it is refused before the sequence check, its write fails after the check, or it is handled
+ * normally.
  */
 type Fate = 'refused' | 'not written' | 'checked'
 

@@ -99,7 +99,7 @@ export class ChangeEvents {
     return this.heartbeats.next(position)
   }
 
-  /** The records of the rows that an incremental snapshot has read, emitted when their window closes. */
+  /** Converts a chunk of an incremental snapshot to records. Call it when the chunk's window has closed. */
   *windowRecords(
     { path, events, rows, errors = [], isRemoval = false }: ClosedWindow,
     { source, sourcePartition, offsetWith }: WindowPosition,

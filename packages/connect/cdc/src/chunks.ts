@@ -38,7 +38,10 @@ export interface ChunkOptions {
 const TOO_EARLY_MS = 50
 const LOCKED_MS = 5_000
 
-/** Reads the next chunk between two watermarks, if one is due. The log must not be read meanwhile. */
+/**
+ * Reads the next chunk of an incremental snapshot, if a chunk is due. A watermark is written to the signaling table
+ * before and after the read. The caller must not read the database log meanwhile.
+ */
 export async function readNextChunk(
   snapshot: IncrementalSnapshot,
   source: ChunkSource,
@@ -66,7 +69,7 @@ async function readWindow(snapshot: IncrementalSnapshot, source: ChunkSource, co
   const id = randomUUID()
   const window = { openWindowTimestamp: new Date().toISOString() }
   await source.insertSignal({ id: `${id}-open`, type: WINDOW_OPEN, data: JSON.stringify(window) })
-  // Skip empty tables within the same pair of watermarks, until a table returns a chunk.
+  // If a table has no rows left, try the next table without writing new watermarks.
   try {
     for (let next = snapshot.request; next !== null; next = snapshot.request) {
       const chunk = await source.readChunk(next)

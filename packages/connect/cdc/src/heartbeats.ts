@@ -4,7 +4,7 @@ import type { EventConfig } from './config.ts'
 import { hasElapsed } from './pauses.ts'
 import { HEARTBEAT_KEY, HEARTBEAT_VALUE } from './schemas.ts'
 
-/** Records that advance the offset and show that the connector is alive while nothing changes. */
+/** Creates heartbeat records. While no rows change, they advance the offset and show that the connector is alive. */
 export class Heartbeats {
   private readonly topic: string
   private readonly serverName: string

@@ -97,8 +97,8 @@ const IDLE: State = { tables: [], after: null, until: null, isPaused: false }
 const NOTHING: SourceMap = Object.freeze({})
 /**
  * How many recent transactions are remembered, to check that a chunk's query could see them. A transaction appears in
- * the database log shortly before other sessions can see it. This number exceeds how many transactions can be in that
- * state at once.
+ * the database log shortly before it becomes visible to other sessions. The limit is high enough to cover all
+ * transactions that are logged but not yet visible.
  */
 const RECENT_TRANSACTIONS = 10_000
 const NO_WATERMARKS_MS = 5_000
@@ -218,7 +218,10 @@ export class IncrementalSnapshot {
     }
   }
 
-  /** Stores a chunk that was read after the low watermark (`ID-open`) was written. */
+  /**
+   * Stores a chunk until its watermarks arrive in the log. The chunk must have been read after the low watermark, the
+   * signal `${id}-open`, was written.
+   */
   fill(id: string, chunk: Chunk): void {
     const rows = new Map(
       chunk.rows.map((entry) => [rowIdentity(entry.row, chunk.identity) ?? entry.key.join('\n'), entry]),

@@ -36,9 +36,9 @@ interface Watch {
 const MAX_CHANGED = 200_000
 
 /**
- * Deletes keys from a topic when a repair finds that they are not in the source table. Before comparing, the repair
- * starts a "watch" that tracks changes to the table. A key that changes during the watch is not deleted, because its
- * row may exist by now.
+ * Deletes keys from a topic that are not in the source table. A repair finds such keys by comparing the topic with the
+ * table. Before comparing, it starts a "watch" that tracks changes to the table. A key that changes during the watch is
+ * not deleted, because its row may exist by now.
  *
  * The watch is not stored in the source offsets. After a restart, or if the watch may have missed changes, nothing is
  * deleted and the repair retries.
@@ -83,7 +83,7 @@ export class Removals {
     return { ...watch.described, rows: rows.filter((row) => !watch.changed.has(rowIdentity(row, watch.columns))) }
   }
 
-  /** Fetches the structure of the watched table, which the log may never have described. */
+  /** Queries the structure of the watched table, because the table may not have appeared in the database log yet. */
   async prepare(describe: (table: string) => Promise<DescribedTable>): Promise<void> {
     const { watch } = this
     if (watch === null || watch.described !== null) return

@@ -63,7 +63,7 @@ export class TableEvents {
         ...settings.rules.apply(table.path, column),
       })),
     )
-    // Always read all columns of the signaling table, because signals need them even if a column filter excludes them.
+    // Ignore column filters when reading the signaling table, because a signal needs all columns.
     const signalColumns = settings.signals.has(table.path) ? table.columns.map(({ name }) => name) : []
     this.columns = new Set([
       ...table.key,

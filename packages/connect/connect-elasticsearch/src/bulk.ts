@@ -49,7 +49,10 @@ export class BulkWriter {
     this.context = context
   }
 
-  /** Fills in each change's `kept` fields from the stored documents. Fields that are not found remain in `kept`. */
+  /**
+   * Fills in the fields that the source did not send (`kept`) from the stored documents. Afterwards, `kept` lists only
+   * the fields that were not found.
+   */
   async complete(changes: readonly Change[]): Promise<readonly Change[]> {
     const reads = changes
       .filter(needsFields)

@@ -10,8 +10,8 @@ export class InvalidRecordError extends Error {
 }
 
 /**
- * JavaScript functions that TypeScript does not declare yet. `JSON.stringify` writes a raw number with exactly its
- * digits.
+ * `JSON.rawJSON` and `JSON.isRawJSON`, which TypeScript does not declare yet. They let `JSON.stringify` write a number
+ * without losing digits.
  */
 export const { rawJSON: rawNumber, isRawJSON: isRawNumber } = JSON as unknown as {
   rawJSON(text: string): object

@@ -116,9 +116,9 @@ export class Indices {
   }
 
   /**
-   * Updates the target's mapping. A read-only index normally causes a retriable error, so the sink waits for it. If the
-   * target is an alias or data stream with several indices, the 403 response is returned instead. Its older indices
-   * receive no documents, and may stay read-only forever.
+   * Updates the target's mapping. A read-only index normally causes a retriable error, so the sink waits until the
+   * index is writable. But an alias or data stream can have old indices that receive no documents and stay read-only
+   * forever. So if the target has several indices, this returns the 403 response instead of throwing.
    */
   private async putMapping(target: Target, mapping: IndexMapping): Promise<SearchResponse> {
     try {

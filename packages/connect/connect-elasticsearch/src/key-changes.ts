@@ -16,11 +16,11 @@ export function isNewKeyHalf({ headers }: SinkRecord): boolean {
 
 /**
  * Pairs up the two halves of each primary key change: the delete of the old document and the write of the new one. If
- * the new row lacks values, its `origins` are set to the documents that can supply them, and the delete is moved after
- * the write. Each input change must cover exactly one record.
+ * the new row lacks values, the write's `origins` field lists the documents to copy them from, and the delete is moved
+ * after the write. Each input change must cover exactly one record.
  *
- * `ordered` lists the single-partition topics. With several partitions, earlier updates to the old document may still
- * be on their way. The old document is then used only if its delete is among `changes`.
+ * `ordered` lists the single-partition topics. In other topics, updates to the old document may still be on their way,
+ * so values are copied from it only if its delete is among `changes`.
  */
 export function joinKeyChanges(changes: readonly Change[], ordered: ReadonlySet<string>): readonly Change[] {
   const byDocument = Map.groupBy(changes.entries(), ([, change]) => documentPath(change))

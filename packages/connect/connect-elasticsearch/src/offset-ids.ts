@@ -21,11 +21,11 @@ export class OffsetIds {
   /** The topic description for each partition. A recreated topic has new partition objects, so it gets new entries. */
   private readonly topics = new WeakMap<TopicPartition, TopicDescription>()
   private readonly origins = new WeakMap<TopicPartition, PartitionOrigin | null>()
-  /** The partitions of mirror topics that were still mirroring when their entry in `origins` was cached. */
+  /** The partitions that were still being mirrored from another cluster when they were added to the `origins` cache. */
   private unpromoted: TopicPartition[] = []
   /**
-   * Caches the ID of the first topic of each name that wrote to each index. The same value is stored in the index's
-   * `_meta`, and is restored from here if the index is recreated or another task overwrites it.
+   * The first topic ID seen, keyed by index and topic name. This is a copy of the entry in the index's `_meta`. It is
+   * used to restore that entry if the index is recreated or another task overwrites `_meta`.
    */
   private readonly firstIds = new Map<string, string>()
 

@@ -126,7 +126,10 @@ export class RecordWriter {
     return joinKeyChanges(changes, topics)
   }
 
-  /** Switches an index from offsets to timestamps if a document has records in two partitions. */
+  /**
+   * Switches an index to timestamp-based document versions if one document has records in two partitions, whose offsets
+   * cannot be compared. Resolves with whether it switched.
+   */
   private async switchesVersions(changes: readonly Change[]): Promise<boolean> {
     const sources = new Map<string, TopicPartition | undefined>()
     const moved = changes.find((change) => {

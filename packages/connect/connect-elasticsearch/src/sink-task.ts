@@ -12,7 +12,10 @@ const KEY_CHANGE_MS = 5 * 60_000
 /** The maximum number of records held back for a key change: a flattened delete event and a tombstone. */
 const MAX_HELD = 2
 
-/** Passes records to the writer, so that neither a batch nor a committed offset ends within a key change. */
+/**
+ * Passes records to the writer. It keeps the two halves of a primary key change (the delete and the new row) in one
+ * batch, so that no offset is committed between them.
+ */
 export class SearchSinkTask implements SinkTask<Config> {
   private readonly writer: RecordWriter
   /** The next offsets of the partitions that have advanced since the last flush. */

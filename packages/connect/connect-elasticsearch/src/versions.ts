@@ -46,8 +46,8 @@ export function timestampVersion({ timestamp, source }: SinkRecord): bigint {
 
 /**
  * Returns the version with which a record can replace a document at version `current`, or null if the record is
- * outdated. With timestamp versions, a record always replaces a document from its own partition, because a partition's
- * records arrive in order even if their timestamps do not increase.
+ * outdated. With timestamp versions, the record always wins if the document was last written from the same partition. A
+ * partition's records arrive in order, even if their timestamps do not increase.
  */
 export function versionAfter(version: Version, current: bigint): Version | null {
   const { number, from } = version

@@ -55,7 +55,7 @@ describe.each<{ index: string; settings: Properties }>([
     for (const text of ['a', 'b', 'lost']) await put(before, text)
     let endOffset = Number.POSITIVE_INFINITY
     const options = { topics: { events: { id: 'copy', partitions: 1 } }, origin: () => ({ id: 'first', endOffset }) }
-    // The first task runs across the promotion. The second task replays the same records.
+    // The mirror topic is promoted while the first task runs. The second task replays the same records.
     for (let task = 0; task < 2; task++) {
       await using after = await runSink(elasticsearchSink, { 'connection.url': cluster.url, ...settings }, options)
       for (const text of ['a', 'b']) await put(after, text)

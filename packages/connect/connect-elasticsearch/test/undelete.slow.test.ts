@@ -8,7 +8,7 @@ const POLL = { timeout: 20_000 }
 it('a worker stores the records at the offsets that an undelete reuses', async () => {
   await using search = await FakeCluster.start()
   await using cluster = await startCluster({ nodes: 1, tieredStorage: true, topics: { events: {} }, timeoutMs: 40_000 })
-  // Delay offset commits, because an undelete reuses only uncommitted offsets.
+  // Delay the sink's offset commits, because an undeleted topic reuses offsets only if they were not committed.
   const properties = { 'offset.flush.interval.ms': '3600000' }
   await using worker = await startTestWorker(cluster, { connectors: [elasticsearchSink], properties })
   const config = {

@@ -132,8 +132,9 @@ function localOffsetMs(zone: string, localMs: number): number {
 }
 
 /**
- * Returns the time before which no new row can get a local timestamp. This is normally `now`. During the last hour of
- * daylight saving time it is the start of that hour, because the clocks will go back and the hour will repeat.
+ * Returns the earliest local time that a new row can still get as its timestamp. This is normally `now`. During the
+ * last hour of daylight saving time it is the start of that hour, because the clocks will go back and the hour will
+ * repeat.
  */
 export function settledUntil(now: Instant, zone: string): Instant {
   const offset = offsetMs(zone, now.ms)

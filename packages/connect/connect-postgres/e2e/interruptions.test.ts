@@ -48,7 +48,7 @@ it.skipIf(!HAS_SERVERS)('no poll ends with a record that would be redelivered af
   onTestFinished(() => poll.mockRestore())
   await using database = await createDatabase(server, TABLE)
   await using run = await reading(database, { 'provide.transaction.metadata': 'true' })
-  // Make each row larger than a poll's batch, so that every change can end a poll.
+  // Make each row exceed the batch size, so that `poll` may return after any change.
   await database.sql.query("INSERT INTO items SELECT n, repeat('x', 1000000) FROM generate_series(1, 3) AS n")
   await database.sql.query("UPDATE items SET id = -id, note = repeat('y', 1000000)")
   await run.take(2 + 3 + 2 + 3 * 3)

@@ -15,8 +15,8 @@ const STEPS = 4
 const NAMES = ['one.a', 'one.b', 'two.a', 'two.b']
 const CAPTURED = ['one.a', 'one.b', 'two.a']
 /**
- * Returns column definitions with a uniquely named primary key. The key's index keeps its name when the table is
- * renamed or moved, so default names could collide.
+ * Returns column definitions with a uniquely named primary key. A default name such as `a_pkey` could collide, because
+ * an index keeps its name when its table is renamed or moved.
  */
 const columns = (key: number): string => `(id integer CONSTRAINT "key ${key}" PRIMARY KEY, step integer)`
 

@@ -262,8 +262,8 @@ describe.skipIf(!HAS_SERVERS)('a topic that has missed deletions', () => {
   })
 
   /**
-   * Returns the offsets of a restore point taken after `rows` snapshot rows. Then deletes the first row, and advances
-   * the slot past that delete.
+   * Simulates a cluster restore to the point after `rows` snapshot rows, and returns the offsets at that point. The
+   * slot is left further ahead, past a delete of the first row.
    */
   async function restoredOffsets(database: Database, rows: number): Promise<SourceRun['offsets']> {
     await using run = await database.read(TRUNCATIONS)

@@ -214,11 +214,11 @@ interface FreshDeps extends StartDeps, ServerLink {
 }
 
 /**
- * Starts from a new slot, which exports a snapshot at a known LSN so that streaming continues without a gap.
+ * Creates a slot, which exports a snapshot at a known LSN so that streaming can follow without a gap.
  *
- * If a slot already exists, a temporary slot exports the snapshot, and the existing slot is not advanced until the
- * snapshot is in the topics. The existing slot's changes are then replayed, because an earlier, interrupted snapshot
- * may have emitted rows that have since been deleted.
+ * If the connector already has a slot, the new one is temporary. The old slot is not advanced until the snapshot is in
+ * the topics, and its changes are then replayed. The replay is needed because an earlier, interrupted snapshot may have
+ * emitted rows that have since been deleted.
  */
 async function freshStart(
   deps: FreshDeps,
@@ -275,8 +275,8 @@ interface SnapshotTopics {
 }
 
 /**
- * Maps each topic to its table, as this connection sees the catalog. `isRead` returns whether the snapshot reads a
- * table. If the snapshot skips a replaced table, that table is read later.
+ * Maps each topic to its table, using the catalog as `sql` sees it. `isRead` selects the tables that the snapshot
+ * includes. A replaced table that is not included is read later.
  */
 async function topicsAt(
   sql: Client,

@@ -25,7 +25,10 @@ async function written(format: string, more: Readonly<Record<string, string>>): 
   return [key.split('/').at(-1) ?? '', server.objects.get(key)?.body as Buffer]
 }
 
-/** The values expected from both formats, except where a reader lacks the type. */
+/**
+ * The expected values of the first record in both formats. Each test adds `names`, which the formats represent
+ * differently.
+ */
 const FIRST = {
   small: -128,
   short: 32_767,

@@ -1,4 +1,7 @@
-/** The maximum number of offset ranges that an object stores. Later records are treated as consecutive. */
+/**
+ * The maximum number of offset ranges that an object stores. Any further records are assumed to have consecutive
+ * offsets.
+ */
 const MAX_RANGES = 10_000
 
 /**

@@ -344,7 +344,7 @@ describe('the S3 sink', () => {
     const own = config({ 'flush.size': '1000' })
     await using run = await runSink(s3Sink, own, { bufferBytes: 12 << 20 })
     const ids = Array.from({ length: 90 }, (_, id) => id)
-    // Use two partitions, so that the buffer sizes differ each time memory runs short.
+    // Use two partitions, so that the sink has a different amount of data to upload each time it runs short of memory.
     const record = (id: number) => {
       const value = { id, text: 'x'.repeat(200_000 + ((id * 7919) % 400_000)) }
       return { topic: 'orders', partition: id % 3 === 0 ? 1 : 0, value: { schema: null, value } }

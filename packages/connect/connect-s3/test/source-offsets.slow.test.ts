@@ -18,8 +18,8 @@ const take = async (run: SourceRun, count: number): Promise<readonly unknown[]> 
 const ofTopic = (id: string | null) => (id === null ? {} : { 'x-amz-meta-topic-id': id })
 
 /**
- * The offsets that releases bfbfe45b and 3521d7e3 stored after reading five records from the objects `1 2`, `3 4` and
- * `5 6`.
+ * The offsets that releases bfbfe45b and 3521d7e3 stored after reading five records from three objects with two records
+ * each.
  */
 const RELEASED: readonly SourcePosition[] = [
   {

@@ -186,8 +186,9 @@ export interface TopicDescription {
    */
   readonly restores?: number
   /**
-   * Changes with each undelete of the topic, and also after every 1,000 leader elections. An undelete keeps the topic
-   * ID, but can reuse uncommitted offsets. Absent until it first changes.
+   * A counter that changes when the topic is undeleted. An undelete keeps the topic ID, but can reuse uncommitted
+   * offsets. The counter is derived from the leader epoch, so 1,000 leader elections change it too. Absent while it is
+   * 0.
    */
   readonly undeletes?: number
 }
@@ -232,8 +233,9 @@ export interface SinkContext<Config> extends TaskContext<Config> {
    * The worker checks this before `put` and `flush`. Call it again before any delayed or background write that could
    * overwrite another task's data.
    *
-   * If the task was removed from the group, this rejects with a retriable error until `close` has revoked its
-   * partitions. If `put` throws that error, it is retried without the records of those partitions.
+   * If the task was removed from the group, every call rejects with a retriable error until the worker has called
+   * `close` for the lost partitions. If `put` throws that error, the worker retries `put` without the records of those
+   * partitions.
    */
   certainty(): Promise<void>
   /** Calls `flush` and commits soon, without waiting for `offset.flush.interval.ms`. */

@@ -7,8 +7,8 @@ export interface Data {
 }
 
 /**
- * A missing key, or a tombstone's value. Detect tombstones with {@link isTombstone}, not by identity, because the
- * worker has its own copy of this object.
+ * A missing key, or a tombstone's value. Detect tombstones with {@link isTombstone} rather than `=== NOTHING`, because
+ * the worker has its own copy of this object.
  */
 export const NOTHING: Data = Object.freeze({ schema: null, value: null })
 
@@ -79,8 +79,8 @@ export interface SourceRecord extends SourcePosition {
   /** The time of the record, in milliseconds since 1970. Default: the time of the write. */
   readonly timestamp?: number
   /**
-   * The location that the record was read from, which becomes the {@link COPIED_FROM} header. Set it if a sink may
-   * write to the same location. The header lets that sink skip records that it has already stored.
+   * Where the record was read from, such as the URL of an S3 directory. It becomes the {@link COPIED_FROM} header. Set
+   * it if a sink may write to the same place, so that the sink can skip records that it has already stored.
    */
   readonly copiedFrom?: string
 }

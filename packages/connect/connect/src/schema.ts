@@ -22,9 +22,9 @@ export type SchemaType =
  * | `int8` to `int32`, `float32`, `float64` | `number` |
  * | `int64` | `number` where it is exact, else `bigint` |
  * | `bytes` | `Uint8Array` |
- * | `array`, `map`, `struct` | array, `Map`, object by field |
- * | with the name {@link DECIMAL} | a string such as `"12.50"` |
- * | with another name, such as {@link TIMESTAMP} | that of its type |
+ * | `array`, `map`, `struct` | array, `Map`, object keyed by field name |
+ * | the logical type {@link DECIMAL} | a string such as `"12.50"` |
+ * | other logical types, such as {@link TIMESTAMP} | the same as for the underlying type |
  */
 export interface Schema {
   readonly type: SchemaType

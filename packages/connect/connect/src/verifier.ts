@@ -13,7 +13,7 @@ export type Wait = () => Promise<string | null>
 export interface SourceVerifier {
   /** The tables that the connector captures. */
   tables(): Promise<readonly SourceTable[]>
-  /** Returns a wait that ends when all changes now in the database's log are visible to queries. */
+  /** Returns a {@link Wait} that ends once queries can see every change that the database has logged so far. */
   visibility(): Promise<Wait>
   /**
    * Returns a {@link Wait} that ends when the committed offsets cover all changes that are visible now, and no snapshot
@@ -43,7 +43,7 @@ export interface SourceTable {
 /** A table row, converted to the record that a snapshot would emit. */
 export interface SourceRow {
   readonly record: SourceRecord
-  /** The locator to pass to `reread` for this row. */
+  /** The row's locator: a string that identifies the row in a call to `reread`. */
   readonly place: string
 }
 
@@ -57,7 +57,10 @@ export interface OpenSourceTable {
   rows(): AsyncIterable<readonly SourceRow[]>
   /** Signals the task to emit the given rows again, or all rows if `locators` is null. */
   reread(locators: readonly string[] | null): Promise<void>
-  /** Signals the task to track which keys change from this log position on. */
+  /**
+   * Signals the task to start tracking which keys change. Tracking begins at the current position of the database's
+   * log.
+   */
   watch(): Promise<KeyWatch>
 }
 
@@ -79,7 +82,7 @@ export interface ComparedColumn {
   readonly type: string | null
   /**
    * Called if a column's value differs between the topic and the table. Returns a reason why the difference may be
-   * harmless, or null if it is real. Used only on the table's columns.
+   * harmless, or null if it is real. Only rows read from the table need to provide this function.
    */
   readonly doubt?: (inTopic: string | null, inTable: string | null) => string | null
 }

@@ -178,15 +178,18 @@ function command({ principal, resourceType, resourceName, patternType, operation
   return new RegExp(`millrace acl add --user ${principal.slice(5)} --${resourceType} ${name} --allow ${operation}(?!-)`)
 }
 
-/** Deletes an ACL and waits until the node enforces that, using `addApplication` as a barrier. */
+/**
+ * Deletes an ACL and waits until the deletion takes effect. The dummy application is added only because that call waits
+ * for the node to apply ACL changes.
+ */
 async function revoke(acl: Acl): Promise<void> {
   await cluster.client.admin.acls.delete([acl])
   await cluster.addApplication({ kind: 'producer', user: 'barrier', topics: ['barrier'] })
 }
 
 /**
- * The ACLs to revoke, one per test. The first setup tests all its ACLs. The other setups test only the ACLs that they
- * use differently from the first.
+ * The ACLs to revoke, one per test. Every ACL of the first setup is tested. The other setups skip the ACLs whose tests
+ * would only repeat those of the first.
  */
 const CASES = SETUPS.flatMap((setup) =>
   applications(setup, '')

@@ -52,8 +52,8 @@ it('a source that has lost its task does not write the offsets that it could not
   items.push({ topic: 'values', value: NOTHING, sourcePartition: {}, sourceOffset: { id: 1 } })
   await expect.poll(() => writes.mock.calls.length).toBeGreaterThan(0)
   simulatePause()
-  // Restart the task. This makes the worker notice that its group membership may have expired, before the next
-  // heartbeat response can confirm it.
+  // Restart the task, so that the worker notices the pause right away. Otherwise the next heartbeat response could
+  // reassure the worker that it is still a group member.
   lost?.restart()
   await expect.poll(() => worker.assignments.runner('list', 0) === lost).toBe(false)
   await cluster.start(3)

@@ -6,8 +6,8 @@ import { VISIT_INTERVAL_MS } from '../src/worker/paused-sink.ts'
 import { ask, create, startCluster, startTestWorker } from './workers.ts'
 
 /**
- * Lets a test end the waits between a paused sink's periodic joins of its group. For each wait, a function is added to
- * the returned list. Calling that function ends the wait.
+ * Intercepts the sleeps of a paused sink, which wakes up periodically to join its group. Each sleep adds a function to
+ * the returned list. Call that function to wake the sink early.
  */
 function interceptWaits(intervalMs: number): (() => void)[] {
   const waits: (() => void)[] = []

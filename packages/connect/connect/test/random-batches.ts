@@ -4,7 +4,7 @@ import type { RecordToPut, SinkRun } from '../src/harness/run-sink.ts'
 import type { SinkOffset } from '../src/record.ts'
 import type { Draw } from './draw.ts'
 
-/** Returns `count` seeds for each level of `MILLRACE_DEPTH`. */
+/** Returns consecutive seeds. Their number is `count` multiplied by `MILLRACE_DEPTH`. */
 export function batchSeeds(count: number): readonly number[] {
   const first = Number(process.env['MILLRACE_SEED'] ?? 1)
   return Array.from({ length: count * inject('depth') }, (_, at) => first + at)

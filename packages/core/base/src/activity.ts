@@ -43,7 +43,9 @@ export interface ClientTopicActivity extends ClientName {
   readonly topic: string
   readonly bytesIn: number
   readonly bytesOut: number
-  /** The part of `bytesOut` that came from files, because the records were too old for the tail cache. */
+  /**
+   * The part of `bytesOut` that was read from files, because the records were no longer in the cache of recent appends.
+   */
   readonly fileBytesOut: number
 }
 

@@ -2,7 +2,7 @@
 // and settings of companions.
 //
 // A topic can have companions for scheduled records, for undeliverable records, and for tracking which dead letters
-// were sent back. A group can have a retry topic.
+// were sent back for another attempt. A group can have a retry topic.
 import { isInternalTopic, topicNameProblem } from './names.ts'
 
 const SCHEDULE_PREFIX = '__scheduled.'
@@ -26,12 +26,15 @@ export function undeliverableTopic(target: string): string {
   return UNDELIVERABLE_PREFIX + target
 }
 
-/** The topic that records which dead letters of `topic` were sent back. */
+/**
+ * Returns the name of a dead letter topic's progress topic, which tracks the dead letters that were sent back for
+ * another attempt.
+ */
 export function progressTopic(topic: string): string {
   return topic + PROGRESS_SUFFIX
 }
 
-/** The dead letter topic of a progress topic; null for any other topic. */
+/** The inverse of {@link progressTopic}. Returns null if `topic` is not a progress topic. */
 export function progressSource(topic: string): string | null {
   return topic.endsWith(PROGRESS_SUFFIX) ? topic.slice(0, -PROGRESS_SUFFIX.length) : null
 }
@@ -50,8 +53,8 @@ export function ownerOf(topic: string): string | null {
 }
 
 /**
- * Returns the new name of a companion topic when the topic that it belongs to is copied under the name `owner`. If
- * `companion` is not a companion topic, returns `owner`.
+ * Returns the name that a companion topic would have if it belonged to `owner`. For example, `__scheduled.a` becomes
+ * `__scheduled.b` for the owner `b`. If `companion` is not a companion topic, returns `owner`.
  */
 export function companionFor(companion: string, owner: string): string {
   return companionsOf(owner)[companionsOf(ownerOf(companion) ?? companion).indexOf(companion)] ?? owner
@@ -104,7 +107,8 @@ export function mayCollide(topic: string): boolean {
 }
 
 /**
- * Whether a topic is omitted from listings of all topics, so that other clients' subscription patterns do not match it.
+ * Whether a topic is omitted when a client lists all topics. This keeps the subscription patterns of third-party
+ * clients from matching it.
  */
 export function isUnlisted(topic: string): boolean {
   return topic.startsWith(SCHEDULE_PREFIX) || isRetryTopic(topic)
@@ -188,8 +192,8 @@ export function inheritConfigs(
 }
 
 /**
- * The settings of an undeliverable topic. Its size limit is close to the largest record that a producer can send,
- * because a dead letter that did not fit would block all later records.
+ * The settings of a topic for undeliverable records. A dead letter that is too large for this topic would block all
+ * later records, so the topic accepts nearly any size that a producer can send.
  */
 const UNDELIVERABLE_CONFIGS = { 'cleanup.policy': 'delete', 'max.message.bytes': String(100 << 20) }
 

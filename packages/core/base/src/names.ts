@@ -2,9 +2,8 @@
 export const OFFSETS_TOPIC = '__consumer_offsets'
 
 /**
- * Group offsets that are mirrored from another cluster are marked with special leader epochs. The first mirrored commit
- * uses this value, and each later one uses the previous epoch minus one. A mirrored commit can replace only the commit
- * directly before it in this sequence.
+ * Marks group offsets that are mirrored from another cluster. Successive mirrored commits use the leader epochs -1000,
+ * -1001, -1002 and so on. Each can replace only its direct predecessor: for example, -1002 can replace only -1001.
  *
  * OffsetFetch reports these epochs as -1, unless the client sends this constant as its member epoch.
  */

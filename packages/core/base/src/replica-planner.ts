@@ -72,7 +72,7 @@ export class ReplicaPlanner<B extends RackedBroker = RackedBroker> {
 
   /**
    * Returns the replica list with each broker in `leaving` replaced by a new broker at the same position. Returns null
-   * if there are too few brokers. The planner must have been told that the leaving brokers accept no new replicas.
+   * if there are too few brokers. The leaving brokers must not be in the constructor's `open` list.
    */
   replace(replicas: Replicas, leaving: Replicas, order: BrokerOrder<B>): Replicas | null {
     const staying = replicas.filter((id) => !leaving.includes(id))

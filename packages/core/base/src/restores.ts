@@ -1,6 +1,7 @@
 /**
- * The step by which a cluster restore raises leader epochs, so that they exceed all epochs that clients have seen. The
- * step is added once for each cluster that has taken over the backup bucket since the restore point was taken.
+ * How much a cluster restore adds to leader epochs, so that they exceed all epochs that clients have seen. Other
+ * clusters may have taken over the same backup bucket since the restore point. In that case, the amount is added once
+ * more for each of them.
  */
 export const RESTORE_GAP = 100_000
 

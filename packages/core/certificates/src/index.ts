@@ -38,7 +38,10 @@ const DAY_MS = 86_400_000
 /** How far certificates are backdated, because other machines' clocks may be behind. */
 const BACKDATE_MS = 3_600_000
 const RSA_BITS = 2_048
-/** The lowest first byte of a multi-byte DER length. A certificate's length always takes several bytes. */
+/**
+ * A DER length field has several bytes if its first byte is at least this value. That is the case for every
+ * certificate.
+ */
 const LONG_LENGTH = 0x81
 const NAME = /^[\w][\w .-]*$/
 

@@ -11,7 +11,7 @@ import type { Binding, Codec, FieldMap, Type } from './type.ts'
 /** An array of structs in one version. */
 interface List {
   readonly element: Codec<unknown>
-  /** The plan for each element, or null if the elements contain no arrays of structs. */
+  /** How to process each element in steps. Null if the elements contain no nested arrays of structs. */
   readonly inner: Plan | null
 }
 

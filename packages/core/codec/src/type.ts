@@ -79,5 +79,5 @@ export interface FieldMap {
 /** The TypeScript type of a declaration: `type FetchRequest = TypeOf<typeof FetchRequest>`. */
 export type TypeOf<D> = D extends Typed<infer T> ? T : never
 
-/** The value of a struct. It has all fields in every version. */
+/** The value of a struct. It always has all declared fields, even those that the message's version lacks. */
 export type StructOf<F extends FieldMap> = { readonly [K in keyof F]: TypeOf<F[K]> }

@@ -40,11 +40,11 @@ export class Writer {
   /** The start of the current part in `buffer`. */
   private from: number
   private at: number
-  /** The end of this writer's memory in `buffer`, which other writers share. */
+  /** The end of this writer's region of `buffer`. Other writers may use the rest of the buffer. */
   private end: number
   /**
-   * The current nesting depth of tagged fields. Inside a tagged field, even large byte fields are copied into the
-   * buffer, because the field's size has to be inserted before its content afterwards.
+   * The current nesting depth of tagged fields. A tagged field's size prefix is inserted only after its content has
+   * been written. The whole content must therefore be copied into the buffer, even large byte fields.
    */
   private depth = 0
 

@@ -7,7 +7,8 @@ export interface Api<Q = unknown, R = unknown> {
   /** The versions that can be decoded and encoded, both inclusive. */
   readonly versions: readonly [min: number, max: number]
   /**
-   * The versions listed in ApiVersions responses. The range is wider than `versions` only where a client requires it.
+   * The versions listed in ApiVersions responses. They equal `versions`, unless some client needs to see a wider range
+   * (see `ProduceApi`).
    */
   readonly advertised: readonly [min: number, max: number]
   /** The first flexible version, or null if there is none. */

@@ -9,8 +9,8 @@ import type { ApiVersionsResponse } from './messages/18-api-versions.ts'
 
 /**
  * The maximum number of array elements in a response. It is higher than for requests, because a response may list every
- * partition of a large cluster, and a client trusts its broker. A partition with five replicas counts as 11 elements,
- * or more while replicas are offline.
+ * partition of a large cluster, and a client trusts its broker. A partition with five replicas takes 11 elements:
+ * itself, five replicas and five ISR members. Offline replicas can add more.
  */
 const RESPONSE_LIMITS: DecodeLimits = { maxElements: 20_000_000 }
 
@@ -28,8 +28,7 @@ export interface DecodedRequest {
   /** The request body, or null if `header.supported` is false or `refusal` is set. */
   readonly value: unknown
   /**
-   * The error, if decoding stopped because the request has more than {@link MAX_REQUEST_ELEMENTS} elements but was
-   * valid up to that point. Null for all other requests.
+   * Set if the request was rejected only for having more than {@link MAX_REQUEST_ELEMENTS} elements. Otherwise null.
    */
   readonly refusal: DecodeError | null
   /** The end of the body in the frame. */
@@ -100,8 +99,8 @@ export function responseCorrelationId(frame: Uint8Array): number {
  * Decodes a response frame, excluding its four-byte length prefix. `version` is the version of the request. Throws
  * `DecodeError`.
  *
- * It also decodes the version 0 UNSUPPORTED_VERSION response that an older broker sends to a newer ApiVersions request
- * (KIP-511).
+ * If an ApiVersions request is too new for a broker, the broker responds in version 0 with UNSUPPORTED_VERSION
+ * (KIP-511). This function handles that case too.
  */
 export function decodeResponse<R>(
   api: Api<unknown, R>,

@@ -113,9 +113,9 @@ function checkProducer(records: Uint8Array): BatchVerdict | null {
 }
 
 /**
- * Checks the batch's timestamp type. As in Kafka, a CreateTime topic accepts a batch marked LogAppendTime, provided
- * that the batch's `maxTimestamp` is set. That value needs no further check, because the broker replaces it with the
- * largest record timestamp or the append time.
+ * Checks the batch's timestamp type. As in Kafka, a CreateTime topic accepts a batch marked LogAppendTime if its
+ * `maxTimestamp` is set. Any `maxTimestamp` will do, because the broker overwrites it with the largest record timestamp
+ * or the append time.
  */
 function checkTimestampType(records: Uint8Array, limits: ProduceLimits): BatchVerdict | null {
   if (!header.isLogAppendTime(records, 0)) return null

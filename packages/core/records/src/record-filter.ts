@@ -72,8 +72,8 @@ export class RecordFilter {
   }
 
   /**
-   * The base timestamp of the filtered batch. It becomes -1 if no remaining record has a timestamp. If it kept its old
-   * value, a search by time would mistake that value for the first record's timestamp.
+   * The base timestamp of the filtered batch, or -1 if no remaining record has a timestamp. In that case the old base
+   * timestamp must not stay, because a search by time would mistake it for the first record's timestamp.
    */
   private get currentBase(): number {
     const { batch } = this

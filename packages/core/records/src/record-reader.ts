@@ -28,8 +28,8 @@ function headerKey(bytes: Uint8Array, at: number, length: number): string {
   if (length === lastKey.length) while (same < length && bytes[at + same] === lastKey.charCodeAt(same)) same++
   if (same === length && length > 0) return lastKey
   const key = text.decode(bytes.subarray(at, at + length))
-  // Cache only keys that have one character per byte, because the lookup compares characters with bytes. A key with an
-  // invalid byte can pass this test. That is harmless, because the byte decodes to U+FFFD, which equals no byte value.
+  // The lookup above compares characters with bytes, so cache only keys that have one character per byte. A key with
+  // invalid UTF-8 may be cached too, which is harmless: it contains U+FFFD, so it never matches in a lookup.
   if (key.length === length && length < lastKeys.length) lastKeys[length] = key
   return key
 }

@@ -17,7 +17,10 @@ export const DELIVERY_HEADERS = {
   /** The hash function that maps the key to a partition at delivery time. */
   partitioner: 'millrace-deliver-partitioner',
   timestamp: 'millrace-deliver-timestamp',
-  /** Marks the delivered value as null. An actual null value in the schedule topic would cancel the record. */
+  /**
+   * Tells the scheduler to deliver a null value. The scheduled record cannot have a null value itself, because a
+   * tombstone in the schedule topic cancels the delivery.
+   */
   tombstone: 'millrace-deliver-tombstone',
 } as const
 

@@ -1,7 +1,10 @@
 import { ErrorCode } from '@millrace/base'
 import { InvalidBatch } from './errors.ts'
 
-/** The place value of a varlong's tenth byte, relative to bit 28. */
+/**
+ * The multiplier for a varlong's tenth byte. That byte starts at bit 63, but the lowest 28 bits are accumulated
+ * separately, which leaves 35.
+ */
 const TENTH_BYTE = 2 ** 35
 
 /**

@@ -113,7 +113,7 @@ export class S3Bucket {
   async abortUploads(prefix: string, ageMs: number, options: RequestOptions = {}): Promise<void> {
     const { client, name: Bucket } = this
     const uploads = incompleteUploads(client, { Bucket, Prefix: this.prefix + prefix }, options)
-    // Compare with the service's clock, whose offset the SDK learns from each response.
+    // Measure the age by the S3 service's clock. The SDK learns the clock skew from each response.
     const isOld = (began?: Date): boolean => Number(began) <= Date.now() + client.config.systemClockOffset - ageMs
     try {
       for await (const { Key, UploadId, Initiated } of uploads)

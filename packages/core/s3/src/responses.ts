@@ -21,8 +21,8 @@ interface Response {
 /** The checks for one operation. Each function returns a description of the problem, or null. */
 interface ResponseChecks {
   /**
-   * The expected root element of the XML response. If this is unset, the response must have no body other than an
-   * object's content.
+   * The expected root element of the XML response. If this is unset, the response body must be empty, except for
+   * GetObject.
    */
   readonly root?: string
   head?(response: Response, input: object): string | null

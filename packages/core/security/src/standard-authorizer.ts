@@ -36,8 +36,8 @@ export interface StandardAuthorizerOptions {
 
 const EVERYTHING = 0xffff
 /**
- * Allowing one of these operations also allows Describe (or DescribeConfigs, for the second constant). This does not
- * apply to deny rules: denying Read, for example, does not deny Describe.
+ * Allowing an operation in `DESCRIBES` also allows Describe, and allowing one in `DESCRIBES_CONFIGS` also allows
+ * DescribeConfigs. Deny rules imply nothing: denying Read, for example, does not deny Describe.
  */
 const DESCRIBES = bits(Operation.READ, Operation.WRITE, Operation.DELETE, Operation.ALTER)
 const DESCRIBES_CONFIGS = bits(Operation.ALTER_CONFIGS)

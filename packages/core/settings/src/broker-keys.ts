@@ -311,7 +311,10 @@ const UNITS: Readonly<Record<string, readonly [rule: ValueRule, fallback: string
   'log.roll.ms': [long({ min: 1 }), null],
 }
 
-/** Broker defaults that cannot change while the broker runs, although the topic settings can. */
+/**
+ * Broker-level defaults that require a restart to change. The corresponding topic settings can still be changed at
+ * runtime.
+ */
 const FIXED = new Set([
   'log.flush.scheduler.interval.ms',
   'log.retention.hours',

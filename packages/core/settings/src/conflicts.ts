@@ -46,7 +46,7 @@ const PAIRS: readonly Pair[] = [
   atMost('socket.request.max.bytes', 'queued.max.request.bytes'),
 ]
 
-/** The highest value that means "no limit" for each setting. Such values never cause a conflict. */
+/** For these settings, any value at or below the given number means "no limit", and never causes a conflict. */
 const NO_LIMIT: Readonly<Record<string, number>> = { 'connections.max.idle.ms': -1, 'queued.max.request.bytes': 0 }
 
 function atMost(lesser: string, greater: string): Pair {

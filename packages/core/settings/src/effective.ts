@@ -111,8 +111,8 @@ function tieringProblem(config: TopicConfig): string | null {
 }
 
 /**
- * Returns a topic setting's effective value and its source. In order of precedence, that is the topic's override, the
- * first configured broker setting in `brokerKeys` (converted to the topic's unit), or the default.
+ * Returns a topic setting's effective value and its source. The topic's override takes precedence. Next comes the first
+ * configured broker setting in `brokerKeys`, converted to the topic's unit, and finally the default.
  */
 export function topicConfigValue(
   key: ConfigKey,

@@ -107,9 +107,9 @@ interface Bound {
 }
 
 /**
- * Returns the minimum and maximum that the broker allows for a group setting. If the broker's own value for the setting
- * lies outside a default bound, that bound is widened to include the value. An explicitly configured bound is never
- * widened.
+ * Returns the minimum and maximum that the broker allows for a group setting. An explicitly configured bound is used as
+ * is. Otherwise the bound has its default value, widened if necessary to include the broker's own value for the
+ * setting.
  */
 function brokerBounds(name: string, brokerProperties: Properties): readonly [min: Bound, max: Bound] {
   const ofAll = `group.${name}`

@@ -6,7 +6,7 @@ const logLevel: ValueRule = {
   problem: (value) => (parseLogLevel(value) === null ? `must be one of ${LOG_LEVELS.join(', ')}` : null),
 }
 
-/** The broker settings that change only what operators see. */
+/** The broker settings that affect only logs and displayed names. */
 export const OPERATOR_KEYS: Readonly<Record<string, Declared>> = {
   'cluster.name': [
     text,

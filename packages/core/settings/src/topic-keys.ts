@@ -6,7 +6,7 @@ import type { ValueRule } from './value-rules.ts'
 const LONG_MAX_TEXT = '9223372036854775807'
 const HOURS = 3_600_000
 const MINUTES = 60_000
-/** The default of `max.decompressed.message.bytes`, which means no limit: the size of Java's largest array. */
+/** The default of `max.decompressed.message.bytes`. It is the size of Java's largest array, and means "no limit". */
 export const UNLIMITED_RECORD_BYTES = 2_147_483_639
 
 /** The topic setting that makes the cluster refuse deletions. */

@@ -144,7 +144,7 @@ describe('combinations of broker settings that Kafka refuses', () => {
     'connections.max.idle.ms=-1',
     'queued.max.request.bytes=0',
     'replica.lag.time.max.ms=soon',
-    // These are valid because, unlike in Kafka, a default adapts to an explicitly set value.
+    // In Kafka, these values conflict with the defaults of related settings. Millrace adjusts those defaults to fit.
     'group.consumer.min.heartbeat.interval.ms=5000',
     'group.consumer.session.timeout.ms=6000',
   ])('do not include "%s"', (settings) => {

@@ -13,7 +13,7 @@ export interface DirectoryMarksDeps {
 export class DirectoryMarks {
   private readonly deps: DirectoryMarksDeps
   private directories: readonly FormattedDirectory[]
-  /** The latest meta.properties write in the metadata log's directory. This promise never rejects. */
+  /** Resolves when the latest write to the metadata directory's meta.properties has ended. Never rejects. */
   private metadataDirWrite: Promise<void> = Promise.resolve()
 
   constructor(deps: DirectoryMarksDeps, directories: readonly FormattedDirectory[]) {
@@ -55,9 +55,8 @@ export class DirectoryMarks {
   }
 
   /**
-   * Records in the metadata log's directory that an upgrade has been finalized, so that Millrace 0.1 refuses the
-   * directory with a clear message. The mark is not needed for safety, because 0.1 would stop at the first unknown
-   * record anyway.
+   * Marks the metadata directory after an upgrade is finalized, so that Millrace 0.1 refuses the directory with a clear
+   * message. Safety does not depend on this mark, because 0.1 would stop at the first unknown record anyway.
    */
   learnFinalization(): void {
     const { world, config, isRunning } = this.deps

@@ -36,9 +36,9 @@ const ACCESS_CONTROL = /^(?:authorizer\.|allow\.everyone\.|listener\.security\.)
  * `KAFKA_CFG_`, in order of precedence. After the prefix, `___` stands for a dash, `__` for an underscore and `_` for a
  * dot.
  *
- * An unknown `MILLRACE_` variable is returned as an unknown setting, which makes startup fail. So is a `KAFKA_`
- * variable that looks like a misspelled security setting. Other unknown `KAFKA_` variables are only reported, because
- * other programs use that prefix too.
+ * An unknown `MILLRACE_` variable is returned as an unknown setting, which makes startup fail. The same applies to a
+ * `KAFKA_` variable that looks like a misspelled security setting. Other unknown `KAFKA_` variables are only reported,
+ * because other programs use that prefix too.
  */
 export function environmentSettings(variables: Readonly<Record<string, string | undefined>>): EnvironmentSettings {
   const settings: Property[] = []

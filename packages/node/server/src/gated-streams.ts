@@ -1,8 +1,8 @@
 import type { ByteHandler, ByteStream, ByteStreams, Timer, World } from '@millrace/base'
 
 /**
- * How long a client connection is held open while the broker starts. The connection is closed before the client times
- * out, because some clients never recover if a broker accepts a connection and does not respond.
+ * How long a client connection may wait for the broker to start before it is closed. This is shorter than client
+ * timeouts, because some clients never recover if a broker accepts a connection and does not respond.
  */
 const MAX_WAIT_US = 1_000_000
 

@@ -39,7 +39,7 @@ export async function findMetadataLog({ disk, log }: World, config: NodeConfig):
   )
 }
 
-/** What the log directories indicate about a cluster, for a controller whose metadata log is empty. */
+/** Signs in the log directories that a cluster already exists. A controller needs them if its metadata log is empty. */
 export type ClusterEvidence = Required<Pick<QuorumConfig, 'bootstrapBlocker' | 'known'>>
 
 export async function findClusterEvidence(
@@ -52,8 +52,8 @@ export async function findClusterEvidence(
 }
 
 /**
- * Returns an error if the node must not bootstrap a new cluster, because a directory has data or is unreadable. Returns
- * null if all directories are empty, or if any of them already has a cluster ID.
+ * Checks whether it is safe to bootstrap a new cluster. Returns an error if a directory holds partitions or is
+ * unreadable, and otherwise null. The check is skipped if any directory already has a cluster ID.
  */
 async function bootstrapBlocker(disk: Disk, directories: readonly FormattedDirectory[]): Promise<MillraceError | null> {
   if (directories.some(({ clusterId }) => clusterId !== null)) return null

@@ -154,8 +154,8 @@ class Reader {
   }
 
   /**
-   * Returns the error message for an unknown key. Suggesting a correction needs the listener names. These are read from
-   * the raw entries, because the listeners may be declared later in the file than the unknown key.
+   * Returns the error message for an unknown key, with a suggested correction. The listener names for the suggestion
+   * come from the raw entries, because `listeners` may not have been parsed yet.
    */
   private unknownKey(key: string): string {
     const named = this.entries.filter((entry) => entry.key === 'listeners' || entry.key === 'controller.listener.names')
@@ -165,7 +165,10 @@ class Reader {
     )
   }
 
-  /** Whether the key is a default flush interval that takes effect, which requires `flush.mode=pagecache`. */
+  /**
+   * Whether the key sets the broker's flush interval and `flush.mode` is `pagecache`. In other modes, the interval has
+   * no effect.
+   */
   private limitsPageCache(key: string): boolean {
     return /^log\.flush\.(scheduler\.)?interval\.ms$/.test(key) && this.text('flush.mode') === 'pagecache'
   }

@@ -171,8 +171,7 @@ class RunningNode implements Node {
     }
     this.controller?.start()
     const broker = this.broker
-    // Admit clients only if the node has really caught up, because `started` also resolves when the node is stopped
-    // during startup.
+    // `started` also resolves if the node is stopped during startup, so check `hasCaughtUp` before admitting clients.
     if (broker !== null) this.ready = started(broker).then(() => (this.hasCaughtUp ? gate.open() : undefined))
     this.ready.then(
       () => (this.hasCaughtUp ? this.startServices(options) : undefined),

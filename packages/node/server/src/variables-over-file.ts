@@ -63,9 +63,8 @@ class ListenerSettings {
   listeners(): Property | null {
     const advertised = this.given.get('advertised.listeners')
     const ofFile = listSetting(this.own, 'listeners')
-    // If the file sets no `listeners`, they are derived from the advertised listeners. With
-    // `KAFKA_ADVERTISED_LISTENERS`, this always happens. With `MILLRACE_ADVERTISED_LISTENERS`, it happens only if the
-    // variable names a listener other than the default PLAINTEXT.
+    // If the file sets no `listeners`, derive them from the advertised listeners. The exception is a
+    // `MILLRACE_ADVERTISED_LISTENERS` that names only PLAINTEXT, which keeps the default listener.
     const known = ofFile.length > 0 || advertised?.origin?.startsWith('KAFKA_') === true ? ofFile : ['PLAINTEXT']
     const isKnown = listSetting(this.given, 'advertised.listeners').every((item) => has(known, listenerName(item)))
     const chosen = this.given.get('listeners') ?? (advertised === undefined || isKnown ? undefined : advertised)
@@ -111,10 +110,10 @@ class ListenerSettings {
 }
 
 /**
- * Adjusts `controller.quorum.voters` if the file lists this node as the only voter. If environment variables change the
- * node's ID or port, the voter is changed to match, because the node would otherwise wait for a voter that does not
- * exist. If the variables describe a different node and set `controller.quorum.bootstrap.servers`, the voter is
- * removed.
+ * Adjusts `controller.quorum.voters` if the file lists this node as the only voter:
+ * - If environment variables change the node's ID or port, updates the voter to match. Otherwise the node would wait
+ *   for a voter that does not exist.
+ * - If they describe a different node and set `controller.quorum.bootstrap.servers`, removes the voter.
  */
 function voter(own: Settings, given: Settings, listeners: Property | null): Property | null {
   const all = new Map([...own, ...given, ...(listeners === null ? [] : ([[listeners.key, listeners]] as const))])

@@ -45,7 +45,7 @@ async function write(topic: string): Promise<void> {
 
 async function measure(name: 'without' | 'with'): Promise<void> {
   const topic = `${name}-rack-${Date.now()}`
-  // Rotate the replicas, so that the range assignor gives every member one leader in each rack.
+  // Rotate the replicas, so that the partitions in each member's range have their leaders in different racks.
   const assignments = Array.from({ length: PARTITIONS }, (_, at) =>
     brokers.map((_, turn) => brokers[(at + turn) % brokers.length]?.id as number),
   )

@@ -69,7 +69,10 @@ export class ClusterNode {
   readonly paths = { network: new LatencyPath(), disk: new LatencyPath() }
   disk: FaultyDisk
   isPaused = false
-  /** Whether the node's disk was replaced. The node then starts empty, but other nodes may still remember it. */
+  /**
+   * Whether the node's disk was replaced. The node then starts empty, but may still be a member of the existing
+   * cluster.
+   */
   private isWiped = false
   private raftStore: RaftStoreFactory
   private readonly config: NodeConfig

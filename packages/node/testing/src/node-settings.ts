@@ -18,8 +18,8 @@ export function rackSettings(rack: string | undefined): Readonly<Record<string, 
 }
 
 /**
- * Returns a node's host name on the inter-node network. Secured clusters use loopback addresses, on which inter-node
- * TLS is not required.
+ * Returns a node's host name on the inter-node network. A secured cluster uses loopback addresses, because any other
+ * address would require inter-node TLS.
  */
 function nodeName(id: number, isSecured: boolean): string {
   return isSecured ? `127.0.1.${id}` : `node${id}`

@@ -4,8 +4,8 @@ import { createServer } from 'node:net'
 
 /**
  * The start of the port range for test clusters. The range is below the ephemeral ports (32768 and up), so an outgoing
- * connection cannot take a restarting node's port. The remaining ports below 32768 are left for other servers that a
- * test restarts.
+ * connection cannot take a restarting node's port. It does not extend to 32768, because other test servers need such
+ * ports too.
  */
 const FIRST_PORT = 12_000
 const LAST_PORT = 20_000

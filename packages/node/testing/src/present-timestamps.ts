@@ -8,9 +8,9 @@ import type { TestClock } from './test-clock.ts'
 const PRESENT_MS = 120_000
 
 /**
- * Shifts the timestamps of newly produced records to the nodes' clock. Clients stay on real time when a test advances
- * that clock, so their records would look old and be deleted by retention. Timestamps that are not close to the real
- * time are left unchanged.
+ * Shifts the timestamps of newly produced records to the nodes' clock. When a test advances that clock, clients stay on
+ * real time. Without the shift, their records would look old and be deleted by retention. Only timestamps close to the
+ * real time are shifted.
  */
 export function withPresentTimestamps(inner: ByteStreams, clock: TestClock): ByteStreams {
   return {

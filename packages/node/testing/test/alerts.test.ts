@@ -42,7 +42,7 @@ const LATE_METRICS = [
   'millrace_scheduler_overdue_seconds',
   'millrace_retries_waiting_records',
   'nodejs_gc_duration_seconds_sum',
-  // This metric appears late: the scheduler starts the transaction coordinator, which must load first.
+  // This metric appears only once the transaction coordinator has loaded. In this test, the scheduler triggers that.
   'millrace_broker_open_transactions',
 ]
 

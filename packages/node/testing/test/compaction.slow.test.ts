@@ -179,7 +179,7 @@ describe('a compacted topic', () => {
     }
     await using cluster = await createTestCluster({ nodes: 3, properties })
     await cluster.client.admin.createTopic({ name: TOPIC, partitions: 1, replicationFactor: 3 })
-    // Write records for the offsets to commit, because kafkajs resets a committed offset that is out of range.
+    // Write 80 records first, so that the offsets committed below exist. kafkajs resets an offset that is out of range.
     await write(cluster, 0, 80)
     const kafka = retryingKafka(cluster)
     const consumer = kafka.consumer({ groupId: 'readers', ...LONG_SESSION })

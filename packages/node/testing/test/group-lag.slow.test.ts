@@ -10,7 +10,10 @@ import { FEW_PARTITIONS } from './quick-groups.ts'
 
 const TOPIC = 'orders'
 const GROUP = 'readers'
-/** A short interval, because a lag trend is known only after ten intervals with a commit. */
+/**
+ * The lag sampling interval. It is short because a trend is reported only once the group has committed in ten
+ * intervals.
+ */
 const INTERVAL_MS = 50
 
 interface GroupAnswer {

@@ -14,7 +14,7 @@ describe.each(['event-hubs', 'msk-iam', 'kafka-2.8'] as const)('an imitation of 
     const { client } = cluster
     const records = Array.from({ length: 4_000 }, (_, at) => ({ ...order, key: `${at}`, value: 'x'.repeat(1_000) }))
     const producer = client.producer()
-    // Send twice, so that the second call uses the request size that the producer chose for this broker.
+    // Send in two calls. By the second call, the producer has adapted its request size to this broker.
     for (const part of [records.slice(0, 1_500), records.slice(1_500)]) await producer.sendAll(part)
     const keys: unknown[] = []
     const consumer = client.consumer({ group: 'billing', topics: ['orders'], from: 'earliest', key: text })

@@ -20,7 +20,7 @@ it('10,000 clients that write and are rejected leave a bounded number of series'
   onTestFinished(() => void socket.destroy())
   const records = encodeBatch([{ timestamp: Date.now(), key: null, value: Buffer.from('x') }])
   for (let id = 0; id < 10_000; id++) {
-    // Include an invalid topic name, which is rejected without waiting.
+    // Include an invalid topic name, which the broker rejects immediately.
     const names = [...Object.keys(topics), `invalid ${id}`]
     const topicData = names.map((name) => ({ name, topicId: ZERO_UUID, partitionData: [{ index: 0, records }] }))
     const request = { transactionalId: null, acks: -1, timeoutMs: POLL.timeout, topicData }

@@ -3,8 +3,8 @@ import { createClientIn } from '@millrace/client/internal'
 import { PROCESS } from '../../../sdk/client/src/process-world.ts'
 
 /**
- * Three partitions per internal topic instead of the costly default of 50. That still makes each of three nodes a
- * coordinator.
+ * Three partitions per internal topic instead of the costly default of 50. In a three-node cluster, every node is still
+ * a coordinator.
  */
 export const FEW_PARTITIONS = {
   'offsets.topic.num.partitions': '3',

@@ -64,7 +64,7 @@ it.each(SEEDS)('for brokers and clients lag begins at the first record that a co
   const ends = (await admin.partitionOffsets(TOPIC_PARTITIONS, 'latest')).map((end) => end ?? 0)
   const expected: number[][] = []
   for (const group of GROUPS) {
-    // Commit the offset after a random record, as an application would. Group `a` has read everything.
+    // Pick a random record and commit its offset plus one, as an application would. Group `a` picks the last record.
     const after = (own: readonly number[]): number => (group === 'a' ? (own.at(-1) ?? -1) : draw.pick([-1, ...own])) + 1
     const offsets = TOPIC_PARTITIONS.map((topicPartition) => ({
       ...topicPartition,

@@ -39,7 +39,7 @@ it('a short request is served after a longer one when the clock was moved', asyn
   await cluster.advance('1h')
   await using producer = cluster.client.producer({ lingerMs: 0 })
   for (const value of ['x'.repeat(1_000), 'x']) await producer.send({ topic: 'orders', value })
-  // A lost request would have been retried after a timeout, which would raise this count.
+  // If the node had missed a request, the producer would have retried it, and the count would exceed 2.
   expect(cluster.client.metrics().requests.find(({ api }) => api === 'Produce')?.count).toBe(2)
 })
 

@@ -21,8 +21,8 @@ interface Source {
   readonly package: string
   readonly version: string
   /**
-   * The name of the client for which this package is a drop-in replacement. The package is installed under that name,
-   * and is measured with the benchmark code for that client.
+   * For a drop-in replacement, the name of the original client. This package is installed under that name and runs the
+   * original's benchmark code.
    */
   readonly replaces?: string
   /** Whether the client's install script downloads or compiles a native library. */

@@ -343,7 +343,7 @@ export function createClientIn(world: ClientWorld, options: ClientOptions): Clie
     maxFrameBytes: MAX_FRAME_BYTES,
     retryBackoffMs: 50,
     retryBackoffMaxMs: 1_000,
-    // Some applications pass null, an empty string or PLAINTEXT for "none".
+    // Some applications pass null, an empty string or PLAINTEXT to disable `tls` or `sasl`.
     tls: tls && !NONE.has(tls) ? tlsConnector(tls === true ? {} : tls) : null,
     authenticator: sasl && !NONE.has(sasl) ? createAuthenticator(sasl) : null,
   }

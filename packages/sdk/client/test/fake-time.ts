@@ -28,8 +28,9 @@ export class FakeTime {
   }
 
   /**
-   * Makes the clients' time pass ten times as fast, so `within(100, …)` allows one second of client time. An interval
-   * timer adds the extra time, so the clock does not race ahead while a busy machine stalls the process.
+   * Makes the clients' time pass ten times as fast: `within(100, …)` allows one second of client time. The clock skips
+   * ahead on each tick of an interval timer. A stalled process gets no ticks, so a stall on a busy machine is not
+   * multiplied by ten.
    */
   hurry(): void {
     this.ticker ??= setInterval(() => this.skip((SPEED - 1) * TICK_MS), TICK_MS)

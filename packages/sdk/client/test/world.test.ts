@@ -16,7 +16,7 @@ const A_WHILE_MS = 50
 
 const LINGER_MS = 3_600_000
 
-/** Returns a world whose clock skips a batch's linger time. */
+/** Returns a `ClientWorld` that skips its clock forward instead of waiting for the linger timer. */
 function hurriedWorld(): ClientWorld {
   let aheadMs = 0
   return {

@@ -70,7 +70,7 @@ const LAG_TIMEOUT_MS = 900
 /** How long the groups may take to read the remaining positions at shutdown. */
 const READING_MS = 20_000
 const POLL_INTERVAL_MS = 20
-/** How long the other services wait for the first ride. */
+/** How long `startOthers` waits for the first ride before it starts the remaining services anyway. */
 const MAX_DELAY_MS = 10_000
 
 /** Runs the services of a ride company, and compares what they have read with what was sent. */

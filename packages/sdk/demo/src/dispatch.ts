@@ -30,7 +30,10 @@ export async function dispatch({ signal, onRead, ...connection }: ServiceOptions
 
 /** A driver who has sent no position for this long is considered offline. */
 const OLD_MS = 10_000
-/** For this long after an offer, positions may still report the driver as free. */
+/**
+ * How long a driver counts as busy after being offered a ride, even if incoming positions still say that the driver is
+ * free.
+ */
 const OFFER_MS = 5_000
 
 class FreeDrivers {

@@ -24,7 +24,10 @@ export interface KafkaConfig {
   socketFactory?: ISocketFactory
   /** How long opening a connection may take, in milliseconds. Default 1000. */
   connectionTimeout?: number
-  /** How long authentication may take, including the provider's time, in milliseconds. Default and minimum 10000. */
+  /**
+   * How long authentication may take, in milliseconds. This includes waiting for a token provider. Default and minimum
+   * 10000.
+   */
   authenticationTimeout?: number
   /** How long before a SASL session expires the client re-authenticates, in milliseconds. Default 10000. */
   reauthenticationThreshold?: number
@@ -48,8 +51,8 @@ export interface KafkaConfig {
 /** The value used for "no timeout". It is small enough that sums of timeouts still fit into an int32. */
 const WEEK_MS = 604_800_000
 /**
- * The lower bound for `authenticationTimeout`. KafkaJS never interrupts an authentication, so an existing application
- * may work with a timeout that is too short for its token provider. Enforcing that timeout would break the application.
+ * The lower bound for `authenticationTimeout`. KafkaJS never interrupts an authentication, so a timeout that is too
+ * short goes unnoticed there. Enforcing it here would break a working application.
  */
 const MIN_AUTHENTICATION_MS = 10_000
 

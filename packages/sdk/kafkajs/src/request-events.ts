@@ -5,12 +5,12 @@ type SentRequest = RequestTimeoutEvent['payload']
 
 const timedOut = new WeakMap<Error, SentRequest>()
 
-/** The oldest request that failed with this timeout. */
+/** Returns the request that failed with this error. If several requests share the error, returns the oldest. */
 export function timedOutRequest(error: TimeoutError): SentRequest | undefined {
   return timedOut.get(error)
 }
 
-/** Emits the requests of a client as `REQUEST` and `REQUEST_TIMEOUT`. */
+/** Returns a listener that turns the native client's request events into `REQUEST` and `REQUEST_TIMEOUT` events. */
 export function requestListener(emitter: Emitter, role: Role, clientId: string): (event: RequestEvent) => void {
   const { REQUEST, REQUEST_TIMEOUT } = commonEvents(role)
   return (event) => {

@@ -43,7 +43,7 @@ export class Session {
   private readonly context: KafkaContext
   private readonly options: SessionOptions
   private current: Client | null = null
-  /** The `connectionsLost` metric when the cluster was last reached, or null while disconnected. */
+  /** The value that the `connectionsLost` metric had at the last successful `connect`, or null while disconnected. */
   private lostAtConnect: number | null = null
   /** Ends the retries of `connect`. */
   private disconnecting = new AbortController()

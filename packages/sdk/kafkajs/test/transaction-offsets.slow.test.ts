@@ -44,7 +44,7 @@ it('a delayed automatic commit does not undo the transaction of the next batch',
   const checked = Promise.withResolvers<void>()
   try {
     await producer.connect()
-    // The lag after the first fetch must be large enough for commits to overlap batches.
+    // Write a large backlog, because only then does the consumer start a batch while the previous commit is in flight.
     await producer.send({
       topic: 'orders',
       messages: Array.from({ length: 3_000 }, () => ({ value: 'v'.repeat(1_000) })),

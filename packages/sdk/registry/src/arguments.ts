@@ -24,9 +24,9 @@ export interface JsonTextOptions extends SchemaFormatOptions, Pick<AvroOptions, 
   /** The name of the Protobuf message, as in `protobuf()`. */
   readonly message?: string
   /**
-   * Whether decoding validates records against the regular expressions in a JSON schema. Matching can take exponential
-   * time. If false, validation stops at the first regular expression and accepts the record. Encoding always checks
-   * regular expressions. Default true.
+   * Whether decoding validates records against the regular expressions in a JSON schema, which can take exponential
+   * time. If false, a record is accepted without further checks as soon as validation reaches a regular expression.
+   * Encoding always checks regular expressions. Default true.
    */
   readonly checkPatterns?: boolean
 }

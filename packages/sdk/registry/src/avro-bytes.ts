@@ -20,8 +20,8 @@ export function encodingWithoutLength<T>(encode: Encoder<T>): Encoder<T> {
 }
 
 /**
- * Returns a decoder for a top-level `bytes` value that was written without Avro's length prefix. The decoder cannot
- * detect whether a prefix is present, because the first bytes of the data may look like a length.
+ * Returns a decoder for a top-level `bytes` value that was written without Avro's length prefix. The caller must know
+ * that there is no prefix. This cannot be detected, because the first bytes of the data may look like a length.
  */
 export function decodingWithoutLength<T>(decode: Decoder<T>, type: Type): Decoder<T> {
   const { precision } = type as Type & { readonly precision?: number }

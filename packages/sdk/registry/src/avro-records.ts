@@ -19,8 +19,8 @@ export interface InnerType extends Type {
 }
 
 /**
- * A field of an avsc record. Its default value is evaluated lazily, so an invalid default does not prevent reading a
- * record with the schema that wrote it.
+ * A field of an avsc record. Its default is evaluated lazily, so an invalid default does no harm when the reader and
+ * writer schemas are the same.
  */
 export class RecordField {
   readonly name: string
@@ -124,8 +124,8 @@ export function recordMethods(record: Type, fields: readonly RecordField[]): obj
 }
 
 /**
- * Returns the object from which to read a record's fields. Returns null for a value such as a `Date`, whose content
- * would be lost because every field would get its default.
+ * Returns the object from which to read a record's fields, or null if the value is unsuitable. A `Date`, for example,
+ * has none of the fields, so it would be encoded as all defaults and its content would be lost.
  */
 function toRecord(value: unknown, fields: readonly RecordField[]): Fields | null {
   if (typeof value !== 'object' || value === null) return null

@@ -73,8 +73,8 @@ export function updateEnum(this: Types.EnumType, resolver: Resolver, writer: Typ
   const { _update } = this.constructor.prototype as { _update(this: object, ...parts: readonly unknown[]): void }
   if ((this as { readonly default?: string }).default !== undefined)
     return _update.call(this, resolver, writer, options)
-  // Let avsc check only that the two enums' names match. Giving the enum a fake default makes avsc skip its comparison
-  // of the symbols, which are checked per record below.
+  // Use avsc only to check that the enums' names match. The fake default stops it from comparing their symbols. Those
+  // are checked below, for each record.
   const probe: Partial<Resolver> = {}
   _update.call(Object.create(this, { default: { value: null } }) as object, probe, writer, options)
   if (probe._read === undefined) return

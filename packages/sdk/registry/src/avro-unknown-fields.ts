@@ -8,10 +8,9 @@ interface Field {
 const MAX_CACHED_NAMES = 1000
 
 /**
- * Returns a function that checks an object before its missing fields are filled with defaults. Extra properties are
- * allowed, unless they appear to hold the missing data. The function therefore throws if a missing field is present
- * under an alias or in another case style, or if the fields are nested under the record's name, as in
- * `{ Order: { … } }`.
+ * Returns a check that keeps misplaced data from being silently replaced by defaults. It throws if an object has a
+ * field only under an alias or in another case style. It also throws if the fields are nested under the record's name,
+ * as in `{ Order: { … } }`. Other extra properties are allowed.
  */
 export function unknownFieldCheck(
   record: string,

@@ -14,8 +14,8 @@ export class RegistryError extends Error {
    */
   readonly retriable: boolean
   /**
-   * Whether the registry responded with 401 or 403. If so, `isAuthorizationError` is true, and the client does not
-   * retry.
+   * Whether the registry responded with 401 or 403. If so, `isAuthorizationError` is true. The client does not retry
+   * such a request itself, even though `retriable` is true.
    */
   readonly accessDenied: boolean
   readonly fix: string | null

@@ -31,12 +31,15 @@ export function stringifyExactly(value: unknown): string {
 
 /** Like `stringifyExactly`, but also writes `Map` entries, and throws if any content would be silently lost. */
 export function stringifyWhole(value: unknown): string {
-  // Stringify first, because that throws on a cycle, on which `isPlainJson` would recurse forever.
+  // Stringify first, so that a cycle throws here. `isPlainJson` would recurse forever.
   const text = stringifyExactly(value)
   return isPlainJson(value) ? text : (JSON.stringify(value, wholePart) ?? text)
 }
 
-/** Whether a value can be stringified without a replacer function, which is several times slower. */
+/**
+ * Whether a value can be stringified without a replacer function. A replacer makes `JSON.stringify` several times
+ * slower.
+ */
 function isPlainJson(value: unknown): boolean {
   if (typeof value !== 'object' || value === null) return !isInfinite(value)
   if ('toJSON' in value) return value instanceof Date || becomesString(value)

@@ -18,7 +18,7 @@ const FLAG = /"exclusive(?:Min|Max)imum"\s*:\s*(?:true|false)/
 /** Detects the draft of a schema, even if it does not declare one. Drafts 6 and 7 are read in the same way. */
 export function knownDraft(schema: unknown): KnownDraft {
   if (typeof schema !== 'object' || schema === null) return { schema: schema as AnySchemaObject, draft: '7' }
-  // Drop `$async`, with which Ajv's validator would return a promise, and so always be truthy.
+  // Drop `$async`. It makes Ajv's validator return a promise, which is truthy even for an invalid value.
   const { $schema, $async: _, ...content } = schema as AnySchemaObject
   const name = typeof $schema === 'string' ? $schema : ''
   if (name.includes('2020-12')) return { schema: content, draft: '2020' }

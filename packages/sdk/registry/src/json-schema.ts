@@ -98,9 +98,10 @@ function skippedRegExp(_pattern: string, _flags: string): Pick<RegExp, 'test'> {
 skippedRegExp.code = 'skippedRegExp'
 
 /**
- * Registers the schemas that `main` references with Ajv. Each is registered under its `$ref` name, resolved against the
- * `$id` of the schema that refers to it. Each is also registered under its own `$id`, unless that ID is taken, as often
- * happens with copied or generated files.
+ * Adds each schema that `main` references to Ajv, under up to two URIs:
+ *
+ * - Its `$ref` name, resolved against the `$id` of the referring schema.
+ * - Its own `$id`, unless that is taken. Copied or generated files often share an `$id`.
  */
 function addReferences(ajv: Ajv, main: Schema, mainId: string | undefined): void {
   const others: (readonly [string, Schema])[] = []

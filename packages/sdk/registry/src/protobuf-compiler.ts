@@ -193,8 +193,8 @@ export class ProtobufCompiler {
 }
 
 /**
- * Whether a type comes from descriptor.proto. Such types are left out when all types are compiled for an `Any`. Custom
- * options extend them, and the extensions of two files could conflict by using the same field number.
+ * Whether a type comes from descriptor.proto. An `Any` makes the compiler build every type except these. Custom options
+ * extend them, and two files' extensions could conflict by using the same field number.
  */
 function isOptions({ file }: Declared): boolean {
   return file.package === 'google.protobuf' && file.syntax !== 'proto3'

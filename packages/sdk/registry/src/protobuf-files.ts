@@ -88,16 +88,17 @@ export function indexesOf({ messages }: ProtobufFile, path: string): readonly nu
 }
 
 /**
- * Returns the name of a record's message, without the package, given its message indexes and payload. Throws
- * `SchemaError`.
+ * Finds a record's Protobuf message type from its message indexes and payload. Returns the type's name without the
+ * package, or throws `SchemaError`.
  */
 export type MessageFinder = (indexes: readonly number[], bytes: Uint8Array) => string
 
 /**
- * Returns a function that finds a record's message type from its message indexes. The indexes can be ambiguous, because
- * only some producers count the implicit message types of maps and groups. The function prefers the type that
- * `messageAt` returns. If the payload does not match that type, it must match exactly one of the other types that the
- * indexes could mean.
+ * Returns a function that finds a record's message type from its message indexes. The indexes can have several
+ * candidate types, because only some producers count the implicit message types of maps and groups.
+ *
+ * The candidate from `messageAt` is tried first. If the payload does not match it, exactly one other candidate must
+ * match.
  */
 export function messageFinder(protobuf: Library, file: ProtobufFile): MessageFinder {
   const known = new Map<string, { readonly usual: string | null; readonly others: readonly string[] }>()

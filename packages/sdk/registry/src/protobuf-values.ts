@@ -44,9 +44,9 @@ export function holdsNull({ resolvedType, repeated, map }: Field): boolean {
 }
 
 /**
- * Wraps a message mapping so that it rejects a value that sets several fields of a `oneof`, because readers would keep
- * only the last of those fields. The value is accepted if all but the last are empty, since generated classes fill
- * unset fields with empty values.
+ * Wraps a message mapping to reject values that set several fields of a `oneof`. Readers would keep only the field with
+ * the highest number. The other fields may be present if they are empty, because generated classes fill unset fields
+ * with empty values.
  */
 function checkingOneofs(type: Type, plain: Mapping): Mapping {
   const oneofs = type.oneofsArray

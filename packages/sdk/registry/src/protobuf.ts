@@ -42,9 +42,8 @@ export async function loadProtobuf<T>(
       const type = file.root.lookupType(file.prefix + chosenMessage(file, message))
       const mappings = new MessageMappings(protobuf, form)
       const emptyOf = (inner: Type): unknown => mappings.of(inner).read(inner.decode(Buffer.alloc(0)))
-      // The value's message type is unknown if the file has several messages and the `message` option is not set. In
-      // that case, treat the value as the file's first message, provided that this message has all of the value's
-      // fields.
+      // If the file has several messages and the `message` option is not set, the value's type is unknown. Assume the
+      // first message, but leave the value unchanged if it has a field that this message lacks.
       const isKnown = message !== undefined || file.messages.length === 1
       const fits = (value: unknown): boolean => Object.keys(value ?? {}).every((name) => name in type.fields)
       return (value) => (isKnown || fits(value) ? resolveProtobuf(type, value, emptyOf) : value)
@@ -152,7 +151,7 @@ function decoder<T>(
  */
 function checkPath(path: string, written: ProtobufFile, read: ProtobufFile, message: string | undefined): string {
   const expected = message === undefined ? null : chosenMessage(read, message)
-  // Compare packages only if `message` includes one, so that a short name survives a package rename.
+  // Compare packages only if `message` includes one. A plain `Order` then still matches after the package is renamed.
   const isOtherPackage = expected !== null && message !== expected && written.prefix !== read.prefix
   if (!isOtherPackage && path === (expected ?? path) && indexesOf(read, path) !== null) return path
   throw new SchemaError(

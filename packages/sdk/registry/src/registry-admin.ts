@@ -132,8 +132,8 @@ export class RegistryAdmin {
   }
 
   /**
-   * Lists the subjects and versions that use a schema ID. IDs are unique only within a schema context, so pass
-   * `subject` to search the context in which that subject uses the ID. The result may then omit other subjects.
+   * Lists the subjects and versions that use a schema ID. The same ID can mean different schemas in different schema
+   * contexts. To select the context, pass a `subject` that uses the ID. The result may then omit other subjects.
    */
   async versionsWithId(
     id: number,

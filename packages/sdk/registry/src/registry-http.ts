@@ -27,8 +27,8 @@ export class RegistryHttp {
   /**
    * Sends a request. Error messages start with `what`, such as `cannot read schema 7`.
    *
-   * Pass `member` to detect responses that come from a proxy instead of the registry. A response is then attributed to
-   * the registry only if its body has the property `member`, or if it is a 404 with a registry error code.
+   * `member` names a property that the response body must have. A response without it is assumed to come from a proxy
+   * instead of the registry, unless it is a 404 with a registry error code.
    */
   async request<T>(what: string, method: string, path: string, body?: unknown, member?: 'id' | 'schema'): Promise<T> {
     const rounds = 1 + (this.options.retries ?? 3)

@@ -19,8 +19,8 @@ export type SubjectNameStrategy =
 
 export interface SchemaFormatOptions {
   /**
-   * The writer schema of a producer, and the reader schema of a consumer. Default: a producer uses the subject's latest
-   * schema at the time it sends its first record; a consumer uses the schema of each record.
+   * The schema that a producer writes with, or that a consumer reads into. By default, a producer fetches the subject's
+   * latest schema when it sends its first record, and a consumer uses each record's own schema.
    */
   readonly schema?: string | object
   /** Schemas that `schema` uses. */
@@ -171,7 +171,7 @@ export class SchemaFormat<T> implements Format<T> {
     if (id !== undefined) return { id, schema: await this.schemas.withId(id, await this.subjectOfIds(context)) }
     if (given === null) return this.schemas.latest(this.subject(context, null))
     const subject = this.subject(context, await this.recordName(given, context))
-    // Pin the references, so that the registered ID and the encoder use the same versions.
+    // Resolve each reference to a fixed version first, so that registration and encoding use the same versions.
     const pinned = await this.schemas.pinReferences(given, subject)
     const schema = await this.schemas.resolve(pinned, subject)
     return { id: await this.schemas.resolveId(subject, pinned, register !== false), schema }
@@ -190,9 +190,10 @@ export class SchemaFormat<T> implements Format<T> {
   }
 
   /**
-   * Returns the subject that a custom `subjectNameStrategy` function chooses. Built-in strategies are ignored, because
-   * their subjects never name a schema context. Returns an empty string if there is no custom function or if it throws,
-   * for example because it needs a record name that only producers know.
+   * Returns the subject from a custom `subjectNameStrategy` function. Only such a subject can name a schema context, so
+   * built-in strategies give an empty string.
+   *
+   * The result is also empty if the function throws. It may, for example, need a record name that only producers know.
    */
   private ownSubject(context: FormatContext, recordName: string | null): string {
     const strategy = this.options.subjectNameStrategy

@@ -5,7 +5,10 @@ import { FakeRegistry } from './fake-registry.ts'
 
 const CONTEXT = { topic: 'orders', part: 'value' } as const
 
-/** Writes a value with `old`, and returns what `next` reads from stored state and from the topic. */
+/**
+ * Encodes a value in the format `old`, and reads it with the format `next` in two ways: by upgrading the decoded value,
+ * as for stored state, and by decoding the bytes.
+ */
 async function readBoth(old: Format<unknown>, next: Format<unknown>, value: unknown): Promise<unknown[]> {
   await old.prepareEncode?.(value, CONTEXT)
   const bytes = old.encode(value, CONTEXT)

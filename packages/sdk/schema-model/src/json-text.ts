@@ -65,7 +65,7 @@ export function normalizedJson(text: string): string {
   return sortedJson(parseJson(text, exact))
 }
 
-/** Returns a number's digits without sign, decimal point, exponent, or leading and trailing zeros. */
+/** Returns only the significant digits: `-0.0120e5` gives `12`. */
 function significantDigits(number: string): string {
   return /[1-9](?:\d*[1-9])?/.exec(number.replace(/e.*/i, '').replace('.', ''))?.[0] ?? ''
 }

@@ -71,7 +71,7 @@ export class Row<K = unknown, V = unknown> implements StreamRecord<K, V> {
     return this.before instanceof OldValue ? this.before.timestamp : this.timestamp
   }
 
-  /** Whether the downstream steps may have a value for the key. */
+  /** Whether an earlier value of this key may have been emitted downstream. */
   get hadValue(): boolean {
     return (this.before instanceof OldValue ? this.before.wasEmitted?.() : undefined) ?? this.old !== null
   }
@@ -86,7 +86,7 @@ export class Row<K = unknown, V = unknown> implements StreamRecord<K, V> {
   }
 }
 
-/** Returns the placeholder record that an error reports for a timer or a closing window. */
+/** Returns a placeholder record for reporting an error in a timer or a closing window, which have no input record. */
 export function timerRow(key: unknown, timestamp: number): StreamRecord {
   return { key, value: null, timestamp, headers: NO_HEADERS }
 }

@@ -57,7 +57,7 @@ function addressOf(form: HTMLFormElement, submitter: HTMLElement | null): string
 
 /** Loads more rows when the end of the list is near. */
 function watchEnd(): void {
-  // Replace the observer, because a refresh keeps the same link element.
+  // A refresh reuses the link element, so the previous observer may still be watching it.
   nearEnd?.disconnect()
   const more = document.querySelector<HTMLAnchorElement>('main a[data-more]')
   if (more === null) return

@@ -1,6 +1,9 @@
 import { visit } from './visit.ts'
 
-/** The minimum refresh interval, as a multiple of the page's load time. It limits the load from an open tab. */
+/**
+ * The minimum refresh interval, as a multiple of the time that the last refresh took. It keeps an open tab from
+ * overloading the server.
+ */
 const PAUSE = 4
 
 let timer = 0

@@ -5,7 +5,9 @@ import { text } from 'node:stream/consumers'
 import type { TestCluster } from '@millrace/testing'
 import type { NodeEndpoints } from '../src/index.ts'
 
-/** The HTTP endpoints of a test cluster, as the user of `cluster.connection`. */
+/**
+ * Returns a client for a test cluster's HTTP endpoints. Over HTTPS, it uses the credentials in `cluster.connection`.
+ */
 export function nodeEndpoints({ http, authority, connection: { sasl } }: TestCluster): NodeEndpoints {
   const auth = sasl && 'username' in sasl ? `${sasl.username}:${String(sasl.password)}` : null
   return {

@@ -28,8 +28,9 @@ export interface ClusterAuthenticatorOptions {
    */
   readonly connection: ConnectionOptions
   /**
-   * The brokers' `sasl.oauthbearer.sub.claim.name`, if known. The user name in a token is normally confirmed with the
-   * brokers, so this setting is needed only for names that they cannot confirm.
+   * The brokers' `sasl.oauthbearer.sub.claim.name`, if known. The claim is normally detected by trying each value in
+   * the token as the SASL authorization ID. This option is needed only if that fails, for example for user names that
+   * contain `,`, `=` or non-ASCII characters.
    */
   readonly claim?: string | undefined
 }

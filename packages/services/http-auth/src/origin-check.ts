@@ -54,9 +54,9 @@ export function originProblem(
 }
 
 /**
- * Whether a browser may have sent the request. Only non-browser clients are allowed to use arbitrary private host names
- * such as `connect.kafka`. If that top-level domain became public, an attacker could register the name and use it for
- * DNS rebinding.
+ * Whether a browser may have sent the request. Unlike other clients, browsers must not use arbitrary private host names
+ * such as `connect.kafka`. If `.kafka` became a public domain, an attacker could register that name and use it for DNS
+ * rebinding.
  *
  * Browsers always send `Accept-Language`. Node's `fetch` sends it too, but can be recognized because it sends
  * `Sec-Fetch-Mode` without `Sec-Fetch-Site`.

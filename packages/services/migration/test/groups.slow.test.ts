@@ -238,7 +238,8 @@ test('a node writes unchanged offsets again once an hour, so that they do not ex
     return (await target.admin.groups.markedOffsets(['billing']))[0]?.[0]?.copies
   }
   await expect.poll(() => copiesAfter(5_000)).toBe(1)
-  // Wait for two more polls of the source, by having two offsets of another group copied in turn.
+  // Make sure that the source is polled twice more: commit two offsets for another group, and wait for each to be
+  // copied.
   for (const offset of [1, 2]) {
     await commit(source, offset, 'later')
     await expect.poll(() => time.pass(1_000).then(() => offsets(target, 'later'))).toEqual({ 'orders-0': offset })

@@ -70,7 +70,8 @@ test("a promotion keeps a group's final offset even if a slower poll interferes"
   let writes = 0
   const copyOffsets: typeof groups.copyOffsets = async (group, offsets) => {
     if (++writes === 1) await commit(3)
-    // Simulates a node that read the same offset on the target, but a stale offset at the source.
+    // Simulate a node that races with the promotion: it saw the same state at the target, but writes a stale source
+    // offset first.
     if (writes === 2)
       await groups.copyOffsets(
         group,

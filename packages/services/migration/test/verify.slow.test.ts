@@ -86,7 +86,8 @@ test('an empty topic that was created again at the source is not the same', asyn
   expect(await differences(sites)).toEqual([expect.stringContaining('is not the one that was copied')])
 })
 
-// The filler `z=0`, which `z=1` later replaces, simulates an offset whose record compaction has removed.
+// `z=0` stands in for a record that was compacted away. It takes up an offset, but does not count, because `z=1`
+// replaces it.
 test.for([
   ['a deletion that only the source still has', ['a=', 'z=1'], ['z=0', 'z=1'], null],
   ['a deletion that only the copy still has', ['z=0', 'z=1'], ['a=', 'z=1'], null],

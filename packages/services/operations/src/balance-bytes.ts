@@ -7,7 +7,9 @@ import type { BrokerSlot, Layout, PartitionSlot } from './layout.ts'
  */
 const SLACK = 0.1
 const MIN_SLACK_BYTES = 100e6
-/** A swap must reduce the imbalance by this fraction of the slack to be worth the copying. */
+/**
+ * A swap is worth the copying only if it reduces the imbalance by at least this fraction of the tolerated deviation.
+ */
 const MIN_GAIN = 0.25
 /** The search for a swap considers only this many of the smallest replicas and of the emptiest brokers. */
 const MAX_TRIED = 20
@@ -19,8 +21,8 @@ interface Swap {
   readonly to: BrokerSlot
   readonly large: PartitionSlot
   /**
-   * The small replica that moves to the fuller broker in exchange. Null if that broker has an extra replica, so that no
-   * exchange is needed to keep the replica counts balanced.
+   * The small replica that moves back to `from`, to keep the replica counts balanced. Null if none needs to, because
+   * `from` has more replicas than `to`.
    */
   readonly small: PartitionSlot | null
 }

@@ -86,9 +86,8 @@ interface Search {
   readonly poorer: readonly BrokerSlot[]
   readonly quantity: Quantity
   /**
-   * The brokers that an earlier search visited without finding a path to a less loaded broker. Later searches skip
-   * them: their load is no higher than that of the failed search's starting broker, so a search from them would fail
-   * too.
+   * The brokers that a failed search has visited. No broker with a low enough load can be reached from them. Later
+   * searches start from brokers with the same or a lower load, so they can skip these dead ends.
    */
   readonly tried: Set<BrokerSlot>
 }

@@ -5,8 +5,8 @@ import { type AdminClient, isCordoned, LONG_TIMEOUT, pause, runningBrokers, succ
 const CORDON = 'cordoned.log.dirs'
 const UNKNOWN_SETTING: ReadonlySet<number> = new Set([ErrorCode.INVALID_CONFIG, ErrorCode.INVALID_REQUEST])
 /**
- * A short timeout for changing a stopped broker's settings. In Apache Kafka only the broker itself can handle that
- * request, so the client keeps retrying until the timeout expires.
+ * The timeout for changing a stopped broker's settings. It is short because on Apache Kafka the request cannot succeed:
+ * only the broker itself can handle it, and the client retries until the timeout expires.
  */
 const STOPPED_TIMEOUT = { timeoutMs: 10_000 }
 const POLL_INTERVAL_MS = 500

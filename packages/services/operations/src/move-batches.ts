@@ -1,6 +1,9 @@
 import type { PlannedMove } from './plan.ts'
 
-/** The most replicas that a broker receives at once, so that stopping the command leaves little unfinished. */
+/**
+ * The maximum number of replicas that a broker receives in one batch. It is small, so that few moves are in progress if
+ * the command is stopped.
+ */
 const GROUP_REPLICAS = 10
 const GROUP_BYTES = 1e9
 /** The batch size for partitions that only change their preferred leader. */

@@ -131,8 +131,7 @@ export class Mover {
   /** Waits for moves in progress, and returns those that reached their target. */
   private async finish(moves: readonly PlannedMove[]): Promise<readonly PlannedMove[]> {
     const { throttle } = this.deps
-    // Apply the throttle again. Until the moves had started, the throttle looked unused, so another command may have
-    // removed it.
+    // Apply the throttle again. Before the moves started, another command may have removed it as unused.
     await throttle.apply(copies(moves))
     const missed = new Set((await this.awaitEnd(moves)).map(partitionName))
     await throttle.releaseFinished()

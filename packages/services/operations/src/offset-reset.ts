@@ -21,9 +21,9 @@ export async function planOffsets(
 ): Promise<readonly (PlannedOffset | null)[]> {
   const atTime = async (): Promise<readonly (number | null)[]> =>
     typeof to === 'object' && 'timestamp' in to ? admin.partitionOffsets(partitions, to) : []
-  // A timestamp lookup returns null both if there is no later record and if the partition has no leader. The requests
-  // for the start and end offsets show whether there is a leader. A null lookup is repeated after them, and only a
-  // second null is taken to mean that there is no record.
+  // A timestamp lookup returns null if there is no later record, but also if the partition has no leader. So a null
+  // result is trusted only if the start and end offsets can be fetched (proving that there is a leader), and a second
+  // lookup then returns null too.
   const found = await atTime()
   const [starts, ends] = await Promise.all([
     admin.partitionOffsets(partitions, 'earliest'),

@@ -65,8 +65,7 @@ export function* balanceSteps(brokers: readonly PlannedBroker[], partitions: rea
  * Plans the moves that empty a broker. Replicas on other running brokers stay where they are.
  *
  * If the drained broker is down, its partitions are also moved off any other broker that is down. A move completes only
- * when all target replicas are in sync, so a partition with replicas on two lost brokers could otherwise be drained
- * from neither.
+ * when all target replicas are in sync, so a move that kept a replica on a second stopped broker would never finish.
  */
 export function planDrain(
   drained: number,
@@ -114,8 +113,8 @@ function* vacate(
 }
 
 /**
- * Moves a partition's replicas off the brokers that are being emptied, and returns null on success. If that is
- * impossible, changes nothing and returns a broker that the partition cannot leave.
+ * Tries to move a partition's replicas off the brokers that are being emptied. Returns null on success. Otherwise
+ * changes nothing, and returns the ID of a broker on which a replica is stuck.
  */
 function stuckOn(layout: Layout, partition: PartitionSlot, isLeaving: IsLeaving): number | null {
   const before = partition.replicas

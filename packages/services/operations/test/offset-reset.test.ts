@@ -5,8 +5,8 @@ import { planOffsets } from '../src/index.ts'
 const PARTITIONS = [{ topic: 'orders', partition: 0 }]
 
 /**
- * Returns a fake admin client for one partition with offsets 10 to 100. The highest timestamp is 50, at offset 40.
- * `leaderless` is the number of the one request, counting from 1, that finds no leader.
+ * Returns a fake admin client for one partition with offsets 10 to 100. The highest timestamp is 50, at offset 40. With
+ * `leaderless` set to n, only the nth request finds no leader.
  */
 function admin(leaderless = 0): Admin {
   let requests = 0

@@ -16,7 +16,10 @@ function typed(ours: string, type: string): Sql {
   return { ours, postgres: `(${ours})::${type}` }
 }
 
-/** Expands a list of table `a` into table `e`. PostgreSQL uses a different function, which rejects `null`. */
+/**
+ * Expands a JSON list in table `a` into one row per element, with the alias `e`. PostgreSQL uses a different function,
+ * which rejects `null`.
+ */
 function elements(list: string): Sql {
   return { ours: `json_each(${list}) e`, postgres: "json_array_elements_text((a.value->>'list')::json) e" }
 }

@@ -43,7 +43,10 @@ export class RecordView {
     return this.written(part, valueText)
   }
 
-  /** Like `text`, but with numbers marked so that SQLite reads the same values as `field` does. */
+  /**
+   * Like `text`, but for loading into SQLite. Decimals and long numbers get a special JSON spelling, so that SQL sees
+   * the same values that `field` returns.
+   */
   sqlText(part: RecordPart): string | null {
     const { value, form } = this.read(part)
     if (typeof value === 'string' && /^\s*[[{]/.test(value)) return withLongNumbersMarked(value)
@@ -110,7 +113,7 @@ export class RecordView {
     this.warning ??= sentence
   }
 
-  /** Reports what prevented the requested parts from being read. */
+  /** Passes each problem met so far to `onGap`: a key or value that could not be read, or an inexact comparison. */
   report(onGap: (gap: Gap) => void): void {
     const { error, warning } = this
     if (error !== null) onGap({ kind: 'undecoded', reason: error })
@@ -155,7 +158,7 @@ function toScalar(value: RecordValue): Scalar | null {
   return value instanceof Instant ? value.text : valueText(value)
 }
 
-/** Like `valueText`, but marks quoted decimals for SQLite. */
+/** Like `valueText`, but uses `markedDecimal` for the decimals that `valueText` would put in quotes. */
 function markedText(value: RecordValue): string {
   if (value instanceof Decimal && value.isQuoted) return markedDecimal(value.text)
   if (Array.isArray(value)) return `[${(value as readonly RecordValue[]).map(markedText).join()}]`

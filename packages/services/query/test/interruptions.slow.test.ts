@@ -124,8 +124,8 @@ it('a search says that records are behind an open transaction, until it has ende
 
 describe('a partition without a leader', () => {
   /**
-   * Returns a client whose offset lookups find no partition leader. If `isLost` is false, the leader disappears only at
-   * the first timestamp lookup.
+   * Returns a client whose offset lookups find no partition leader. With `isLost`, that is so from the start. Otherwise
+   * it begins with the first lookup by timestamp.
    */
   function leaderless(isLost: boolean): Client {
     const { admin } = cluster.client

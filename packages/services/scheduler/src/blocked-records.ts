@@ -10,7 +10,7 @@ interface BlockedDeps {
   readonly clock: SchedulerClock
 }
 
-/** The part of a schedule topic from the committed reader's position up to `end`. */
+/** A part of a schedule topic that `ScheduleLog` has not read yet. `start` is that log's position. */
 interface Tail {
   readonly start: number
   readonly index: ScheduleIndex

@@ -19,9 +19,9 @@ export class ConflictError extends Error {
 }
 
 /**
- * How long `claim` waits for earlier open transactions to end, so that the schedule's reader can reach the claim's
- * records. The timeout is long because a retry writes its records again, behind newer transactions. With a short
- * timeout, a series of overlapping transactions could starve the claim.
+ * How long `claim` waits for earlier open transactions to end, so that `ScheduleLog` can read up to the claim's
+ * records. The timeout is long to avoid starvation: a retry appends its records again, and must then wait for any
+ * transactions that have begun in the meantime.
  */
 export const CATCH_UP_MS = 50_000
 
@@ -96,8 +96,8 @@ export async function claim(
   const records = replacements.map(({ waiting, by }) => ({ ...by, topic, partition: 0, key: waiting.key }))
   const sent = await transaction.sendAll(records)
   const first = sent[0]?.offset ?? -1
-  // The claim's records must have contiguous offsets. The schedule's reader cannot get past the first of them while
-  // this transaction is open, so it would miss a conflicting record written between them.
+  // Require contiguous offsets. While this transaction is open, `log` can read only up to `first`. If another writer's
+  // record lay between ours, the conflict check below would miss it.
   if (first < 0 || sent.some(({ offset }, at) => offset !== first + at))
     throw new ConflictError(`topic ${topic}: other records were written between those of a claim`)
   await log.reach(first, CATCH_UP_MS)

@@ -27,7 +27,7 @@ const FETCH_BYTES = 32 << 10
 const CACHE_BYTES = 8 << 20
 /** The memory overhead of a cached record. */
 const RECORD_OVERHEAD_BYTES = 400
-/** The size and time limits of one `read` call, so that the records read first are not delivered late. */
+/** The size and time limits of one `read` call. Nothing is delivered until the call returns, so it must be short. */
 const CALL = { bytes: 4 << 20, ms: 100 }
 const MAX_INFLATED_BYTES = 256 << 20
 
@@ -100,7 +100,7 @@ export class Payloads {
   private evict(toBytes: number): void {
     while (this.cachedBytes > toBytes) {
       const { records, bytes } = this.fetches.shift() as (typeof this.fetches)[number]
-      // Keep entries that a later fetch of the same offsets has replaced.
+      // If a later fetch has cached the same offset again, keep that newer copy.
       for (const record of records) if (this.cached.get(record.offset) === record) this.cached.delete(record.offset)
       this.cachedBytes -= bytes
     }

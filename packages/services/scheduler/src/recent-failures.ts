@@ -17,9 +17,8 @@ const MAX_FAILURES = 1_000
  */
 const KEPT_MS = 60_000
 /**
- * The thresholds for reporting an outage. Only the `newest` most recent failures are examined, and those at an offset
- * adjacent to another failure are counted. That count must reach both `min` and the fraction `share` of the examined
- * failures.
+ * The thresholds for reporting an outage. Of the latest 50 failures, at least 10, and at least 80%, must be at an
+ * offset adjacent to another failure.
  */
 const OUTAGE = { newest: 50, min: 10, share: 0.8 }
 /** The offset distances that count as adjacent. A transaction marker can lie between consecutive records. */
@@ -47,7 +46,8 @@ export class RecentFailures {
     if (failures === 0) return
     const { timestamp: atMs, offset, headers } = scheduled
     this.remember({ topicPartition: `${record.topic}:${record.partition}`, offset: record.offset, dueMs }, atMs)
-    // A record that is due immediately comes from a release, not from a new failure.
+    // A record that is due immediately is not a new failure. It is an existing retry that `release` has brought
+    // forward.
     if (dueMs <= atMs && this.last !== null) return
     const { group, ...cause } = readRetryCause(headers)
     if (group !== null && group !== this.group && retryTopic(group) === this.topic) this.group = group

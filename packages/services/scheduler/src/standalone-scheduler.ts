@@ -165,9 +165,9 @@ export class StandaloneScheduler {
   }
 
   /**
-   * Starts a target topic's scheduler, unless it is already running. The schedule topic is not created if its ACLs
-   * would let a user write to the target without permission. Until the ACLs are fixed, attempts to schedule records
-   * then fail.
+   * Starts a target topic's scheduler, unless it is already running. If the ACLs would let a user schedule records
+   * without write access to the target, the schedule topic is not created. Nobody can schedule records while it is
+   * missing.
    */
   private async serve(target: string, topics: ReadonlyMap<string, TopicMetadata>): Promise<void> {
     const { client, clock } = this.deps

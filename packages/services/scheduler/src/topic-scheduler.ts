@@ -31,8 +31,8 @@ export interface ScheduleStatus {
   /** Whether any record is due, excluding those behind an open transaction. */
   readonly hasDueRecords: boolean
   /**
-   * A summary of a group's waiting retries, without the error message. Null unless the target is a retry topic and its
-   * schedule is loaded.
+   * A summary of a group's waiting retries. It omits the error message of the last failure. Null unless the target is a
+   * retry topic and its schedule is loaded.
    */
   readonly retries: WaitingRetries | null
   /** The number of records delivered since the scheduler started. */

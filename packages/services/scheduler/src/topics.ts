@@ -37,8 +37,9 @@ export async function describeTarget(client: Client, topic: string): Promise<Tar
 }
 
 /**
- * Creates a missing companion topic, with settings inherited from `from`. Bypasses the metadata cache, because an
- * operator may have deleted the topic. Needs the Create permission only if the topic is missing.
+ * Creates a schedule topic or dead letter topic if it is missing, with settings inherited from the topic `from`.
+ * Bypasses the metadata cache, because an operator may have deleted the topic. Needs the Create permission only if the
+ * topic is missing.
  */
 export async function ensureCompanion(
   client: Client,

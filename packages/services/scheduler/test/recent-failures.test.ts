@@ -21,9 +21,7 @@ test.each(SEEDS)('an outage is found within a minute, and occasional failures ne
   const ends = Array.from({ length: draw.pick([1, 3, 50]) }, () => 0)
   const [perSecond, delayMs, step] = [draw.pick([5, 40]), draw.pick([1_000, 3_600_000]), draw.between(1, 2)]
   let nowMs = 0
-  /**
-   * Simulates a consumer that fails `percent` of its records. Returns whether an outage is detected after each second.
-   */
+  /** Simulates a consumer that fails `percent` of its records. Returns one `isOutage` value per simulated second. */
   const work = (seconds: number, percent: number): boolean[] =>
     Array.from({ length: seconds }, () => {
       const origins = Array.from({ length: perSecond }, () => {

@@ -11,7 +11,7 @@ export interface TopicIncarnation {
   readonly createdUs: number
   /** When the topic was deleted, or Infinity if it still exists. */
   deletedUs: number
-  /** The `mark` of the request that created the topic, if requests carry marks. */
+  /** The unique tag (`Operation.mark`) of the CreateTopics request that created this topic, if it had one. */
   mark?: string
 }
 

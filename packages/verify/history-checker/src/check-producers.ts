@@ -21,8 +21,8 @@ export function checkProducerIds({ producers }: HistoryIndex, findings: Findings
 }
 
 /**
- * Checks that an idempotent producer's batches are in sequence order, without gaps within an epoch. The check is
- * skipped if records may have been deleted. A broker can then forget the producer, and accept any sequence number.
+ * Checks that an idempotent producer's batches are in sequence order, without gaps within an epoch. Skipped if records
+ * may have been deleted, because deletion can make a broker forget the producer and accept any sequence number.
  */
 export function checkSequences(index: HistoryIndex, partition: PartitionHistory, findings: Findings): void {
   if (partition.deletable > 0) return

@@ -38,9 +38,10 @@ function checkAcknowledged(partition: PartitionHistory, findings: Findings): voi
 }
 
 /**
- * Checks that the log has no more copies of a value than its producer may have sent. For an idempotent send, a copy
- * that may have been deleted is not counted. Once the original batch is below the log start offset, a replica can no
- * longer recognize a retry as a duplicate.
+ * Checks that the log has no more copies of a value than its producer may have sent.
+ *
+ * Even an idempotent send can be appended again once the original batch is deleted, because a replica no longer
+ * recognizes the retry. So for idempotent sends, copies that may have been deleted are not counted.
  */
 function checkDuplicates(partition: PartitionHistory, findings: Findings): void {
   for (const send of partition.sends) {
@@ -64,8 +65,8 @@ function checkDuplicates(partition: PartitionHistory, findings: Findings): void 
 }
 
 /**
- * Checks that a send's values are in order in the log. They must also be contiguous if they are known to have been sent
- * as one batch, which a real client does not guarantee.
+ * Checks that a send's values are in order in the log. If they were certainly sent as one batch, they must also be
+ * contiguous. A real client may split a send into several batches, so only the order is checked for it.
  */
 function checkOrder(send: Operation, offsets: readonly (readonly number[])[], findings: Findings): void {
   let before: { readonly at: number; readonly offset: number } | null = null

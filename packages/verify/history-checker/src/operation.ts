@@ -91,9 +91,9 @@ export interface Operation {
    */
   copies?: number
   /**
-   * The ID of the connection that carried a send, used to check the append order. A retried send has no defined order,
-   * and uses -1. If this field is absent, the checks also assume that the client may have split the values into several
-   * batches.
+   * The ID of the connection that carried a send, used to check the append order. -1 for a retried send, whose order is
+   * undefined. Absent if unknown. In that case the client may have split the send into several batches, so its offsets
+   * need not be contiguous.
    */
   connection?: number
   /**

@@ -70,7 +70,7 @@ interface Row {
   readonly anomaly: string
   readonly what: string
   readonly bad: readonly Operation[] | Ledger
-  /** Why the similar, valid history is not an anomaly. */
+  /** Why `good` is valid, although it resembles `bad`. */
   readonly but: string
   readonly good: readonly Operation[] | Ledger
 }

@@ -65,8 +65,8 @@ describe('requests to the controller', () => {
         (violation) => violation.invariant,
       )
     expect(brokenBy(marked('3', 'info'))).toEqual([])
-    // The request with mark 3 was rejected, so nothing explains the new topic. The unanswered request cannot have
-    // created it, because that request has mark 2.
+    // The new topic is tagged '3', but the request with that tag was rejected. The unanswered request cannot have
+    // created the topic either, because its tag is '2'.
     expect(brokenBy(marked('3', 'fail'))).toEqual(['unasked-decision'])
   })
 

@@ -14,11 +14,11 @@ export interface Incarnation {
 }
 
 /**
- * The event queue of a run. Each timer or I/O callback is one event, followed by its end-of-turn callbacks and then all
- * microtasks.
+ * The event queue of a run. Each timer or I/O callback is one event. After it, the callbacks registered with
+ * `endOfTurn` run, and then all microtasks.
  *
- * Simultaneous events run in random order, except that events in the same `lane` keep their posting order. A paused
- * incarnation's events wait until it resumes.
+ * Simultaneous events run in random order, unless they were posted with the same `lane` argument, which keeps them in
+ * order. A paused process's events wait until it resumes.
  */
 export interface Schedule {
   readonly nowUs: number

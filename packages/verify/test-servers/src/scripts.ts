@@ -35,8 +35,8 @@ export async function startScripted(name: ServerName, port: number): Promise<Tes
 }
 
 /**
- * Starts a watchdog process that kills the server and deletes the server's directory. The watchdog waits for its stdin
- * to close, which happens when the returned function is called or when this process dies.
+ * Starts a watchdog process for cleanup. When its stdin closes, it kills the server and deletes the server's directory.
+ * That happens when the returned function is called or this process dies.
  */
 function startReaper(script: string, directory: string): () => Promise<void> {
   const args = ['-c', 'read -r _; "$0" kill "$1" && rm -rf "$1"', script, directory]

@@ -4,7 +4,7 @@ export const SERVER_NAMES = ['postgres', 'mysql', 'mariadb', 's3', 'opensearch']
 
 export type ServerName = (typeof SERVER_NAMES)[number]
 
-/** The directory with the scripts, and with the options that scripts and containers have in common. */
+/** The directory of the server scripts. It also holds the server options that scripts and containers share. */
 export const SERVERS_DIRECTORY = join(import.meta.dirname, '..', 'servers')
 
 /** A real database or service on a free port of this machine, with an empty data directory. */

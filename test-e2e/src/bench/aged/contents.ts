@@ -18,7 +18,7 @@ export interface Sizes {
 
 export const MIB = 1024 * 1024
 
-/** Returns the full sizes multiplied by `scale`. */
+/** Returns the sizes of the test data. A `scale` of 1 is the full-size benchmark. */
 export function sizesAt(scale: number): Sizes {
   const scaled = (full: number, unit: number): number => Math.max(1, Math.round((full * scale) / unit)) * unit
   return {
@@ -90,7 +90,9 @@ export class Contents {
     return this.segmentAt(1)
   }
 
-  /** Returns the base offset of the segment at the fraction `share` of `history`. */
+  /**
+   * Returns the base offset of a segment of `history`. `share` is its position in the log, from 0 (start) to 1 (end).
+   */
   segmentAt(share: number): number {
     return FIRST_OFFSET + Math.floor(this.sizes.segments * share) * RECORDS_IN_SEGMENT
   }

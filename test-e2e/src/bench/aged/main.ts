@@ -26,7 +26,7 @@ async function run(): Promise<boolean> {
   const stepTimeoutMs = options.whole('step-seconds', 1) * 1000
   const wrong = values.percent.find((percent) => !(Number(percent) > 0 && Number(percent) <= 400))
   if (wrong !== undefined) throw new Error(`--percent ${wrong}: use a number above 0, up to 400`)
-  // Bundle the current checkout in the same way as a release, so that start times can be compared between the two.
+  // Bundle the current checkout like a release, so that its start time is comparable with a release's.
   const main = await (values.commit === undefined
     ? bundledMain(join(import.meta.dirname, '../../../..'))
     : releasedMain(values.commit))

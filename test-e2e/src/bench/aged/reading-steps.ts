@@ -110,8 +110,8 @@ async function describeProducers(fixture: Fixture): Promise<void> {
     (producer) => producer.producerId < transactions && producer.currentTxnStartOffset === -1,
   )
   const distinct = new Set(old.map(({ producerId }) => producerId)).size
-  // An error message means that the broker truncated the list. In that case, require only that the listed producers are
-  // old producers, allowing for one entry from the benchmark's own producer.
+  // Expect every producer of the generated log, unless an error message indicates that the broker truncated the list.
+  // In a truncated list, one entry may be the benchmark's own producer, and the rest must come from the generated log.
   const expected = errorMessage === null ? transactions : Math.max(1, activeProducers.length - 1, old.length)
   expectSame('the number of old producers', distinct, expected)
 }

@@ -93,7 +93,7 @@ export interface AgedRun {
 
 export interface AgedOptions {
   readonly sizes: Sizes
-  /** The entry file of the command line that runs the node. */
+  /** The entry file of the CLI that runs the node. */
   readonly main: string
   /** After this time a step counts as a hang, and its node is killed. */
   readonly stepTimeoutMs: number

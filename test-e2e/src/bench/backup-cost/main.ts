@@ -114,7 +114,7 @@ async function measureLoad(site: TieredCluster): Promise<object> {
     if (phase === 'with') await admin.backUpCluster()
     const changes = { 'backup.interval.ms': String(phase === 'with' ? intervalMs : NEVER_MS) }
     await admin.configs.alter([{ type: 'broker', changes }])
-    // Delay the measurement a little, so that it does not end just as a restore point is being taken.
+    // Start measuring a little later, so that the end of the measurement does not coincide with a restore point.
     if (phase === 'with') await load(site.client, intervalMs / 6, new Samples())
     const [before, startMs] = [await site.metric('requests_total'), performance.now()]
     await load(site.client, phase === 'with' ? phaseMs : phaseMs / 4, samples[phase])

@@ -40,7 +40,9 @@ export class LogCounts {
   fencedAlive = 0
   /** The longest time from the proposal of an entry until a serving broker had applied it. */
   lastReaderUs = 0
-  /** The durations of the shared heap's full garbage collections, whose cost was split among the nodes. */
+  /**
+   * The durations of full garbage collections. The simulated nodes share one heap, so each pause was split among them.
+   */
   readonly collectionsUs: number[] = []
   /** When a controller first reported fencing a broker. */
   detectedUs: number | null = null

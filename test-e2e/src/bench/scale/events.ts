@@ -197,8 +197,8 @@ export function coldStart(cluster: Cluster): Outcome {
 }
 
 /**
- * Simulates a broker that is disconnected for an hour. To avoid waiting that long, generates the metadata that the
- * broker would miss: an hour's worth of directory generation updates, and the restart of another broker.
+ * Simulates a broker that is disconnected for an hour. Instead of waiting, generates the metadata that it would miss:
+ * one broker restart, and 60 of the once-a-minute updates (`stamp`) from each other broker.
  */
 export function oldImage(cluster: Cluster): Outcome {
   const [, absent, restarted] = cluster.brokers as readonly [StubBroker, StubBroker, StubBroker]

@@ -23,8 +23,8 @@ export const EVENTS = {
 export type EventId = keyof typeof EVENTS
 
 /**
- * Each inner list is a sequence of events that run on the same cluster. Events 2, 3b and 5 must come last in their
- * sequences, because they leave the cluster unusable.
+ * Each inner list is a sequence of `EVENTS` that run on the same cluster. '2', '3b' and '5' leave the cluster unusable,
+ * so each must end its list.
  */
 export const SCENES: readonly (readonly EventId[])[] = [['8', '1', '9', '3a', '7', '2'], ['3b'], ['4', '6', '5']]
 
@@ -97,8 +97,8 @@ export function measureDecisions(product: Product, options: ClusterOptions): Dec
   const link = { megabits: Number.POSITIVE_INFINITY, latencyUs: 0 }
   const cluster = new Cluster(product, { ...options, controllers: 1, link })
   const { imageBytes, snapshotBytes } = measureImage(product, cluster)
-  // Failed brokers are never restarted here. A restarted broker would need a metadata snapshot, and earlier releases
-  // spend seconds on a snapshot, during which broker sessions would expire.
+  // Do not restart the failed brokers, because they would need a metadata snapshot. When an older release is measured,
+  // a snapshot takes seconds, which is long enough for broker sessions to expire.
   const fence = (failed: readonly StubBroker[], fail: (broker: StubBroker) => void): Costs => {
     const meter = new Meter(cluster)
     // Send a heartbeat from each broker first, so that their sessions expire together.

@@ -41,7 +41,8 @@ const options = program(USAGE, {
 const { values, say } = options
 const nodeOptions = [
   ...heapFlags('server'),
-  // Cap the young generation directly, because V8 ignores a growth factor of 1 on the command line.
+  // Keep the young generation small with a size limit. `--semi-space-growth-factor=1` would not work, because V8
+  // ignores it on the command line.
   '--max-semi-space-size=1',
   // Without this flag, V8 runs a full GC after every 64 MB of allocated buffers. That would happen unrealistically
   // often here, because one process allocates the messages of all simulated nodes.

@@ -20,10 +20,7 @@ export interface LoadCost {
   readonly bytes: number
   /** The CPU time per received chunk. */
   readonly usPerChunk: number
-  /**
-   * Loading finishes in several callbacks, starting with the callback that receives the last chunk. This lists the CPU
-   * time of each of them.
-   */
+  /** The CPU time of each callback from the arrival of the last chunk until the snapshot is loaded. */
   readonly lastUs: readonly number[]
   readonly longest: Timing
 }

@@ -9,7 +9,10 @@ import { EventQueue, type Queued } from '@millrace/sim-world'
  * would cost more than most callbacks do.
  */
 const INTERPOLATED_US = 100
-/** The maximum rounds of end-of-turn callbacks per turn, as in a real node. */
+/**
+ * End-of-turn callbacks can schedule more such callbacks. As in a real node, one event loop turn runs at most this many
+ * rounds of them.
+ */
 const ROUNDS_PER_TURN = 16
 /**
  * If the heap shrinks by more than this, a full garbage collection must have run. The young generation is too small for

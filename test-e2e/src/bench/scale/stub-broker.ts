@@ -114,7 +114,10 @@ export class StubBroker {
     this.#session?.heartbeatSoon()
   }
 
-  /** Reports a new directory generation, as a broker that is receiving writes does once a minute. */
+  /**
+   * Increments and reports the directory generation, a counter that reveals a disk restored from a backup. A real
+   * broker does this once a minute while it receives writes.
+   */
   stamp(): void {
     this.#stamp++
     this.beat()
@@ -211,8 +214,7 @@ export class StubBroker {
   }
 
   mayShutDown(): void {
-    // Postpone the shutdown while a forwarded request is pending. The next heartbeat asks the controller for permission
-    // again.
+    // Postpone the shutdown while a forwarded request is pending. The next heartbeat repeats the shutdown request.
     if (this.#forwarded.size === 0) this.#deps.network.simulation.at(0, () => this.state === 'stopping' && this.kill())
   }
 

@@ -8,7 +8,7 @@ export function createLogger(warned: (event: string) => void): Logger {
   return log
 }
 
-/** The world of a simulated process. `name` is the seed of its random numbers. */
+/** Creates the `World` (clock, timers and I/O) of a simulated process. `name` seeds its random numbers. */
 export function createWorld(
   name: string,
   process: Clock & Timers,

@@ -48,7 +48,7 @@ export class MillraceSystem implements DelayingSystem {
     return residentBytes((await this.leader()).pid)
   }
 
-  /** Resolves when the leader's scheduler has this many records. */
+  /** Resolves when at least `count` delayed records are waiting on the leader. */
   async indexed(count: number): Promise<void> {
     const isComplete = async (): Promise<true | null> =>
       (await this.metric(await this.leader(), 'millrace_scheduler_waiting_records')) >= count || null

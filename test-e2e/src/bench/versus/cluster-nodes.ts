@@ -16,7 +16,7 @@ const LINES = ['log.segment.delete.delay.ms=100', 'auto.create.topics.enable=fal
 /** Controlled shutdown is disabled because all nodes stop together, so no node could take over partitions. */
 const KAFKA_LINES = ['log.initial.task.delay.ms=100', 'controlled.shutdown.enable=false']
 
-/** The processes of one system, in one deployment at a time. */
+/** The node processes of one system. They run with either the `plain` or the `production` deployment settings. */
 export class ClusterNodes {
   readonly system: SystemName
   readonly processes: ProcessCluster

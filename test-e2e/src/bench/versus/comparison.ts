@@ -199,7 +199,8 @@ export class Comparison {
     const kafka = [...cold].filter(({ result }) => result.system === 'Kafka')
     const others = [...cold].flatMap((player) => (kafka.includes(player) ? [] : [...kafka, player]))
     for (;;) {
-      // Run only complete cycles, so that two versions of Millrace get equal warm-up.
+      // Check the time budget only after every cold cluster has had its turn, so that two versions of Millrace get
+      // equal warm-up.
       const cycle = (others.length > 0 ? others : kafka).filter((player) => cold.has(player))
       const usedMs = performance.now() - begunMs
       if (cycle.length === 0 || usedMs + (cycle.length * this.plan.seconds * 1_000) / 2 > mostMs) return usedMs

@@ -1,4 +1,4 @@
-// The settings by which the production deployment differs from the plain one.
+// The settings of the benchmark's two deployments, `plain` and `production`.
 import { randomUUID } from 'node:crypto'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'

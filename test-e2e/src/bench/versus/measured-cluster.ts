@@ -44,7 +44,10 @@ export class MeasuredCluster {
   readonly nodes: ClusterNodes
   private readonly processes: ProcessCluster
   private readonly tools: Tools
-  /** The current flush mode, or null if Kafka's topics may have different modes. */
+  /**
+   * The current flush mode, or null if it must be applied again. Kafka sets the mode per topic, so a new topic may not
+   * have it yet.
+   */
   private flush: Flush | null
   /** The open topics. Only `mix` opens more than one. */
   private readonly topics: Topic[] = []
@@ -213,8 +216,8 @@ export class MeasuredCluster {
   }
 
   /**
-   * Resizes the topic that provides the idle partitions. A load's own topic is sometimes replaced, but this topic is
-   * kept, because recreating its partitions would slow down a measurement.
+   * Resizes `IDLE_TOPIC`, which holds the idle partitions. That topic is kept when a load's own topic is replaced,
+   * because recreating so many partitions would slow down a measurement.
    */
   private async setIdlePartitions(partitions: number): Promise<void> {
     const previous = this.idlePartitions

@@ -17,7 +17,7 @@ export interface Plan {
   readonly longRounds: number
   /** Whether each load gets a window that counts system calls and allocations. */
   readonly hasCounts: boolean
-  /** The maximum number of rounds for variants outside the first selected flush-mode comparison. */
+  /** The maximum number of rounds for secondary variants, for which `isFirst` is false. */
   readonly sideRounds: number
   /** How often a leader is killed in each system. */
   readonly failovers: number
@@ -62,8 +62,8 @@ export function listVariants({ systems, columns }: Pick<Plan, 'systems' | 'colum
 }
 
 /**
- * Whether a variant uses the flush mode that the plan's first column specifies for its system. System calls and
- * failovers are measured only for such variants.
+ * Whether a variant is part of the main comparison, which is the first pair of flush modes in `columns`. System calls
+ * and failovers are measured only for such variants.
  */
 export function isFirst({ system, flush }: Variant, { columns: [first = COLUMNS[0]] }: Plan): boolean {
   return flush === first[system === 'Kafka' ? 'Kafka' : 'Millrace']

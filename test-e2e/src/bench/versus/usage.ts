@@ -83,7 +83,7 @@ export function prioritize(pid: number, name: RegExp, levels: number): void {
       if (name.test(textOf(`/proc/${pid}/task/${id}/stat`)))
         setPriority(Number(id), Math.max(HIGHEST_PRIORITY, getPriority() - levels))
   } catch {
-    // Continue without the priority. The effect shows in the reported compiler share and round trip time.
+    // Continue at normal priority. Any resulting slowdown is visible in the reported JIT CPU share and round-trip time.
   }
 }
 

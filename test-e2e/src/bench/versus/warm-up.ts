@@ -15,8 +15,8 @@ const MIXED_SECONDS = 5
 const CALM_SHARE = { jvm: 0.15, v8: 0.05 }
 const CALM_WINDOWS = 3
 /**
- * How long the initial warm-up runs in each deployment that will be measured later. This makes the JVM load that
- * deployment's classes early. Loading them later would invalidate code that has already been compiled.
+ * The initial warm-up also runs each of the later deployments for this long, so that the JVM loads their classes early.
+ * Loading a class later would invalidate JIT-compiled code.
  */
 const PREVIEW_MS = 40_000
 const REHEARSAL_SECONDS = 5

@@ -10,7 +10,10 @@ const IGNORED: ReadonlySet<string> = new Set([
   'currentLeader',
 ])
 
-/** Matches the random suffix of a member ID, which has no label until the member's first response. */
+/**
+ * Matches the random suffix of a member ID. It is needed for IDs that `Labels` cannot replace yet, because the member
+ * has not received its first response.
+ */
 const UUID = /[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}/g
 const TIME = /Ms$|Timestamp$/
 /** Numbers at or above this value (the year 2001) are treated as timestamps, and smaller numbers as timeouts. */

@@ -99,7 +99,7 @@ async function compareAll(comparer: Comparer): Promise<Report> {
   return { seconds: seconds(), kinds, differences: [...found.values()], allowed }
 }
 
-/** Shrinks a sequence to the shortest that shows the difference, unless that difference is already known. */
+/** Records a difference. The first time that it occurs, also shrinks the request sequence that reproduces it. */
 async function explain(comparer: Comparer, found: Map<string, Found>, entry: Found): Promise<void> {
   const signature = signatureOf(entry.difference)
   const known = found.get(signature)

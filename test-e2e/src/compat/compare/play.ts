@@ -11,9 +11,8 @@ export interface PlayOptions {
 }
 
 /**
- * While waiting `settleMs` for a response, one probe request is sent per this many milliseconds. The pending request
- * counts as blocked only after all probes have been answered. Elapsed time alone is not enough, because a busy machine
- * can delay any response beyond `settleMs`.
+ * A request counts as blocked only after the system has answered `settleMs / SETTLE_MS_PER_PROBE` probe requests.
+ * Elapsed time alone is not enough, because a busy machine can delay any response beyond `settleMs`.
  */
 const SETTLE_MS_PER_PROBE = 5
 

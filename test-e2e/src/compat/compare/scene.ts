@@ -4,7 +4,7 @@ import { type Api, CreateTopicsApi, DeleteTopicsApi, DescribeGroupsApi, OffsetCo
 import { type AskOptions, Connections } from './connections.ts'
 import { Labels } from './labels.ts'
 
-/** A member of a classic group. The member in the last slot is static. */
+/** A member of a classic group. Members are numbered by `slot`, and the last one is static. */
 export interface ClassicMember {
   readonly slot: number
   readonly instance: string | null
@@ -19,7 +19,7 @@ export interface ClassicMember {
   isWaiting: boolean
 }
 
-/** A member of a KIP-848 group. The member in the last slot is static. */
+/** A member of a KIP-848 group. Members are numbered by `slot`, and the last one is static. */
 export interface ConsumerMember {
   readonly slot: number
   readonly instance: string | null

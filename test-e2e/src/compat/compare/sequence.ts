@@ -23,8 +23,8 @@ export interface Step {
 }
 
 /**
- * The weights of the actions for each kind of sequence. Groups have three sets: one for each protocol, and one for a
- * mix.
+ * The relative frequencies of the actions in each kind of sequence. `groups` has three variants: classic, KIP-848, and
+ * both protocols mixed.
  */
 const WEIGHTS = {
   groups: [

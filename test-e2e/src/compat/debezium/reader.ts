@@ -70,8 +70,8 @@ export class Reader implements AsyncDisposable {
       this.settings.set(capture.name, config)
       await this.worker.ask('POST', '/connectors', { name: capture.name, config })
     }
-    // Wait until every snapshot has begun. The marker rows that are inserted later to track progress then cannot end up
-    // in a snapshot.
+    // Wait until every snapshot has begun, so that later rows in `PROGRESS_TABLE` arrive as streamed changes and not as
+    // snapshot rows.
     await this.worker.until('all snapshots have begun', () => this.haveBegun().catch(() => false))
   }
 

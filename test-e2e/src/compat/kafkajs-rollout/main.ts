@@ -68,8 +68,8 @@ async function main(): Promise<boolean> {
     FEW_INTERNAL_PARTITIONS,
     values.against === 'kafka' ? apacheKafka() : MILLRACE,
   )
-  // Keep kafkajs's low default retry count. For as long as kafkajs retries a dead coordinator, it keeps reading
-  // partitions that it no longer owns, so more retries would prolong that.
+  // Keep kafkajs's low default retry count. While kafkajs retries a dead coordinator, it keeps reading partitions that
+  // it no longer owns.
   const retries = 5
   const scenario = new GroupScenario(cluster, { client: 'kafkajs', retries, ...size })
   let good = false

@@ -7,10 +7,10 @@ export type Library = typeof streams & Pick<typeof client, 'json'>
 
 export type Input = readonly [topic: string, key: string, value: number | string, minute: number]
 
-/** The start of event time. This is the hour that the manual's queries use. */
+/** The event time of the first record. It matches the time range in the manual's example queries. */
 const START = Date.UTC(2026, 0, 1, 10)
 
-/** The number of steps that have produced results once all records are processed. */
+/** How many of the application's processing steps are expected to produce results. */
 export const STEPS = 14
 
 export function timeOf([, , , minute]: Input): number {

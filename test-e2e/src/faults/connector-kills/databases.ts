@@ -40,8 +40,8 @@ export function isInSnapshot(database: Database, table: string): Promise<boolean
 }
 
 /**
- * Returns the fragment by which a table's snapshot query can be recognized. The caller appends a condition that slows
- * the query down.
+ * Returns the SQL fragment that identifies a table's snapshot query. The caller appends a condition that slows the
+ * query down.
  */
 function snapshotQuery(table: string): string {
   return `${table} WHERE 1 = 1 AND`

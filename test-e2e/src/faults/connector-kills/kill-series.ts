@@ -36,8 +36,8 @@ export class KillSeries {
   }
 
   /**
-   * Kills a process at a random moment. The older set of pipelines has then been through both of its kills, so this
-   * method checks that set and returns the results.
+   * Starts a new set of pipelines, and kills a process at a random moment. Then finishes the previous set, checks it
+   * and returns its results.
    */
   async kill(part: Part): Promise<Kill> {
     const { fixture } = this

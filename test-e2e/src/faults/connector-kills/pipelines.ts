@@ -49,7 +49,10 @@ let count = 0
 interface Pipeline {
   readonly table: ChangingTable
   readonly reading: TopicReader
-  /** The table that the JDBC sink writes, or null for a journal table, which is not copied. */
+  /**
+   * The table that the JDBC sink writes. Null if the pipeline reads the audit table (`table.journal`), which is not
+   * copied.
+   */
   readonly copy: string | null
 }
 
@@ -197,7 +200,7 @@ export class Pipelines {
     }
   }
 
-  /** Returns the settings of a JDBC source that polls the journal table. */
+  /** Returns the settings of a JDBC source that polls `journal`, the audit table that lists every change. */
   private journalSource({ journal, database }: ChangingTable): Readonly<Record<string, string>> {
     return {
       'connector.class': 'jdbc-source',

@@ -124,8 +124,8 @@ async function tryClient(cluster: ProcessCluster, name: ClientName, count: numbe
   const { values: read, reader } = await readBack(cluster.bootstrap, name, 0)
   const { lost, repeated, outOfOrder } = compare(writer.acknowledged, read, writer.prefix)
   const pauses = kills.map(({ pauseMs }) => pauseMs)
-  // Only kcat's failures count as abandoned records. The kafkajs writer retries failed records, but the kcat writer
-  // cannot, because kcat does not say which record failed.
+  // The kafkajs writer resends failed records, so it never gives up on one. The kcat writer cannot resend, because kcat
+  // does not say which record failed.
   const givenUp = name === 'kafkajs' ? 0 : writer.failures
   return {
     client: name,

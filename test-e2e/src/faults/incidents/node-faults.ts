@@ -1,6 +1,6 @@
-// Injects faults into a node that preloads this file with `--import`. On SIGUSR2, the fault named in the file
-// `server.properties.fault` is activated. The faults are injected beneath the node's own code, and need neither root
-// nor CPU time.
+// Injects faults into a node that preloads this file with `--import`. SIGUSR2 activates the fault named in the file
+// `server.properties.fault`. The faults are simulated at the Node.js level, without changing Millrace's code. They need
+// neither root nor CPU time.
 import { subscribe } from 'node:diagnostics_channel'
 import fs from 'node:fs'
 import type { Duplex } from 'node:stream'

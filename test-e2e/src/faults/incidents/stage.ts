@@ -18,7 +18,7 @@ const ignore = (): void => undefined
 const SILENT = { debug: ignore, info: ignore, warn: ignore, error: ignore }
 const SETTINGS = [...FEW_INTERNAL_PARTITIONS, 'default.replication.factor=3']
 const BROKERS = [1, 2, 3]
-/** The time between two records of a producer for one partition. */
+/** How often each producer sends a record to each partition. */
 const INTERVAL_MS = 500
 const RECORD_BYTES = 1_000
 const MAX_MESSAGE_BYTES = 20_000

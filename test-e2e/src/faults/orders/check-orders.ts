@@ -88,7 +88,7 @@ function firsts(handlings: readonly Handling[], keyOf: (handling: Handling) => s
   return found
 }
 
-/** Finds the offsets that the group committed past before their orders had been handled. */
+/** Finds the orders that were committed before they had been handled. */
 function committedEarly(byPosition: ReadonlyMap<string, First>, commits: History['commits']): string[] {
   const early: string[] = []
   for (const [partition, seen] of commits) {

@@ -13,9 +13,9 @@ const options = JSON.parse(process.argv[2] ?? '{}') as WorkerOptions
 const handlings = new HandlingsWriter(options.file)
 let assignments = 0
 
-// On request, the worker pauses itself with SIGSTOP. A signal from outside could arrive after the client has checked
-// that it owns the partition but before the handler starts. The client would then appear to have delivered an order
-// after the pause.
+// On request, the worker pauses itself with SIGSTOP. An external signal could land between the client's ownership check
+// and the handler call. On resuming, the handler would then run for a partition that the worker has lost, and the test
+// would blame the client.
 process.on('message', () => process.send?.({ pauses: true }, () => process.kill(process.pid, 'SIGSTOP')))
 
 await CONSUME[options.client](options, {

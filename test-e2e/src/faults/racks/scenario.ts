@@ -12,8 +12,8 @@ const CONCURRENT_TOPICS = 10
 const PROGRESS_MS = 10_000
 const CALL = { timeoutMs: 120_000 }
 /**
- * The new broker must receive at least this fraction of an even share of replicas and leaders. The fraction is below 1
- * because the balancer tolerates a 2% difference between brokers, and up to twice that for leaders.
+ * The new broker must receive at least this fraction of the per-broker average of replicas and leaders. The margin
+ * allows for the imbalance that the balancer tolerates: 2% for replicas and up to 4% for leaders.
  */
 const FAIR = 0.94
 
@@ -60,7 +60,7 @@ export interface Share {
   readonly fairReplicas: number
   readonly leaders: number
   readonly fairLeaders: number
-  /** The number of the broker's replicas whose move has a reason in the audit log. */
+  /** The number of replicas for which the audit log says why they moved to this broker. */
   readonly explained: number
   /** The partitions with two replicas in one rack. */
   readonly crowded: number
@@ -227,8 +227,8 @@ export class RackScenario {
   }
 
   /**
-   * Polls until `missing` returns null. Until then, `missing` describes what is still outstanding, and that text is
-   * printed as progress.
+   * Polls `missing` until it returns null. Any text that it returns describes the remaining work, and is printed as
+   * progress.
    */
   private async until(pauseMs: number, missing: () => Promise<string | null>): Promise<void> {
     const { timeoutMs } = this.options

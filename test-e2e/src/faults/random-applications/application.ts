@@ -30,7 +30,10 @@ export interface ConnectorStatus {
    * because a snapshot could deliver a child row to the target before its parent.
    */
   readonly isStreaming: boolean
-  /** The source's current activity other than streaming, for the statistics. */
+  /**
+   * A statistics label for the source connector's state, such as "while the source was stopped or paused". Null during
+   * normal streaming.
+   */
   readonly situation: string | null
   /** Called after a large transaction is committed. */
   expectLoad(): void

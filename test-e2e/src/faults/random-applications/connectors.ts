@@ -56,7 +56,7 @@ export interface ConnectorsOptions {
 export class Connectors implements ConnectorStatus {
   isStreaming = false
   private readonly options: ConnectorsOptions
-  /** The number of ticks per thousand in which an admin request is sent. */
+  /** The chance, out of 1,000, that each iteration of `operate` sends an admin request. */
   private readonly orderShare: number
   /**
    * Connector settings that stay fixed for the run. Without a table list, the source also reads the shadow tables of

@@ -27,7 +27,10 @@ export class Migrations {
     this.draw = draw
   }
 
-  /** Draws a new table. If the sink copies this table, the target table must already exist and have its primary key. */
+  /**
+   * Draws a new source table. For the target, the migration only adds columns, so any target table must already exist
+   * with its primary key.
+   */
   create({ name, hasTarget }: Pick<Table, 'name' | 'hasTarget'>): Migration {
     const { dialect, draw } = this
     const epoch = ++this.epochs
@@ -60,8 +63,8 @@ export class Migrations {
   }
 
   /**
-   * Draws a column that `table` does not have yet. Returns the column and the statement that adds it to the table
-   * called `name`, or null if the column cannot be added.
+   * Draws a new column for `table`, and returns it with its ALTER TABLE statement, or null if it cannot be added.
+   * `name` is the table to alter: `table` itself or its shadow table.
    */
   newColumn(table: Table, name: string): { readonly column: Column; readonly sql: string } | null {
     const { dialect, draw } = this

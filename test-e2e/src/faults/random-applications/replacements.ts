@@ -2,8 +2,8 @@ import { type Dialect, type Draw, type Migration, pick, type Table } from './dia
 import { expansion, type Migrations } from './migrations.ts'
 
 /**
- * Draws migrations that replace a table by giving its name to another table. The contents under that name then change,
- * although the database logs no row changes for the name.
+ * Draws migrations that replace a table by giving its name to another table. To a connector, the table's contents then
+ * change without any row changes in the database's log.
  */
 export class Replacements {
   private readonly dialect: Dialect

@@ -30,8 +30,8 @@ export class Replay {
   isInSnapshot = false
   hasChanges = false
   /**
-   * `messages` holds the transactional logical messages that have arrived. `announced` holds the messages that are
-   * expected, because a streamed row says that its transaction emitted one.
+   * `messages` holds the transactional logical messages that have arrived. `announced` holds the expected messages: one
+   * for each streamed row that is marked `ANNOUNCED`.
    */
   readonly messages = new Set<string>()
   readonly announced = new Set<string>()
@@ -39,8 +39,8 @@ export class Replay {
   readonly lines = new Map<string, string[]>()
   private readonly rows = new Map<string, Map<string, Row>>()
   /**
-   * For each topic, the rows of the table that was changed most recently. Several tables can share a topic, and a
-   * tombstone does not name its table, so a tombstone is applied to these rows.
+   * For each topic, the rows of the most recently changed table. Tombstones are applied to that table, because they
+   * carry no table name and several tables can share a topic.
    */
   private readonly lastRows = new Map<string, Map<string, Row>>()
   private readonly consumer: Consumer<string, string>

@@ -174,8 +174,8 @@ export class Round {
   }
 
   /**
-   * Sends a signal to a worker. Two times out of three, first stalls the sinks so that the signal arrives in the middle
-   * of a write. Without the stall, the sinks would usually be idle.
+   * Sends a signal to a worker. The sinks are usually idle, so in two of three cases they are stalled beforehand, to
+   * make the signal arrive during a write.
    */
   private async amidWrites(signal: () => Promise<void>): Promise<void> {
     if (this.draw(3) === 0) return signal()

@@ -41,8 +41,8 @@ export class Sessions {
 
   hold(actor: Actor, table: Table): void {
     if (!actor.isOpen || actor.held.has(table.name)) return
-    // A rollback must return the table to its current definition. Overwrite the saved definitions, because another
-    // session may have altered the table since they were saved.
+    // This is the transaction's first write to the table. Refresh the definitions saved for rollback, because another
+    // session may have altered the table, and a rollback does not undo that.
     for (const saved of actor.saved) saved.set(table.name, table)
     actor.held.add(table.name)
   }

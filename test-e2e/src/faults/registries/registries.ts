@@ -7,7 +7,7 @@ import { SupervisedProcess } from '../../harness/cluster/supervised-process.ts'
 
 const READY_MS = 90_000
 /**
- * The response timeout. It is longer than any pause of a registry, and longer than a registry's timeout for cluster
+ * The response timeout. It outlasts both the pauses that the test injects and a registry's own timeout for broker
  * requests.
  */
 const RESPONSE_MS = 60_000

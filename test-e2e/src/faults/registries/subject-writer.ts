@@ -36,7 +36,7 @@ export class SubjectModel {
   /** Descriptions of incorrect responses. */
   readonly faults: string[] = []
   private readonly options: SubjectOptions
-  /** The schema that this subject's schemas reference, which has a separate subject. */
+  /** A shared schema, registered under a separate subject. The schemas of this subject reference it. */
   private part: { readonly number: number; readonly reference: Reference; readonly model: SubjectModel } | null = null
 
   constructor(subject: string, options: SubjectOptions) {

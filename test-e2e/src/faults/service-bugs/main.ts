@@ -44,7 +44,10 @@ const { values, say, whole } = program(USAGE, {
   json: false,
 })
 
-/** Lists the charges, which are stored as files. Names that differ only after the dot are duplicates of one charge. */
+/**
+ * Lists the charges that the service has made. Each is a file named `ID.SUFFIX`, so an ID that occurs twice is a
+ * duplicate charge.
+ */
 function charges(directory: string): readonly string[] {
   return readdirSync(directory).map((name) => name.replace(/\..*/, ''))
 }

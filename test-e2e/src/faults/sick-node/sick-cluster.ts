@@ -24,14 +24,14 @@ export type NodeFault = keyof typeof SICKNESSES
 
 export interface Observation {
   readonly node: number
-  /** The longest time from a producer to the consumer, for clients that ran before the fault. */
+  /** The highest end-to-end latency seen by clients that were already running when the fault began. */
   readonly oldClientsMs: number
   /**
    * The highest latency seen by clients that start during the fault and contact the faulty node first. It includes
    * their startup time.
    */
   readonly newClientsMs: number
-  /** The reasons and warnings of the sick node's /readyz. */
+  /** What the faulty node's /readyz reported: why it is not ready, and any warnings. */
   readonly says: readonly string[]
   /** The time from the end of the fault until all replicas are in sync. */
   readonly recoveryMs: number

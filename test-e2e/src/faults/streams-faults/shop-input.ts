@@ -19,7 +19,10 @@ const BATCH = 5_000
 const LATEST_MS = 500
 const PAID_AFTER_MS = 2_000
 
-/** Writes an order for each millisecond, and a payment for each order. Returns the number of orders. */
+/**
+ * Writes orders at a rate of one per millisecond of event time, and a payment for each order. Returns the number of
+ * orders.
+ */
 export async function writeShopInput(
   client: Client,
   { records, seed }: { readonly records: number; readonly seed: number },

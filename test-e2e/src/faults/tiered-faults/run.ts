@@ -31,8 +31,8 @@ export interface Outcome {
 }
 
 /**
- * Writes records during the faults, then checks the records and the bucket. This run has no workers, so a fault that
- * targets a worker hits the S3 server instead.
+ * Writes records during the faults, then checks the records and the bucket. In `faults`, "worker" stands for the S3
+ * server.
  */
 export async function runFaults(
   site: TieredCluster,

@@ -1,5 +1,5 @@
-// Exports the shop's cluster with 50 more topics, applies the file to an empty cluster, and checks that no difference
-// remains. Takes a minute. Needs PostgreSQL, or with --against kafka, Java and KAFKA_LIBS.
+// Exports the cluster of `examples/shop`, plus 50 extra topics, to a file. Applies the file to an empty cluster, and
+// checks that no difference remains. Takes a minute. Needs PostgreSQL, or with --against kafka, Java and KAFKA_LIBS.
 import { deepStrictEqual } from 'node:assert'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'

@@ -11,7 +11,7 @@ import { idsOf, type Procedure, voters } from './procedure.ts'
 import { PARTITIONS } from './record-load.ts'
 import { type Site, TOPIC } from './site.ts'
 
-/** Configures node 3 to run as `count` nodes after its next start. */
+/** Makes node 3 start with `--nodes count` from now on, which runs that many nodes on its machine. */
 function runAs(site: Site, count: number): void {
   const command = commandOf('cores', 'millrace server --config server.properties --nodes')
   const [, ...args] = command.replace('auto', String(count)).split(' ')

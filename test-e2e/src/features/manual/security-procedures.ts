@@ -11,8 +11,8 @@ import { addSaslListener } from '../../harness/cluster/secure-listeners.ts'
 import type { Procedure } from './procedure.ts'
 
 /**
- * The error for logging in with the old password. A repeated command is expected to fail with this error if the
- * interrupted first attempt already replaced or removed the password.
+ * The error for logging in with the old password. The test interrupts each command and reruns it. The rerun gets this
+ * error if the first attempt had already replaced or removed the password.
  */
 const REFUSED = 'invalid credentials'
 

@@ -14,8 +14,8 @@ const UNDISTURBED = ['undisturbed', false] as const
 const REPEATED = ['interrupted and repeated', true] as const
 
 /**
- * Defines a test for each procedure, in which every step is interrupted and then repeated. If the test `depth` is above
- * 1, each procedure gets a new cluster, and is also tested without interruptions.
+ * Defines a test for each procedure, in which every step is interrupted and then repeated. In a deep test run
+ * (`inject('depth') > 1`), each procedure gets a new cluster and is also tested without interruptions.
  */
 export function testProcedures(procedures: readonly Procedure[]): void {
   const isDeep = inject('depth') > 1

@@ -96,8 +96,8 @@ export class Commands {
       await sleep(draw.between(100, 2_000))
       node.start()
       await node.listening(START_MS)
-      // Wait longer after each successive kill, so that the step eventually succeeds. A promotion needs stable leaders
-      // for several seconds, or longer on a slow machine.
+      // Wait longer after each kill, so that the step eventually succeeds. Promoting a mirror topic needs stable
+      // leaders for several seconds, or longer on a slow machine.
       for (let looks = killed * draw.between(20, 60); looks > 0 && this.isKilling; looks--)
         await sleep(POLL_INTERVAL_MS)
     }

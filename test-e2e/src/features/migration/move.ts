@@ -218,9 +218,9 @@ export class Migration implements AsyncDisposable {
   }
 
   /**
-   * Returns the record IDs that a group has read. If brokers are being killed, duplicates within one run of the
-   * consumer are dropped, because any coordinator failure can cause those. Duplicates across runs are kept: the
-   * consumer switches clusters between runs, so they indicate wrongly migrated offsets.
+   * Returns the record IDs that a group has read. If brokers are being killed, removes the duplicates within each run
+   * of the consumer, which are normal after a coordinator failure. Duplicates across runs are kept. They indicate
+   * wrongly migrated offsets, because the consumer switches clusters between runs.
    */
   private readBy({ group, ids, runs }: Reader): readonly string[] {
     const { kills, say } = this.deps

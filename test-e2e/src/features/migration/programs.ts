@@ -149,9 +149,9 @@ export class Reader extends Program {
   }
 
   /**
-   * Works around kcat committing a record during shutdown without printing it, by moving the committed offset back by
-   * one. The fix is applied in the cluster that kcat just left, so the test still depends on the offset being migrated
-   * to the other cluster.
+   * During shutdown, kcat may commit a record without printing it. If so, this moves the committed offset back by one.
+   * Only the cluster that kcat just left is corrected, so the migration must still carry the offset to the other
+   * cluster.
    */
   private async takeBackUnprinted(bootstrap: readonly string[]): Promise<void> {
     await using client = createClient({ bootstrap: [...bootstrap] })

@@ -18,7 +18,7 @@ const QUIET_MS = 10_000
 /** The per-broker throttle for the second, throttled run. */
 const LIMIT_MB = 5
 
-/** The acknowledgement latency of a producer that writes to an unrelated topic during the copy. */
+/** The write latency of a background producer while another topic is being copied. */
 interface Waits {
   readonly medianMs: number
   readonly worstMs: number

@@ -51,8 +51,8 @@ export const REMOVALS: readonly Removal[] = APPLICATIONS.flatMap((application) =
 
 function situationFor(user: string, { operation, resourceName }: Acl): Situation {
   if (operation === 'create' || operation === 'alter-configs') return 'first start'
-  // A running service does not use these ACLs, so test them with a restart. A task reads configs and purges records
-  // when it starts, and a sink's worker writes to its own topics only when a status changes.
+  // Use a restart to test the ACLs that a running service does not need. A task needs `describe-configs` and `delete`
+  // when it starts. A sink's worker writes to its internal topics only when a status changes.
   const writesStatus = user === 'reports' && operation === 'write' && resourceName === 'reports-worker-'
   return operation === 'describe-configs' || operation === 'delete' || writesStatus ? 'restart' : 'under load'
 }
@@ -111,7 +111,8 @@ export class AclTrial {
     )
     shop.start()
     const others = removals.filter(({ situation, user }) => situation !== 'first start' || user === SUPPORT.user)
-    // Test the `support` user's 'first start' ACLs first, before any other test has run as that user.
+    // Begin with the 'first start' ACLs. The `support` user no longer needs them once another test has run as that
+    // user.
     for (const removal of others.toSorted(
       (a, b) => Number(b.situation === 'first start') - Number(a.situation === 'first start'),
     )) {

@@ -23,7 +23,10 @@ export const TIMEOUT_MS = 180_000
 /** The ID of each cluster's spare node, which is not started initially. */
 export const SPARE = 4
 
-/** Returns a payment that counts as late. The checks allow, but do not require, a reminder for such a payment. */
+/**
+ * Returns a payment that was made after its deadline. The checks accept such an order with or without a payment
+ * reminder.
+ */
 export function latePayment(orderId: string): Payment {
   return { orderId, invoicedAt: 0, paidAt: Infinity }
 }
@@ -68,7 +71,9 @@ export class Deployment implements Load {
   readonly shop: Shop
   /** The directory with the ledger and with each service's properties file and log. */
   readonly directory: string
-  /** Adjusts the checked data for the losses expected from a failover or restore. */
+  /**
+   * Applied to the collected data before it is checked, to allow for the losses expected from a failover or restore.
+   */
   amend = (facts: Facts): Facts => facts
   #current: ShopSite
   readonly #sites: Site[]

@@ -20,7 +20,10 @@ interface Loss {
   readonly revenue: readonly RevenueRow[]
   /** The IDs of the orders that were acknowledged after the restore point. */
   readonly lost: ReadonlySet<string>
-  /** The range of the ledger's payments whose cancellations may be missing from the restore point. */
+  /**
+   * The index range of the payments made since the restore point was requested. A payment cancels its order's reminder,
+   * and the restore may have lost these cancellations.
+   */
   readonly payments: { readonly from: number; readonly to: number }
 }
 
@@ -110,9 +113,8 @@ function hasEnded({ hour }: RevenueRow): boolean {
 }
 
 /**
- * Whether enough new orders have arrived to replace every outdated revenue row of the current hour. A row from before
- * the loss still includes the lost orders, and PostgreSQL overwrites it only with a total that has a higher order
- * count.
+ * Whether every revenue row of the current hour now has more orders than it had when the cluster was lost. Until then,
+ * the row still includes lost orders, because PostgreSQL overwrites a row only if the new order count is higher.
  */
 function isOutnumbered(orders: readonly LedgerOrder[], { revenue, lost }: Loss): boolean {
   const kept = orders.filter(({ id, acknowledgement }) => acknowledgement !== null && !lost.has(id))

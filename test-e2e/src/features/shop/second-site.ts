@@ -98,7 +98,10 @@ export async function createUsers(deployment: Deployment, { client }: Site): Pro
   )
 }
 
-/** Grants access to topic configs, which streams and dead letter redrive read to recognize mirrored topics. */
+/**
+ * Grants `describe-configs` to the streams application and to the user who redrives dead letters. Both read topic
+ * configs to recognize mirrored topics.
+ */
 export async function grantReadingOrigins(site: Site): Promise<void> {
   for (const [user, topic] of [
     ['revenue', 'orders'],

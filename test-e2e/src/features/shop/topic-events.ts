@@ -111,7 +111,7 @@ function undeleted(topic: string): ShopEvent {
     run: async (deployment, others) => {
       const { site } = deployment
       await others
-      // Enable backups and finalize, in case an earlier event upgraded the cluster.
+      // If an earlier event upgraded the cluster, backups may still be off and the upgrade may not be finalized.
       await site.client.admin.configs.alter([{ type: 'broker', changes: { 'log.backup.enable': 'true' } }])
       await site.run('upgrade', 'millrace cluster finalize', { ' --dry-run': '' })
       await site.run('restore', 'millrace topic delete orders', { orders: topic })

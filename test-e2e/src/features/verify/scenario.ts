@@ -12,7 +12,10 @@ export interface ScenarioOptions {
 
 const COLUMNS = '(id bigint PRIMARY KEY, item varchar(80) NOT NULL, price decimal(10, 2), amount int)'
 const WRITE_PAUSE_MS = 100
-/** Above this many rows, the planted differences are found only in the --repair run, to save a pass. */
+/**
+ * For tables with more rows than this, a single --repair run both finds and fixes the planted differences. That saves
+ * one scan of the table.
+ */
 const FEW_ROWS = 100_000
 /**
  * The lowest key that the writer changes. Differences are planted in rows with lower keys, so that the writer cannot

@@ -11,8 +11,8 @@ const root = join(import.meta.dirname, '../../../..')
  */
 const isTest = process.env['VITEST'] !== undefined
 /**
- * The CLI's unbundled entry file. Planted bugs need it because they patch source files. Connect workers need it because
- * they must share classes with the connectors that they load.
+ * The CLI's unbundled entry file, for two cases in which a bundle does not work: tests that inject bugs by patching
+ * source files, and Connect workers, which must share classes with their connectors.
  */
 export const MAIN = join(root, 'packages/cli/src/main.js')
 /** The CLI's entry file. Tests use a bundle, which starts faster. */

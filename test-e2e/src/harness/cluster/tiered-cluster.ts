@@ -34,7 +34,10 @@ export class TieredCluster {
     )
   }
 
-  /** The sum of a metric's samples with this label value, on some nodes. Throws if a node lacks the metric. */
+  /**
+   * Sums a tiered storage metric over `nodes`. If `label` is given, only samples with that label value are included.
+   * Throws if a node lacks the metric.
+   */
   async metric(name: string, label: string | null = null, nodes = this.cluster.nodes): Promise<number> {
     let sum = 0
     for (const { id, httpPort } of nodes) {

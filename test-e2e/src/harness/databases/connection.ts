@@ -11,12 +11,12 @@ type Server = Pick<TestServer, 'settings'>
 
 /** A database connection that raises no unhandled error when its server is killed. */
 export interface Sql {
-  /** Runs one or more statements. Returns the rows if there is only one. */
+  /** Runs one or more statements. The returned rows are meaningful only for a single statement. */
   query<R = Row>(text: string): Promise<readonly R[]>
   close(): Promise<void>
 }
 
-/** Connects to the database of the tests, or to another one of the same server. */
+/** Connects to `database`, which defaults to the server's test database. */
 export async function connect(name: DatabaseName, { settings }: Server, database = settings['DATABASE']): Promise<Sql> {
   const { HOST: host = '', PORT, USER: user = '', PASSWORD: password = '' } = settings
   const login = { host, port: Number(PORT), user, password, ...(database !== undefined && { database }) }

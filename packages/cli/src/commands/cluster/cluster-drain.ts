@@ -61,8 +61,8 @@ export async function drain(id: number, options: DrainOptions): Promise<void> {
     for (const warning of drainWarnings(view, plan)) note(warning)
     if (options.dryRun === true) return printPlan(plan, view, options.json)
     const isVoter = options.remove === true && (await announceRemoval(client, id))
-    // Remove the node from the voters while it is still running. Once the user has stopped it, the other voters might
-    // lack the majority that the removal needs.
+    // Remove the node from the quorum before the user stops it. The removal needs a majority of the voters, and without
+    // this node there might not be one.
     const emptied = async (): Promise<boolean> => {
       if (isVoter) await removeVoter(client, { id, options })
       return options.remove === true || mayStop(client, id)

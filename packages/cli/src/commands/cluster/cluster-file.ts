@@ -115,8 +115,8 @@ async function withTarget<T>(
   use: (target: Required<TargetOptions>, admin: Admin) => Promise<T>,
 ): Promise<T> {
   const run = async (admin: Admin, connection: TargetOptions['connection']): Promise<T> => {
-    // Use the default local URLs for the registry and Connect worker only if the cluster is local too. Otherwise they
-    // would receive schemas and connectors that are meant for another cluster.
+    // Default to the local registry and Connect worker only if the cluster is local too. They must not receive another
+    // cluster's schemas and connectors.
     const isLocal = String(connection.bootstrap) === '127.0.0.1:9092'
     const usesDefault = (kind: ResourceKind): boolean =>
       isLocal && file !== null && file[kind].declared.size + file[kind].deleted.size > 0

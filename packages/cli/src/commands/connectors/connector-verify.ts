@@ -12,7 +12,7 @@ export interface VerifyOptions extends WorkerOptions {
   readonly timeout?: string
 }
 
-/** Exit code 1 is reserved for a comparison that found differing keys. */
+/** Exit code 1 always means that keys differ, so a comparison that could not finish exits with 3. */
 const EXIT_CODES = { equal: 0, different: 1, incomplete: 3 } as const
 /** How long the worker may stay silent. It normally sends a line every second. */
 const IDLE_TIMEOUT_MS = 90_000

@@ -71,8 +71,8 @@ export async function createConnector(name: string, options: CreateOptions): Pro
     )
   const path = `/connectors/${encodeURIComponent(name)}/config`
   const before = await requestJson<Settings>(options, { path }).catch((error: unknown) => {
-    // Ignore a refusal, which usually means that the connector does not exist yet. The PUT below reports any other
-    // cause.
+    // An error response usually means that the connector does not exist yet. If something else is wrong, the PUT below
+    // reports it.
     if (error instanceof MillraceError && error.code === 'REQUEST_REFUSED') return null
     throw error
   })

@@ -9,8 +9,8 @@ interface HealthOptions extends ClusterOptions {
   /** The properties file of a node on this machine, to check that node alone. */
   readonly config?: string
   /**
-   * Whether broker addresses were given on the command line. Environment variables do not count, because they refer to
-   * the cluster in general, not to the node in `config`.
+   * Whether broker addresses were given on the command line. Addresses from environment variables do not count, because
+   * they may point to other nodes than the one being checked.
    */
   readonly hasAddress: boolean
 }

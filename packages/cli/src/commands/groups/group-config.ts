@@ -37,8 +37,8 @@ export async function alterGroup(name: string, options: ClusterOptions & Setting
 }
 
 /**
- * Warns if the group does not exist. A failed lookup is ignored, because a group's settings are accessible even if its
- * coordinator is down or the user may not describe the group.
+ * Warns if the group does not exist. The lookup can fail if the coordinator is down or the user lacks the Describe
+ * permission. We ignore such failures, because they do not prevent access to the group's settings.
  */
 async function warnIfUnknown(admin: Admin, name: string): Promise<void> {
   const [group] = await admin.groups.describe([name], { timeoutMs: LOOKUP_TIMEOUT_MS }).catch(() => [])

@@ -100,8 +100,8 @@ async function findEndpoints(options: LagOptions): Promise<readonly HttpEndpoint
 }
 
 /**
- * Returns each group's pending retries. With `--http`, their error messages are omitted, because reading them requires
- * a broker connection.
+ * Returns each group's pending retries. With `--http`, the result has no error messages, because those can be read only
+ * over a broker connection.
  */
 async function findRetries(
   endpoints: readonly HttpEndpoint[],

@@ -24,8 +24,8 @@ export function readOffsets(file: string, groupId: string): readonly NewOffset[]
   const others: string[] = []
   for (const { line, text, cells } of rows) {
     const origin = `--from-file: line ${line} of ${file}`
-    // A group ID with unquoted commas spans several cells. Accept extra cells only if they spell the ID of the group
-    // being reset, because they could also come from a number written as 1,234.
+    // Extra cells come from unquoted commas, either in the group ID or in a number such as 1,234. To avoid misreading a
+    // number, accept such a line only if the leading cells form the ID of the group being reset.
     const group = cells.slice(0, -3).join(',')
     const isOwn = hasGroups ? [group, group.trim()].includes(groupId) : cells.length === 3
     const isOther = hasGroups && cells.length === 4 && group.trim() !== ''

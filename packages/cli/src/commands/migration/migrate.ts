@@ -126,8 +126,8 @@ export async function promoteTopics(names: readonly string[], options: PromoteOp
 }
 
 /**
- * Warns about groups whose position on the source cluster differs from that on the target, because offsets are no
- * longer copied after promotion. Errors are ignored, so that the promotion does not appear to have failed.
+ * Warns about groups whose offsets differ between the source and target clusters. Promotion stops the copying of
+ * offsets, so these differences will remain. Errors are ignored, so that the promotion does not appear to have failed.
  */
 async function warnOfGroups(source: Client, target: Client, topics: readonly MovedTopic[]): Promise<void> {
   const groups = await groupProgress(source, target, topics).catch(() => [])
@@ -148,7 +148,7 @@ async function warnOfGroups(source: Client, target: Client, topics: readonly Mov
 /** The records that are lost when a mirror topic is promoted while its source is unavailable. */
 interface Loss extends CopyEnds {
   readonly topic: string
-  /** The number of source records known to be missing from the mirror topic, or null if a leader cannot tell. */
+  /** The number of source records known to be missing from the mirror topic, or null if no count is available. */
   readonly missing: number | null
   /** Records that reached the source after this time may be missing too. Null if a leader cannot tell. */
   readonly since: string | null
@@ -223,9 +223,9 @@ export async function migrateBack(names: readonly string[], options: MigrateOpti
       note(
         `If you have stopped the scheduler of the source, start it again. On Millrace: ${schedulerCommand(topic, 'true')}`,
       )
-    // Groups that are still consuming make the command fail only if some topic has not been promoted. If all topics
-    // have been promoted, such groups are expected, because producers move back to the source cluster before consumers
-    // do.
+    // Groups may still be consuming from this cluster. That is normal if all topics were promoted, because producers
+    // switch back to the source cluster first and consumers follow later. If any topic was not promoted, it is a
+    // failure.
     const isIncomplete = reading.length > 0 && topics.some(({ isPromoted }) => !isPromoted)
     if (problems.length > 0 || isIncomplete) commandProcess().exitCode = 1
   })

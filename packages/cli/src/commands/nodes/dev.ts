@@ -53,7 +53,7 @@ export async function dev(options: DevOptions): Promise<void> {
   const worker = (await cluster.startWorker?.()) ?? null
   const registryPort = layout.nodes[0]?.registry ?? null
   const url = registryPort === null ? null : ownUrl(options.host, registryPort)
-  // Avoid an HTTP request to the registry if possible, because it would wait for the service process to start.
+  // Prefer `hasRegistry` to an HTTP request, which would block until the registry's process has started.
   const registry = url === null || (await cluster.hasRegistry?.()) ? url : await registryAt(url, clusterId)
   const target = {
     connection: { bootstrap: layout.local },
@@ -112,8 +112,8 @@ async function workerFor({ connect, connectors }: DevOptions): Promise<DevWorker
 }
 
 /**
- * Throws if `--nodes` is less than a majority of the existing controllers, because the cluster would never become
- * available.
+ * Warns if `--nodes` leaves out some nodes of an existing cluster. Throws if the nodes that would run are not a
+ * majority, because the cluster would never become available.
  */
 function checkMissingNodes({ data, nodes }: DevOptions): void {
   const before = data === undefined ? [] : nodesWithData(data)

@@ -14,8 +14,8 @@ interface ServerOptions extends SettingsOptions {
   /** The memory limit in bytes. */
   readonly memory?: number
   /**
-   * The temporary directory that `millrace dev` uses without --data. The node deletes its files there when its parent
-   * process exits.
+   * The temporary data directory, if `millrace dev` was run without --data. When the parent process exits, the node
+   * deletes its own files from this directory.
    */
   readonly temporary?: string
 }

@@ -57,8 +57,8 @@ async function checkExclusions({ admin }: Client, topic: string, { except = [] }
 }
 
 /**
- * Reports that no dead letters matched. An empty topic or time range is not an error, but an unknown cause, position or
- * origin is.
+ * Reports that no dead letters matched. An empty topic or time range is not an error. An unknown value for `--cause`,
+ * `--at` or `--origin` is an error.
  */
 async function reportNoMatch(client: Client, topic: string, options: FilterOptions): Promise<void> {
   const { cause, at, origin, since, until } = options

@@ -44,7 +44,7 @@ const MAX_CELL_CHARACTERS = 60
 /** Limits the size of a table, because `printTable` holds all rows in memory. */
 const TABLE_ROWS = 10_000
 
-/** Prints a summary for each topic that has a schedule. */
+/** Prints a summary of each topic's scheduled records. */
 export async function listSchedules(options: ReadOptions): Promise<void> {
   const summaries: ScheduleSummary[] = []
   await withClient(options, async (client) => {

@@ -48,8 +48,8 @@ const NODES = 3
 const MAX_NODES = 99
 const OWNER_ONLY = 0o600
 /**
- * The mode of files that are mounted into containers. They must be world-readable, because the container's user does
- * not own them. The directory's permissions still keep out other users of the host.
+ * The mode for files that are mounted into containers. It is world-readable, because the container's user does not own
+ * the files. The directory's permissions still keep out other users of the host.
  */
 const ALL = 0o644
 const CA_FILE = 'authority.pem'

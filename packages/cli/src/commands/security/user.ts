@@ -40,8 +40,8 @@ export async function addUser(user: string, options: AddUserOptions): Promise<vo
   const password = await newPassword(user, options.passwordFile)
   await withClient(options, async ({ admin }, { sasl }) => {
     const known = (await admin.scram.list()).some((entry) => entry.user === user)
-    // First update the mechanism that this command logged in with. Users who are changing their own password can then
-    // log in with the new password to rerun the command, if it is interrupted between mechanisms.
+    // Start with the mechanism that we logged in with, in case the user is changing their own password. If the command
+    // is interrupted halfway, they can then rerun it with the new password.
     const mechanisms = selectedMechanisms(options).toSorted(
       (a, b) => Number(b === sasl?.mechanism) - Number(a === sasl?.mechanism),
     )
@@ -84,8 +84,8 @@ export async function removeUser(user: string, options: UserOptions & ConfirmOpt
 }
 
 /**
- * Calls `change` for each mechanism in turn, because Kafka rejects a single request that changes two mechanisms of a
- * user. If only some calls succeed, the error message uses the text `done` to say what was completed.
+ * Calls `change` for one mechanism at a time, because Kafka rejects a request that changes two mechanisms of a user.
+ * `done` is a phrase such as "ann was removed", for the error message if only some calls succeed.
  */
 async function forEach(
   mechanisms: readonly ScramMechanism[],

@@ -81,8 +81,8 @@ function ignoreDenial(error: unknown): readonly never[] {
 }
 
 /**
- * Throws if a broker is not registered. Kafka before 4.0 does not list stopped brokers, so any broker that has replicas
- * counts as registered.
+ * Throws if a broker is not registered. Kafka before 4.0 omits stopped brokers from its broker list, so we also accept
+ * any broker that appears in `replicas`.
  */
 async function requireBrokers({ admin }: Client, ids: readonly number[], replicas: readonly number[]): Promise<void> {
   const { brokers } = await admin.describeCluster({ includeFenced: true })

@@ -6,8 +6,8 @@ import { rejectProtected, requireSameTopic, topicDeletionEffects } from '../../t
 import { progressLines } from '../backups/restore.ts'
 
 /**
- * Takes a restore point, then deletes the topic. If the restore point fails, an interactive user must confirm again; a
- * non-interactive run deletes the topic anyway.
+ * Takes a restore point (a backup), then deletes the topic. If the backup fails, an interactive user must confirm
+ * again. A non-interactive run deletes the topic anyway.
  */
 export async function deleteTopic(name: string, options: ClusterOptions & ConfirmOptions): Promise<void> {
   await withClient(options, async (client) => {

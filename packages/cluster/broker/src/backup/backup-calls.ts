@@ -19,8 +19,8 @@ export interface BackupStatus {
   /** The wall-clock time of the newest restore point, or null if none is known. */
   readonly pointAt: number | null
   /**
-   * The time since the newest restore point was taken, or since a later check found that the cluster had not changed.
-   * If there is no restore point, this is the time since the broker started.
+   * How long ago the newest restore point was last known to be up to date. It resets when a point is taken, and when a
+   * check finds the cluster unchanged. If there is no restore point, it counts from the broker's start.
    */
   readonly ageMs: number
   readonly intervalMs: number
@@ -45,10 +45,7 @@ export interface BackupCalls extends CutCalls {
   /** Tells a broker which tiered data it must keep for restore points, and which deleted topics it may purge. */
   protect(request: { kept: readonly KeptHeads[]; purgeable: readonly Uuid[] }): Promise<void>
   announce(status: BackupStatus): Promise<void>
-  /**
-   * Requests a new restore point from the broker that is responsible for taking them. Returns the outcome of that
-   * broker's next attempt.
-   */
+  /** Asks the broker in charge of restore points to take a new one, and waits for the outcome of its next attempt. */
   take(request: null): Promise<TakenPoint>
   progress(request: null): Promise<string>
 }

@@ -268,8 +268,8 @@ export class Backups {
     if (cut?.isOverdue !== true) this.failures++
     const hasAdvanced = cut !== null && (cut.isOverdue || cut.uploadedBytes >= PROGRESS_BYTES)
     this.failureStreak = hasAdvanced ? 0 : this.failureStreak + 1
-    // Retry immediately if the upload made progress, or if it failed because records were deleted first. A delay would
-    // let more records accumulate, and the longer upload would be more likely to lose the race against retention.
+    // Retry immediately if the upload made progress, or if records were deleted before we could upload them. Waiting
+    // would make the next upload longer, which gives retention more time to delete records that it needs.
     this.attemptedMs = hasAdvanced || code === RECORDS_GONE ? -Infinity : this.nowMs
     if (hasAdvanced) log.info({ progress: cut.progress }, 'the upload for a restore point continues with a new cut')
     if (this.failureStreak === LOGGED_STREAK)
@@ -303,8 +303,8 @@ export class Backups {
 
   private adopt({ pointAt, bytes, ageMs, failure }: BackupStatus): void {
     if (this.taker !== null) return
-    // If the announcement names no restore point, keep the one that we know. The sender may have just taken over, and
-    // not yet been able to read the existing restore points from the bucket.
+    // If the sender knows of no restore point, keep ours. The sender may have only just become responsible for restore
+    // points, and may not have read the bucket yet.
     if (pointAt !== null) this.newest = { pointAt, bytes, currentMs: this.nowMs - ageMs }
     this.failure = failure
     this.collectionFailure = null
@@ -333,8 +333,8 @@ export class Backups {
   }
 
   /**
-   * The interval between restore points: `backup.interval.ms`, or the snapshot interval if the operator set a shorter
-   * one.
+   * The interval between restore points. It is `backup.interval.ms`, unless `remote.log.snapshot.interval.ms` is
+   * explicitly set to less.
    */
   private get intervalMs(): number {
     const snapshots = this.deps.config.properties.get('remote.log.snapshot.interval.ms')

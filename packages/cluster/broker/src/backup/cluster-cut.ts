@@ -15,13 +15,13 @@ import { isCovered } from './coverage.ts'
 
 const NOTES_PER_CALL = 1000
 /**
- * A restore point splits the metadata image into parts of this many records. It stores only the parts that differ from
- * an earlier full copy (its base), so small parts save space.
+ * The metadata image is saved in parts of this many records. A restore point stores only the parts that differ from an
+ * earlier full copy, so small parts save space.
  */
 const RECORDS_PER_IMAGE_PART = 200
 /**
- * The time limit for one cut (a snapshot of all partition offsets). An open cut blocks compaction, so a longer upload
- * continues under a new cut.
+ * The time limit for uploading the records of one cut (a snapshot of all partition offsets). The limit exists because a
+ * cut blocks compaction. When time runs out, we take a new cut and continue the upload.
  */
 const MAX_CUT_US = 300_000_000
 const KEEP_ALIVE_MS = 10_000
@@ -141,8 +141,9 @@ export class ClusterCut {
     } catch (error) {
       this.failure ??= BackupError.from(error)
     }
-    // If this broker has large compacted logs, keep holding back their compaction until the other brokers finish. This
-    // cut may still fail, and if compaction had advanced beyond it, the next cut would have to upload those logs again.
+    // If this broker has large compacted logs, keep their compaction blocked until the other brokers finish. Another
+    // broker may still fail and force a retry. If the logs had been compacted past the cut's offsets by then, we would
+    // have to upload them again.
     if (notes.some(({ isCompacted, localBytes }) => isCompacted && localBytes > LIMITS.packBytes))
       this.keepPinned(brokerId).catch(() => undefined)
     else this.end(brokerId)

@@ -4,8 +4,8 @@ import { parseBoolean, type Properties } from '@millrace/settings'
 import type { BackupStatus } from './backup-calls.ts'
 
 /**
- * Whether restore points include, by default, topics that neither use tiered storage nor set `backup.enable`. A cluster
- * upgraded from a release without restore points must opt in, so that it does not start uploading these topics
+ * Whether topics are backed up by default. This matters only for non-tiered topics that do not set `backup.enable`. A
+ * cluster upgraded from a release without restore points must opt in, so that it does not start uploading them
  * unexpectedly.
  */
 export function coversAllTopics(image: ClusterImage, brokerProperties: Properties): boolean {

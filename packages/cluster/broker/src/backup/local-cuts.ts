@@ -28,8 +28,8 @@ import { BackupError, RECORDS_GONE } from './backup-calls.ts'
 import { isCovered } from './coverage.ts'
 
 /**
- * The longest time that high watermarks stay frozen for a restore point, plus a small allowance per replica. It limits
- * how long producers are blocked if the coordinating broker fails.
+ * How long high watermarks may stay frozen for a restore point. `HOLD_US_PER_REPLICA` is added for each replica. This
+ * limits how long producers are blocked if the coordinating broker fails.
  */
 const HOLD_US = 500_000
 const HOLD_US_PER_REPLICA = 10
@@ -66,9 +66,7 @@ interface LocalCut {
   readonly pinned: BrokerReplica[]
   readonly notes: LogSummary[]
   readonly packs: Map<string, Uint8Array>
-  /**
-   * The buffers of uploaded packs, kept for reuse. Allocating a buffer per pack would trigger full garbage collections.
-   */
+  /** Upload buffers that can be reused. Allocating a buffer for each upload would trigger full garbage collections. */
   readonly freeBuffers: Uint8Array[]
   readonly holdTimer: Timer
   idleTimer: Timer | null

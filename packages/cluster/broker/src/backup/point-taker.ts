@@ -106,9 +106,9 @@ export class PointTaker {
       takenMs > clock.wallMs() ? -1 : Math.max(0, clock.earliestMs() - Math.max(takenMs, corrected(takenMs)))
     const isCopying = [...image.topics.keys()].some((topicId) => topicSource(image, topicId) !== null)
     const keptMs = retentionMs + (isCopying ? COPY_GRACE_MS : 0)
-    // If the store has been full for a whole retention period, allow the removal of deleted tiered records even if the
-    // newest restore point refers to them. That point expires only after a new one is written, so the store would
-    // otherwise stay full forever.
+    // A full store can deadlock. The newest restore point keeps deleted records in tiered storage until a new point is
+    // written, but there is no room for a new point. After a whole retention period in this state, we allow those
+    // records to be removed.
     const isStuck = refusedSinceUs !== null && clock.monotonicUs() - refusedSinceUs > retentionMs * 1000
     const expiry = { owner, retentionMs: keptMs, ageMs, isStoreFull: isStuck }
     const kept = await expirePoints(bucket, expiry).catch((error: unknown) => {
@@ -185,8 +185,8 @@ export class PointTaker {
       for (const partitions of toChunks(image.partitionsOf(brokerId), HEADS_PER_CALL)) {
         const kept = partitions.flatMap(({ topicId, partition }): KeptHeads[] => {
           const head = image.tierHead(topicId, partition)
-          // Also protect the partition's current state in tiered storage (its tier head). The next restore point will
-          // refer to this head or a later one.
+          // Also protect `head`, the partition's current state in tiered storage. The next restore point will refer to
+          // this state or a later one.
           return head === null
             ? []
             : [{ topicId, partition, heads: [...oldestHeads(references, { topicId, partition }), head] }]

@@ -30,8 +30,8 @@ export class ClockCheckpoints {
   }
 
   /**
-   * Restores the clock state from the newest checkpoint. If there is no checkpoint, as after an upgrade, we estimate
-   * when the broker last ran from the log directory generations, which are based on wall-clock time.
+   * Restores the clock state from the newest checkpoint. There may be none, for example after an upgrade. We then use
+   * `generations` to estimate when the broker last ran: each is a timestamp that the broker wrote to a log directory.
    */
   read(generations: readonly { readonly generation: number }[], done: () => void): void {
     const found: ClockCheckpoint[] = []
@@ -41,8 +41,8 @@ export class ClockCheckpoints {
         const checkpoint = error === null && content !== null ? decode(content) : null
         if (checkpoint !== null) found.push(checkpoint)
         if (--left > 0) return
-        // Cap the estimate at the current time. Generations never decrease, so they can remain in the future after a
-        // clock that was ahead has been corrected.
+        // Cap the estimate at the current time. A generation can be in the future if it was written while the clock was
+        // ahead, because generations never decrease.
         const generationMs = Math.min(this.clock.wallMs(), Math.max(...generations.map(({ generation }) => generation)))
         const [newest] = found.sort((a, b) => b.establishedMs - a.establishedMs)
         if (newest !== undefined) this.clock.restore(newest)

@@ -9,7 +9,7 @@ export interface LatePeriod {
   readonly byMs: number
 }
 
-/** A range of timestamps from wall clocks whose offset from the monotonic clock was `offsetMs`. */
+/** A range of wall-clock timestamps. `offsetMs` is the wall-clock time minus the monotonic time during this period. */
 interface Period {
   readonly fromMs: number
   toMs: number
@@ -50,8 +50,9 @@ export class ClockHistory {
   }
 
   /**
-   * Drops each period loaded from a checkpoint whose correction would move timestamps into the future, past `latestMs`.
-   * Such a period was recorded by mistake: its clock seemed to be behind only because the reference clock was ahead.
+   * Drops the periods in `restored` that were recorded by mistake. A correct clock can seem to be behind if the
+   * reference clock is ahead. We recognize such a period because its corrected timestamps would lie in the future, past
+   * `latestMs`.
    */
   discardAfter(latestMs: number): void {
     this.restored = this.restored.filter((period) => hasEnded(period, latestMs))
@@ -70,8 +71,8 @@ export class ClockHistory {
    * `referenceMs` is the reference clock's offset from the monotonic clock, and `nowMs` is its current time.
    */
   correct(timestampMs: number, referenceMs: number, nowMs: number): number {
-    // Allow a negative correction only if the timestamp is in the future. A timestamp in the past could have come from
-    // a correct clock, so it must not be made older.
+    // Only a future timestamp may be moved backwards. A past timestamp could have come from a correct clock, so it must
+    // not be made older.
     let byMs = timestampMs > nowMs + TOLERANCE_MS ? -Infinity : 0
     for (const period of this.periods)
       if (contains(period, timestampMs)) byMs = Math.max(byMs, referenceMs - period.offsetMs)

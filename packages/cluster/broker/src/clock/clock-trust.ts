@@ -152,7 +152,7 @@ export class ClockTrust {
     if (!hasHistory) this.firstMs = monotonicMs + this.establishedMs
   }
 
-  /** Whether this broker, plus the peers that have already established this time, form a majority. */
+  /** Whether a majority of the brokers accept this time, counting this broker as one of them. */
   private isConfirmed(observedMs: number): boolean {
     const times = this.peers.flatMap(({ establishedMs }) => establishedMs ?? [])
     const confirming = times.filter((timeMs) => isWithinTolerance(timeMs, observedMs)).length
@@ -176,9 +176,8 @@ function majorityTime(times: readonly number[]): number | null {
 }
 
 /**
- * Adds `elapsedMs` to the duration of a clock jump that is not trusted yet. The jump can grow meanwhile, because the
- * downtime of each restart adds to it. We keep the smallest size seen, because only that much of the jump has persisted
- * for the whole duration.
+ * Records that an untrusted clock jump has persisted for another `elapsedMs`. Its size (`byMs`) can grow, because each
+ * restart adds its downtime. We keep the smallest size seen, because only that much has persisted the whole time.
  */
 function extendStep(step: ClockStep | null, byMs: number, elapsedMs: number): ClockStep {
   if (step === null || Math.sign(step.byMs) !== Math.sign(byMs)) return { byMs, lastedMs: 0 }

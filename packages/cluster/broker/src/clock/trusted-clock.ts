@@ -69,8 +69,9 @@ export class TrustedClock implements Clock {
    * The latest time that more than half of the cluster's clocks have reached, or 0 until we have received their
    * readings.
    *
-   * Scheduled records use this instead of `earliestMs`, for two reasons. `earliestMs` tolerates a small skew of the
-   * local clock. It also treats downtime as a clock jump, which would delay deliveries by an hour.
+   * This time decides when scheduled records are due. `earliestMs` is unsuitable, because it follows the local clock
+   * even if that is slightly wrong. `earliestMs` also treats downtime as a clock jump, which would delay deliveries by
+   * an hour.
    */
   reachedMs(): number {
     return this.trust.hasCompared ? this.trust.reached(this.sample()) : 0

@@ -7,7 +7,9 @@ import type { MetadataDelta } from './metadata-delta.ts'
  * new controller and then new leaders takes 0.7 to 1 s on a busy host.
  */
 const ELECTION_US = 1_000_000
-/** While there is no controller, a suspected broker is treated as lost for this long. See `liveness`. */
+/**
+ * If we cannot reach a controller, we assume that a disconnected broker is alive again after this long. See `liveness`.
+ */
 const WITHOUT_CONTROLLER_US = 5_000_000
 /**
  * How long a broker counts as recently fenced. During this time, its clients are probably looking for the new leaders.
@@ -31,9 +33,10 @@ export interface BrokerFailuresDeps {
 export type Liveness = 'alive' | 'suspect' | 'lost'
 
 /**
- * Whether this broker is isolated, judged after a session timeout without a controller.
+ * Whether this broker is cut off from the cluster. We decide this once no controller has been reachable for a session
+ * timeout.
  *
- * - `certain`: another broker can reach a controller, so this broker has been fenced.
+ * - `certain`: another broker can reach a controller. That controller must have fenced us by now.
  * - `possible`: the other nodes do not respond. Either they are down or the network is partitioned.
  */
 export type Isolation = 'none' | 'possible' | 'certain'
@@ -100,9 +103,10 @@ export class BrokerFailures {
   }
 
   /**
-   * Returns a broker's liveness, which decides whether we direct clients to it. While we have no connection to a
-   * controller, the `lost` state expires after a few seconds. The fault may then be on our side, and clients may still
-   * be able to reach that broker.
+   * Returns a broker's liveness, which decides whether we direct clients to it.
+   *
+   * If we cannot reach a controller either, the fault may be on our side, and clients may still reach that broker. In
+   * that case, `lost` reverts to `alive` after a few seconds.
    */
   liveness(brokerId: number): Liveness {
     const since = this.suspects.get(brokerId)

@@ -52,7 +52,7 @@ export class ControllerSession {
   private retryTimer: Timer | null = null
   private registerTimer: Timer | null = null
   private heartbeatTimer: Timer | null = null
-  /** The timeout for the final heartbeat to an unresponsive controller. */
+  /** Starts when too many heartbeats are unanswered. If it fires before the controller responds, we reconnect. */
   private silenceTimer: Timer | null = null
   private heartbeatWanted = false
   private readonly confirmations = new HeartbeatConfirmations()

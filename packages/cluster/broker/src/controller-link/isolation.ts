@@ -27,8 +27,8 @@ export interface IsolationDetectorDeps {
 }
 
 /**
- * A node to probe. `purpose` is the kind of stream to open. A `requests` stream goes to the node's broker. A `broker`
- * stream is the kind that brokers open to controllers, so it goes to the node's controller.
+ * A node to probe. `purpose` is the kind of stream to open: `requests` to probe a broker, or `broker` (a broker's
+ * session) to probe a controller.
  */
 interface ProbeTarget {
   readonly purpose: 'requests' | 'broker'
@@ -48,7 +48,7 @@ export class IsolationDetector {
   private timer: Timer | null = null
   /** Ticks since the controller last responded. */
   private silentTicks = 0
-  /** The number of ticks during which a controller may have been active without hearing from this broker. */
+  /** The number of ticks during which we had no contact with a controller, although one may have been active. */
   private suspectTicks = 0
   /**
    * The number of ticks during which another broker could reach a controller and we could not. Once they add up to a

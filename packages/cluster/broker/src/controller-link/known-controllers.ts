@@ -123,8 +123,8 @@ export class KnownControllers {
       ({ id }) => id === -1 || controllers.some((controller) => controller.id === id),
     )
     if (this.writing) return
-    // If the list matches the configuration, save an empty file instead. Saved addresses would make a broker that is
-    // restored elsewhere from a disk backup connect to the original cluster.
+    // If the list matches the configuration, save an empty file instead. This disk may later be restored from a backup
+    // in another location, where saved addresses would still point to the original cluster.
     const text = formatList(this.learned) === formatList(this.config.controllers) ? '' : JSON.stringify(controllers)
     const isNew = text !== this.stored
     if (isNew) {

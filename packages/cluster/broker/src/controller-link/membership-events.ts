@@ -4,8 +4,9 @@ import type { MetadataDelta } from './metadata-delta.ts'
 /** The callbacks through which the broker reacts to the controller. */
 export interface MembershipEvents {
   /**
-   * Called when the metadata image has changed, provided that it contains this broker's current registration. The
-   * handler returns its work as steps, and the image does not change until they have all run. If the broker epoch
+   * Called after a metadata change, but only if the image contains this broker's current registration.
+   *
+   * The handler returns its work as steps. The image does not change until they have all run. If the broker epoch
    * becomes invalid meanwhile, the remaining steps are skipped and the next call has `changes.all` set.
    */
   imageChanged(changes: MetadataDelta): Steps

@@ -379,7 +379,7 @@ export class Membership implements ControllerSessionHandler, ControllerLink {
     this.session.followed()
     this.forwarder.applied()
     this.tiers.applied()
-    // Send a heartbeat now, because the controller unfences a broker only after it has applied its own registration.
+    // Tell the controller at once that we have applied our registration. It will not unfence us until then.
     if (!this.isApplied || this.announcedEpoch === this.brokerEpoch) return
     this.announcedEpoch = this.brokerEpoch
     this.session.heartbeatSoon()

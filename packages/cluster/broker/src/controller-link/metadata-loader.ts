@@ -12,7 +12,9 @@ type MetadataFrame = RecordsFrame | SnapshotFrame
 const MAX_SNAPSHOT_BYTES = 2 ** 30
 /** The estimated memory overhead of a queued frame or entry, in addition to its payload. */
 const OVERHEAD_BYTES = 128
-/** For the work budget, loading this many snapshot bytes counts as one partition change. */
+/**
+ * The work per event loop turn is measured in partition changes. Loading this many snapshot bytes counts as one change.
+ */
 const SNAPSHOT_CHANGE_BYTES = 128
 
 /** Receives notifications about changes to the metadata image. */
@@ -107,8 +109,8 @@ export class MetadataLoader {
     if (this.ended) return
     this.frames.push(frame)
     this.backlogBytes += frameBytes(frame)
-    // We cannot pause the controller's stream. If the backlog is large, we therefore do one step of work per incoming
-    // frame, even though this turn's budget is spent. That slows down the rate at which frames are read.
+    // If the backlog is large, do one step per incoming frame even after this turn's budget is spent. We cannot pause
+    // the controller's stream, so this extra work is how we slow down reading.
     if (this.budget.isSpent && this.backlogBytes > LIMITS.metadataBacklogBytes / 2) this.step()
     this.work()
   }

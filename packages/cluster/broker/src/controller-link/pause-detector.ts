@@ -1,11 +1,11 @@
 import type { Clock, Logger } from '@millrace/base'
 
 /**
- * Detects that the process or its host was paused: the monotonic clock jumped by more than half a session timeout
- * between two calls.
+ * Detects pauses of the process or its host. A pause is a gap of more than half a session timeout between two calls to
+ * `mayServe`, measured on the monotonic clock.
  *
- * Our partitions may have new leaders by then, so the broker stops serving until the controller confirms its epoch in
- * response to a message sent after the pause. A single-node cluster needs no confirmation.
+ * After a pause, our partitions may have new leaders. The broker therefore stops serving until the controller confirms
+ * the broker epoch, in response to a message sent after the pause. A single-node cluster needs no confirmation.
  */
 export class PauseDetector {
   private readonly clock: Clock

@@ -37,8 +37,8 @@ export class QuarantineReports {
   }
 
   /**
-   * Calls `ignored` if the controller does not act on a report. To find out, waits until this broker has applied the
-   * controller's decisions on all reports sent so far, and then checks whether `isWaiting` still returns true.
+   * Calls `ignored` if the controller does not act on a report. We first wait until our metadata reflects the
+   * controller's decisions on all reports sent so far. If `isWaiting` still returns true, the report was ignored.
    */
   onIgnored(isWaiting: () => boolean, ignored: () => void): void {
     const { timers, metadata } = this.deps

@@ -14,7 +14,10 @@ interface Pending {
   readonly request: ForwardRequest
   readonly done: Done
   readonly timer: Timer
-  /** The rewritten request to send if the original is delayed, or null to send the original. */
+  /**
+   * For DeleteTopics, a copy of the request that uses topic IDs. It replaces the original after a delay. Null means
+   * that the original is always sent.
+   */
   readonly late: DelayedDeletion | null
   readonly topics: NamedTopics
   isLate: boolean
@@ -115,8 +118,8 @@ export class RequestForwarder {
     const pending = this.pending.get(reply.requestId)
     if (pending === undefined || pending.decided !== null) return
     if (reply.error === ErrorCode.NOT_CONTROLLER) {
-      // A reply without an index comes from an older release, where NOT_CONTROLLER does not rule out that the next
-      // controller executes the request. Resending could execute it twice, so report a timeout.
+      // A reply without an index comes from an older release. With those releases, the request may still take effect
+      // under the next controller. Resending could execute it twice, so report a timeout.
       if (reply.index === -1) return this.finish(pending, ErrorCode.REQUEST_TIMED_OUT, null)
       pending.sent = false
       return

@@ -16,7 +16,7 @@ export interface TierRequestsDeps {
 }
 
 interface Request {
-  /** The change to request: a tier commit, the ID of a purged topic, or a proposed tier generation. */
+  /** The argument that was passed to `commit`, `purged` or `proposeGeneration`. */
   readonly item: TierCommit | Uuid | number
   readonly done: Done
   readonly timer: Timer
@@ -55,8 +55,8 @@ export class TierRequests {
   /**
    * Asks the controller to commit a change. `done` receives NONE once this broker's image and replicas have applied it.
    *
-   * An error does not prove that the change failed, because an earlier attempt may have succeeded. Check the
-   * partition's tier head in the metadata to find out. After REQUEST_TIMED_OUT, the change may even be committed later.
+   * An error does not prove that the change failed, because an earlier attempt may have succeeded. To find out, read
+   * the partition's state with `image.tierHead`. After REQUEST_TIMED_OUT, the change may even be committed later.
    */
   commit(commit: TierCommit, done: Done): void {
     this.add(commit, done)

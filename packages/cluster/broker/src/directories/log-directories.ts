@@ -122,8 +122,8 @@ export class LogDirectories {
           this.logOpened(directory, opened.logs.length)
         }
         if (--left > 0) return
-        // Do not report a quarantined log as damaged yet if we also found an intact log for the same partition. We need
-        // the metadata to tell which of the two logs is in use.
+        // If a partition has both a damaged and an intact log, do not report the damage yet. Only the metadata can tell
+        // us which of the two is in use.
         const isDecided = (log: DamagedLog): boolean => !this.unclaimed.isQuarantinedBesideAnother(log)
         this.damaged.push(...damaged.filter(isDecided))
         done(this.usable.length > 0 ? null : (this.list[0]?.failure ?? null))
@@ -224,7 +224,8 @@ export class LogDirectories {
         { directory, name: logDirectoryName(request), wanted },
         (callback: Done<PartitionLog>) => directory.logs.create({ ...request, events: NO_EVENTS }, callback),
         (log) => {
-          // Call `done` before `ended`, because `done` may delete an unwanted log whose path the next task needs.
+          // Call `done` before `ended` starts the next task. `done` may delete this log, and the next task may need the
+          // same path.
           done(log === null ? null : { directory, log })
           ended()
         },
@@ -233,8 +234,8 @@ export class LogDirectories {
   }
 
   /**
-   * Moves a damaged log aside and creates an empty one. If `wanted` turns false before the move, the log is deleted
-   * instead.
+   * Moves a damaged log aside and creates an empty one. If `wanted` returns false before the move, just deletes the
+   * damaged log.
    */
   // oxlint-disable-next-line max-params -- the log, its settings, and the two callbacks of `create`.
   replace(

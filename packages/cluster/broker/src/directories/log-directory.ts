@@ -58,8 +58,8 @@ export class LogDirectory {
    * Wraps the callback of a disk operation, so that it receives EAGAIN if the disk stalls. If the operation completes
    * later, its result is dropped.
    *
-   * We use EAGAIN even if the directory has gone offline. This code tells the caller that the operation is still
-   * pending and may yet write into the caller's buffer.
+   * EAGAIN warns the caller that the operation is still pending and may yet write into the caller's buffer. We
+   * therefore use it even if the directory has gone offline.
    */
   failOnStall<T>(done: Done<T>): Done<T> {
     const giveUp = (): void => this.refuse(done, this.stallError())

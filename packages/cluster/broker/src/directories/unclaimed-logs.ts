@@ -14,7 +14,7 @@ export class UnclaimedLogs {
     appendTo(this.logs, key, found)
   }
 
-  /** Whether the damaged log is quarantined while the partition also has a log that is not. */
+  /** Whether this log is quarantined and the same partition also has an intact log. */
   isQuarantinedBesideAnother({ topicId, partition, reason }: DamagedLog): boolean {
     const reasons = (this.logs.get(toKey(topicId, partition)) ?? []).map(({ log }) => log.quarantined)
     return reasons.includes(reason) && reasons.includes(null)

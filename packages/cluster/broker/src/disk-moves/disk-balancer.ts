@@ -10,8 +10,8 @@ import { planDiskMoves, type PlannedDisk } from './disk-plan.ts'
 import type { RequestedMove } from './move-list.ts'
 
 /**
- * After trying to move a replica, the balancer does not pick that replica again for this long. Retention deletes whole
- * segments, and those jumps in size could otherwise make the balancer move a replica back and forth.
+ * After trying to move a replica, the balancer leaves it alone for this long. A log shrinks abruptly whenever retention
+ * deletes a segment, which could otherwise make the balancer move it back and forth.
  */
 const COOLDOWN_US = 6 * 3_600_000_000
 /** Bounds the work of one plan. */

@@ -37,9 +37,8 @@ export class DiskMoves implements LogDirMoves {
   private readonly balancer: DiskBalancer
   private readonly running = new Map<ReplicaSlot, ReplicaMove>()
   /**
-   * The replicas whose log is not in the directory that the metadata assigns. We ask the controller to correct their
-   * assignments. This happens if an operator moved the log by hand, or if the log is left over from an earlier time
-   * when this broker had the replica.
+   * The replicas whose log is outside its assigned directory. An operator may have moved the log by hand, or it may be
+   * left over from an earlier assignment to this broker. We ask the controller to update the metadata to match.
    */
   private readonly corrections = new Set<ReplicaSlot>()
   private readonly retryAtUs = new WeakMap<RequestedMove, number>()
@@ -73,8 +72,9 @@ export class DiskMoves implements LogDirMoves {
     const requests = [...this.running.values()].flatMap(({ request }) => request ?? [])
     const { config } = this.env
     const { membership } = this.deps
-    // Send no corrections while any directory is marked as restored from a backup. The mark is on the directory, so
-    // assigning a replica to a different directory would hide that the replica is stale.
+    // Do not correct assignments while any directory is marked as restored from a backup. That mark is how the
+    // controller knows that the directory's replicas are stale. A replica assigned to another directory would look up
+    // to date.
     if (membership.image.brokers.get(config.nodeId)?.outdated.length !== 0) return requests
     for (const slot of this.corrections) {
       const { topicId, partition, leaderEpoch } = slot.image

@@ -9,8 +9,8 @@ import type { ReplicaSlot, SlotMove } from '../replicas/replica-slots.ts'
 import type { CopyThrottle } from './copy-throttle.ts'
 
 /**
- * A log is copied in passes, and the replica is suspended during the final pass. That pass starts once at most this
- * many bytes remain. If the previous pass was quick, the larger limit in `SHORT_PASS` applies instead.
+ * A log is copied in passes. The final pass suspends the replica, so it starts only when no more than this many bytes
+ * remain. If the previous pass was quick, up to `SHORT_PASS.missingBytes` may remain.
  */
 const LAST_PASS_BYTES = 1 << 20
 const SHORT_PASS = { us: 500_000, missingBytes: 64 << 20 }
@@ -110,8 +110,8 @@ export class ReplicaMove implements SlotMove {
   }
 
   /**
-   * Aborts the attempt. The move may still succeed if the controller has already assigned the target and that cannot be
-   * reverted.
+   * Aborts the attempt. If the controller has already assigned the replica to the target directory, it may be too late,
+   * and the move may still succeed.
    */
   abort(failure: MoveOutcome): void {
     this.failure ??= failure
@@ -179,8 +179,8 @@ export class ReplicaMove implements SlotMove {
     const { slot, source, target } = this
     const { membership, brokerId } = this.deps
     const broker = membership.image.brokers.get(brokerId)
-    // Do not switch while a directory is marked as restored from a backup. Moving the replica would hide that it is
-    // stale.
+    // Do not switch while a directory is marked as restored from a backup. A stale replica would look up to date once
+    // it had left the marked directory.
     const isActive = broker !== undefined && !broker.fenced && !broker.shuttingDown && broker.outdated.length === 0
     const isServing = slot.replica?.log === source.log && slot.image.leader !== -1
     return isActive && isServing && membership.assignsDirectories && !source.directory.stalled && !target.stalled

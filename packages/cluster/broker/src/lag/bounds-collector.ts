@@ -11,8 +11,9 @@ import {
 /** The maximum number of partitions in one request. */
 const MAX_PARTITIONS = 10_000
 /**
- * The maximum number of committed offsets per partition for which we ask the leader to find the next readable record.
- * If there are more, we send the highest offsets, because their groups may turn out to have no lag at all.
+ * The maximum number of committed offsets that we send to the leader per partition. For each offset, the leader finds
+ * the next readable record. If there are too many, we send the highest: those groups are closest to the log end, and
+ * may turn out to have no lag.
  */
 const MAX_OFFSETS = 100
 

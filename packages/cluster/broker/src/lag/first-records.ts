@@ -37,12 +37,12 @@ interface Search {
 }
 
 /**
- * Finds the first record that a group has not read. That record is not always at the committed offset, which may point
- * at a transaction marker, an aborted record or a compaction gap. Most applications never commit past those.
+ * Finds the first record that a group has not read. Most applications commit the offset just after their last record.
+ * That offset may hold nothing readable: a transaction marker, an aborted record or a compaction gap.
  *
- * A search reads the tail cache synchronously. It reads the disk or bucket only if the committed offset has not moved
- * since an earlier lag scan. The result stays cached while it is in use, even after retention deletes that part of the
- * log.
+ * A search reads the log's cached tail synchronously. It reads the disk or bucket only if the committed offset has not
+ * moved since an earlier lag scan. The result stays cached while it is in use, even after retention deletes that part
+ * of the log.
  */
 export class FirstRecords {
   private readonly world: World

@@ -17,7 +17,10 @@ export interface LogInfo {
   readonly firstRecord: (offset: number) => number
 }
 
-/** The offset of the next record that a group reads, and whether records before it were deleted unread. */
+/**
+ * Returns the offset of the next record that a group will read. `hasLost` is true if records were deleted before the
+ * group could read them.
+ */
 export function computePosition(
   offset: number,
   logStart: number,

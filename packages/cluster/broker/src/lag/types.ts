@@ -14,7 +14,10 @@ export interface Position extends Pick<CommittedOffset, 'topic' | 'partition' | 
   readonly share?: {
     /** The number of finished records at or above the start offset. */
     readonly finished: number
-    /** The log end offset from the same scan as the start offset. A newer value would overstate the lag. */
+    /**
+     * The log end offset, measured in the same lag scan as `offset`. Comparing `offset` with a newer log end would
+     * overstate the lag.
+     */
     logEnd: number | null
   }
 }

@@ -156,8 +156,8 @@ export class NodeStream implements ByteStream {
     if (this.arrived.length === 0) return this.end(PEER_CLOSED)
     this.isPeerClosed = true
     this.frames = null
-    // The peer has closed, but the handler still has data to read. It may have paused reading until its own writes
-    // complete, so drop the unsent data and signal a drain.
+    // Our handler still has data to read, but may have paused until its writes complete. They never will, now that the
+    // peer has closed, so drop the unsent data and signal a drain.
     this.dropUnsent()
     if (!this.isFull) return
     this.isFull = false

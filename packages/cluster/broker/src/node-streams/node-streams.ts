@@ -27,8 +27,8 @@ export type NodeConnector = Pick<ByteStreams, 'connect'>
  */
 export class NodeStreams implements ByteStreams {
   /**
-   * Accepts the connections that nodes open on behalf of users. Such a connection reports the user's name as its
-   * certificate subject.
+   * Accepts the connections that nodes open on behalf of users. The user's name is presented as if it were the subject
+   * of a client certificate.
    */
   readonly userListener: NodeStreamListener
   /** Connects to the HTTP endpoints of nodes, even if they have no `http.listener`. */

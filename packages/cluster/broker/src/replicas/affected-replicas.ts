@@ -14,9 +14,8 @@ export interface AffectedReplicasDeps {
 }
 
 /**
- * Yields the partitions that a metadata change affects, among those that this broker has or had a replica of. A
- * partition is affected by a change to its own state, its settings or one of its brokers. No partition is yielded
- * twice.
+ * Yields each local partition that a metadata change affects, once. This includes partitions that have just moved off
+ * this broker. A partition is affected if its state, its settings or one of its brokers changed.
  */
 export function* affectedReplicas(changes: MetadataDelta, deps: AffectedReplicasDeps): Iterable<PartitionImage> {
   const { nodeId, image, slots, brokers } = deps

@@ -91,8 +91,8 @@ export class FullDirectories {
   }
 
   /**
-   * Cuts an extended probation back to `PROBATION_US` if some partition cannot accept writes until its replica in this
-   * directory is back in service.
+   * Cuts an extended probation back to `PROBATION_US` if a partition needs its replica in this directory. That is the
+   * case if the replica is outside the ISR, and the ISR is too small to accept writes.
    */
   private shortenIfNeeded(directory: LogDirectory, now: number): void {
     const { untilUs = 0, lengthUs = 0 } = this.probations.get(directory) ?? {}

@@ -129,9 +129,11 @@ export class GuardedLog {
   }
 
   /**
-   * Updates the log's compaction mark, to record that the leader of `epoch` may have compacted the batches that it
-   * sends below `endOffset`. Appends are blocked until the mark is on disk. If the log has been emptied, a mark from an
-   * earlier epoch is obsolete, and is replaced even by a lower offset.
+   * Records that batches below `endOffset` may have been compacted by the leader of `epoch`. This offset is stored as
+   * the log's compaction mark, and appends are blocked until it is on disk.
+   *
+   * If the log has been emptied, a mark from an earlier epoch is obsolete. We then replace it even if `endOffset` is
+   * lower.
    */
   adoptCompaction(endOffset: number, epoch: number): void {
     const { log } = this

@@ -98,12 +98,12 @@ export class LeaderAppends implements ProducedBatches {
   }
 
   /**
-   * Treats acks=1 as acks=all if the leader is the only in-sync replica. In that situation, Kafka makes a record
-   * readable as soon as it is acknowledged, and applications rely on this. Our high watermark advances only when the
-   * record is on disk, so the acknowledgement must wait for the high watermark.
+   * Treats acks=1 as acks=all if the leader is the only in-sync replica. With an ISR of one, Kafka makes a record
+   * readable as soon as it is acknowledged, and applications rely on this. Here a record becomes readable only once it
+   * is on disk, so we delay the acknowledgement until then.
    *
-   * We keep acks=1 while an ISR expansion is pending, because the high watermark could then be stuck until a controller
-   * is available.
+   * We keep acks=1 while an ISR expansion is pending. If no controller is available to confirm the expansion, the high
+   * watermark could be stuck.
    */
   private effectiveAcks(acks: 0 | 1 | -1): 0 | 1 | -1 {
     const { machine } = this.replica
@@ -221,7 +221,10 @@ export class LeaderAppends implements ProducedBatches {
     if (this.queue.stagedCount > 0) this.failStaged(ErrorCode.NOT_LEADER_OR_FOLLOWER)
   }
 
-  /** Observes each state machine input beforehand, to measure what produce requests are waiting for. */
+  /**
+   * Tracks what produce requests are waiting for, for metrics. Call it with each input before the state machine
+   * processes that input.
+   */
   observe(input: PartitionInput): void {
     this.queue.acknowledging = input.kind === 'ack' ? input.from : -1
     if (input.kind === 'durable') this.queue.markStored(input.endOffset, this.deps.world.clock)

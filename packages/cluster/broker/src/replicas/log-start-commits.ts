@@ -25,7 +25,7 @@ export class LogStartCommits {
   /** The next start offset to commit. It is valid only in the leader epoch in which it was checked against the log. */
   private next: { readonly leaderEpoch: number; readonly startOffset: number } | null = null
   private isCommitting = false
-  /** The start offset that could not be committed because the controller runs an older release. */
+  /** The log start offset that the controller refused to commit because it runs an older release, or 0. */
   private unsupportedEnd = 0
 
   constructor(replica: Replica, deps: LogStartCommitsDeps, waiters: LogStartWaiters) {
@@ -65,7 +65,7 @@ export class LogStartCommits {
 
   private failed(error: ErrorCode, offset: number): void {
     const { topic, partition, settings } = this.replica
-    // The previous release accepts commits only for tiered topics.
+    // A controller of the previous release commits log start offsets only for tiered topics.
     const isUnsupported = error === ErrorCode.UNSUPPORTED_VERSION || error === ErrorCode.INVALID_CONFIG
     // Fail the requests with a retriable error. Typically the controller knows a newer leader epoch or did not respond.
     if (!isUnsupported || settings.config.remoteStorageEnable)

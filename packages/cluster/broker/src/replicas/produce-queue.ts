@@ -53,8 +53,8 @@ export interface OffsetAssignment {
 
 /**
  * The produce requests of one partition. They are staged until the end of the event loop turn, then wait in offset
- * order for the high watermark. When the leader epoch changes, the queue is emptied, unless this broker is still the
- * leader and no epoch was skipped.
+ * order for the high watermark. Requests survive a leader epoch change only if this broker also leads the very next
+ * epoch.
  */
 export class ProduceQueue {
   /** The follower whose acknowledgment the replica is handling, or -1. */

@@ -43,8 +43,9 @@ export class ReplicaProducers implements BatchObserver, LargeState {
   private first = new UnknownProducers()
   private readonly unreplicated = new UnreplicatedTransactions()
   /**
-   * The offset of the producer snapshot that was loaded, or -1. A snapshot does not list recently ended transactions,
-   * so until the high watermark reaches this offset, we cannot tell whether their markers are committed.
+   * The offset of the loaded producer snapshot, or -1. A snapshot does not list recently ended transactions, although
+   * their markers may still be uncommitted. We know that those markers are committed only once the high watermark
+   * reaches this offset.
    */
   private loadedAt = -1
   private expiry: Steps<number> | null = null

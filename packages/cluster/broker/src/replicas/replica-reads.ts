@@ -342,9 +342,9 @@ function belowLogStart({ machine }: ReplicaState): FetchState {
 /**
  * Returns the end of the readable log: the high watermark, or the last stable offset for `read_committed` (1).
  *
- * If an open transaction's first records have been deleted, we return the local log start. A lower result would give
- * OFFSET_OUT_OF_RANGE to a consumer that starts at the end. This exposes no undecided records in the remote tier,
- * because only decided transactions are uploaded.
+ * If an open transaction's first records have been deleted, we raise the last stable offset to the local log start.
+ * Otherwise a consumer that seeks to the end would get OFFSET_OUT_OF_RANGE. Raising it is safe for tiered topics too,
+ * because records are uploaded only after their transaction has committed or aborted.
  */
 function readableEnd(replica: ReplicaState, isolation: 0 | 1): number {
   const { machine, producers } = replica

@@ -25,8 +25,8 @@ export class ReplicaReports {
   }
 
   /**
-   * Reports a replica in a failed directory if the metadata assigns it to a different one, as after a manual move. The
-   * controller would not otherwise know to remove it from the ISR.
+   * Reports a replica whose log is in a failed directory, although the metadata says that it is elsewhere. This can
+   * happen after a manual move. Without the report, the controller would leave the replica in the ISR.
    */
   reportMisplaced(image: PartitionImage, failed: LogDirectory): void {
     // Do not report the last in-sync replica. Its partition has to wait for the directory to return.

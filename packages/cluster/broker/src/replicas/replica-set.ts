@@ -111,8 +111,8 @@ export class ReplicaSet implements ReplicaOwner {
   /** Reconciles all replicas with the metadata. Runs after registration and after loading a snapshot. */
   private *reconcileAll(): Steps {
     const { image } = this.replicaDeps.membership
-    // Also compare the topic's incarnation, because this broker may have missed both a deletion and the following
-    // undelete.
+    // The topic may have been deleted and then undeleted without this broker noticing. `topicIncarnation` lets us
+    // recognize replicas from before the deletion.
     const isOwn = ({ topicId, partition }: { topicId: Uuid; partition: number }, epoch: number): boolean =>
       image.partition(topicId, partition)?.replicas.includes(this.nodeId) === true &&
       epoch >= topicIncarnation(image, topicId)
@@ -136,8 +136,8 @@ export class ReplicaSet implements ReplicaOwner {
     // If the controller has replaced an offline directory with another one, start the replica there with an empty log.
     const isMoved = assignedDirectory(slot.image, this.nodeId) !== assignedDirectory(image, this.nodeId)
     if (slot.phase === 'offline' && isMoved && slot.move === null) return this.add(image)
-    // Advance the directory generations when the ISR shrinks. New records now depend on fewer replicas, so the
-    // controller must be able to detect it if this disk is rolled back to a backup from before the shrink.
+    // When the ISR shrinks, new records depend on fewer replicas. Give the log directories new generation numbers, so
+    // that the controller can detect a disk that is restored from a backup taken before the shrink.
     const isrShrank = slot.image.isr.some((id) => !image.isr.includes(id))
     if (isrShrank && image.isr.includes(this.nodeId)) this.generations.advance()
     slot.image = image
@@ -244,16 +244,16 @@ export class ReplicaSet implements ReplicaOwner {
   }
 
   /**
-   * For a replica without a log, returns whether the log may have been lost. That is the case if the broker is starting
-   * and the replica is in the ISR or ELR.
-   *
-   * We cannot tell whether the log was deleted or never created, so the controller decides whether the replica may
-   * lead. If the disk was restored from a backup, even a partition's only replica must wait for an unclean election.
-   * Simply creating an empty log could lose data:
+   * Whether a replica that has no log may have lost it. This is true if the broker is starting and the replica is in
+   * the ISR or ELR. Simply creating an empty log could then lose data:
    *
    * 1. All brokers stop, and an in-sync replica's partition directory is deleted.
    * 2. That replica's broker starts first, creates an empty log, and is elected.
    * 3. The other replicas return, and truncate acknowledged records to match the empty log.
+   *
+   * The broker cannot tell whether the log was deleted or never created, so the controller decides whether the replica
+   * may lead. If the disk was restored from a backup, the replica must wait for an unclean election, even if the
+   * partition has no other replica.
    */
   private isLogMissing(image: PartitionImage): boolean {
     return !this.started && isReliedOn(image, this.nodeId)
@@ -336,7 +336,8 @@ export class ReplicaSet implements ReplicaOwner {
   /** Puts a suspended replica back into service, with the log that the metadata has chosen. */
   resumeWith(slot: ReplicaSlot, found: FoundLog): void {
     slot.found = found
-    // Advance the generations, so that a restored copy of the directory from before the move is detected.
+    // Give the log directories new generation numbers, so that the controller can detect a disk that is restored from a
+    // backup taken before the move.
     this.generations.advance()
     const reason = found.log.quarantined
     if (found.directory.failure !== null) slot.phase = 'offline'

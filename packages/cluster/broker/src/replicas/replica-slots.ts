@@ -50,8 +50,8 @@ export interface ReplicaSlot {
   found: FoundLog | null
   replica: BrokerReplica | null
   /**
-   * Why the replica was quarantined, or null. This can be null even in the `quarantined` phase: a replica that has no
-   * log and was in neither the ISR nor the ELR just waits in that phase for its log to be created.
+   * Why the replica was quarantined, or null. The `quarantined` phase is also used for a replica outside the ISR and
+   * ELR that is just waiting for its log to be created. The value is null in that case too.
    */
   quarantine: Quarantine | null
   move: SlotMove | null

@@ -7,8 +7,8 @@ import type { ReplicaProducers } from './replica-producers.ts'
 import type { TopicSettings } from './topic-settings.ts'
 
 /**
- * The part of a replica that is visible to the code for reads and appends. It deliberately omits those components
- * themselves, so that they cannot depend on each other.
+ * The replica state that the read and append components share. It has no references to the components, so that they
+ * cannot depend on each other.
  */
 export interface ReplicaState {
   readonly topic: string

@@ -75,7 +75,7 @@ export interface ReplicaOwner {
 
 /** Protects the records that a log had when a restore point was taken, until their upload finishes or is abandoned. */
 export interface CutPin {
-  /** While the hold is active, the high watermark does not advance. */
+  /** Freezes the high watermark while `isActive` is true. */
   readonly hold: { readonly isActive: boolean }
   /**
    * The last stable offset when the restore point was taken. Compaction must not remove a value in favor of a record at
@@ -85,7 +85,10 @@ export interface CutPin {
   /** The start of the offset range that may need to be uploaded. */
   readonly tailOffset: number
   readonly endOffset: number
-  /** The latest log generation that still contains all pinned records. */
+  /**
+   * The latest value of `log.generation` at which the log still had all pinned records. Truncations change
+   * `log.generation`.
+   */
   generation: number
   /** Until this time, deleted segments that contain pinned records are kept on disk. */
   readonly retainsUntilUs: number
@@ -94,7 +97,7 @@ export interface CutPin {
    * purged, or the restore point could contain a value without the tombstone that deletes it.
    */
   readOffset: number
-  /** Below this offset, tombstones or markers were purged after the cut. */
+  /** The offset below which tombstones or transaction markers have been purged since the restore point was taken. */
   purgedEnd: number
 }
 
@@ -140,8 +143,8 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
   /** The ID of the leader whose stream this replica uses, or -1. Set by `ReplicationStreams`. */
   followedLeader = -1
   /**
-   * The value of the broker's `replicaSteps` counter when this replica's state machine last processed an input. If this
-   * value has not changed, the replica has not changed either.
+   * A version number that changes whenever this replica's state machine processes an input. The values come from the
+   * broker-wide `replicaSteps` counter.
    */
   steps: number
   private readonly deps: ReplicaDeps

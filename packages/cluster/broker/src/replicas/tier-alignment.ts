@@ -30,8 +30,8 @@ function computeAlignment(log: Pick<PartitionLog, 'logStart' | 'endOffset' | 'ep
 }
 
 /**
- * Prevents a new leader from reusing offsets that were already uploaded or deleted. The check runs at the start of
- * every leader epoch, so an alignment that a crash interrupted needs no special recovery.
+ * Prevents a new leader from reusing offsets that were already uploaded or deleted. No crash recovery is needed,
+ * because the check runs again at the start of every leader epoch.
  */
 export class TierAlignment {
   private readonly deps: ReplicaDeps

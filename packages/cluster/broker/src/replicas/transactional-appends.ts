@@ -59,8 +59,8 @@ export class TransactionalAppends implements ReplicaTransactions, CoordinatedTra
   }
 
   append(batch: Uint8Array, acks: 0 | 1 | -1, callback: AppendCallback, transaction: ProducedTransaction): void {
-    // Skip verification if the topic rejects writes. Its partition must not be added to the transaction, because it
-    // might reject the marker too.
+    // Skip verification if the topic rejects writes. Verification could add this partition to the transaction, and the
+    // partition might later reject the transaction marker too.
     if (this.replica.settings.writeRefusal !== null) return this.appends.append(batch, acks, callback)
     const producer = { producerId: producerId(batch, 0), producerEpoch: producerEpoch(batch, 0) }
     const client = transaction.isSerial === true ? 'serial' : 'client'

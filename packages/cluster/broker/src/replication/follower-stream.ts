@@ -221,8 +221,8 @@ export class FollowerStream {
     }
     for (const { session, highWatermark, logStart } of frame.progress)
       this.deliver({ kind: 'progress', session, highWatermark, logStart })
-    // Do not recycle a frame that may hold producer state or part of a split batch, because those stay referenced for
-    // longer.
+    // Do not recycle a frame that may hold producer state or part of a split batch. Those bytes can still be in use
+    // after the frame's staged batches are written.
     if (!isRecyclable(bytes) || frame.accepted.length > 0 || frame.append.some(({ more }) => more)) return
     this.stagedFrames.set(bytes, holders)
     this.wake()

@@ -8,8 +8,8 @@ import type { SendSession } from './send-session.ts'
 /** Catch-up traffic may use at most half of the flow control window, so that in-sync replicas do not fall behind. */
 const catchUpWindowBytes = (): number => LIMITS.replicationWindowBytes / 2
 /**
- * How many bytes one partition may send before the next partition gets its turn. This is also the size up to which a
- * frame counts as small for `LINGER_US`.
+ * How many bytes one partition may send before the next partition gets its turn. It is also the size threshold for
+ * small frames, after which we briefly hold back new batches (see `LINGER_US`).
  */
 const partitionShareBytes = (): number => Math.floor(LIMITS.replicationFrameBytes / 4)
 /**
@@ -17,7 +17,7 @@ const partitionShareBytes = (): number => Math.floor(LIMITS.replicationFrameByte
  * disks.
  */
 const maxReads = (): number => catchUpWindowBytes() / partitionShareBytes()
-/** The production sizes of the total and catch-up flow control windows. */
+/** The default sizes of the flow control windows: one for all traffic, and one for catch-up traffic. */
 export const WINDOW_BYTES: number = LIMITS.replicationWindowBytes
 export const CATCH_UP_WINDOW_BYTES: number = catchUpWindowBytes()
 /**
@@ -80,9 +80,9 @@ export class SendQueue {
 
   constructor(deps: SendQueueDeps) {
     this.deps = deps
-    // Allow for twice as many buffers as concurrent reads. A completed read keeps its buffer while the flow control
-    // window is full. One set of reads can be stranded when the window fills, and another when its reserve
-    // (`RESERVE_FACTOR`) fills.
+    // A completed read keeps its buffer until the flow control window has room. Up to `maxReads()` reads per directory
+    // can be left waiting when the window fills, and as many again when its reserve (`RESERVE_FACTOR`) fills. Hence the
+    // factor of 2.
     trackRetained('the send queue', () => {
       const views = this.catchUps.flatMap(({ slice }) => slice?.parts ?? [])
       return { views, limitBytes: catchUpWindowBytes(), spareBuffers: 2 * this.reads.size * Math.ceil(maxReads()) }

@@ -225,9 +225,8 @@ export class Dispatcher implements WriterOwner {
   }
 
   /**
-   * Responds to the oldest fetch with records from offset `from` on. After a log read, the caller passes the offset
-   * that it read. A member may have released an earlier record during the read, but that record is left for a later
-   * fetch.
+   * Responds to the oldest fetch with records starting at `from`. After a log read, `from` is the offset at which the
+   * read began. If a member released an earlier record during the read, a later fetch delivers that record.
    */
   private deliver(from = this.machine.nextOffset): void {
     const { machine, slices } = this

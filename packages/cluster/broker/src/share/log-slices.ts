@@ -58,7 +58,10 @@ export class LogSlices {
   private readonly slices = new Map<Kind, Slice>()
   /** Incremented when the slices are invalidated, so that a read in progress is discarded too. */
   private generation = 0
-  /** The replica's revision when a read found that its records were still being downloaded. */
+  /**
+   * The value of `replica.revision` at the last read, if the requested records were still being downloaded. Otherwise
+   * null.
+   */
   private pendingRevision: number | null = null
 
   constructor(replica: Replica, budget: SliceBudget) {

@@ -11,9 +11,9 @@ export class Reader implements ShareReader, WaitingReader {
   isClosed = false
   private readonly partition: SharePartition
   /**
-   * The dispatcher that was already running when this reader opened, or null once it has been verified. Its stored
-   * state may have been reset or deleted since it was loaded. A successful state write rules that out, so the reader
-   * waits for such a write before using the dispatcher.
+   * A dispatcher that this reader must not use yet, or null. If a dispatcher is already running when the reader opens,
+   * its state may since have been reset or deleted on the share coordinator. The reader therefore waits for a state
+   * write, which succeeds only if the state is still valid.
    */
   private unchecked: Dispatcher | null
   /** Acknowledgements that were applied, but not committed in time. */
@@ -55,8 +55,8 @@ export class Reader implements ShareReader, WaitingReader {
     }
     const error = dispatcher.acknowledge(this.memberId, acknowledgements, committed)
     if (error === ErrorCode.NONE) return
-    // If the client is retrying acknowledgements that timed out, they were rejected only because we have already
-    // applied them. They may still commit, so wait for that outcome instead of reporting a failure.
+    // The dispatcher rejects acknowledgements that it has already applied, as when a client retries after a timeout.
+    // The first attempt may still commit, so wait for its outcome instead of reporting a failure.
     const isRetry =
       this.timedOutAck?.dispatcher === dispatcher && this.timedOutAck.text === JSON.stringify(acknowledgements)
     if (isRetry) dispatcher.awaitCommit(done)

@@ -21,8 +21,9 @@ type Summary = Omit<ShareState, 'batches'> & { readonly leaderEpoch: number }
 export class StateLoader {
   private readonly leadership: Leadership
   /**
-   * A summary of the stored state, which tells us the leader epoch that wrote the state. We fetch it only once, before
-   * the first full read. A full read replaces the stored epoch with ours, and may do so even if it reports a failure.
+   * A summary of the stored state, which tells us the leader epoch that wrote the state. A full read overwrites that
+   * epoch with ours, possibly even if the read fails. We therefore fetch the summary before the first full read, and
+   * reuse it on retries.
    */
   private summary: Summary | null = null
 

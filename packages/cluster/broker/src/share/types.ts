@@ -38,7 +38,8 @@ export interface ShareStates {
   /** Deletes the state. Succeeds even if it does not exist. */
   delete(key: SharePartitionKey, done: StateCallback): void
   /**
-   * Restores the state of an undeleted topic, unless a leader with a later epoch has already read the current state.
+   * Restores the state after a topic's deletion was undone. Does nothing if a leader with a later epoch has already
+   * read the current state.
    */
   restore(key: SharePartitionKey, state: ShareState & { readonly leaderEpoch: number }, done: StateCallback): void
   /** Reads the state without its batches, and changes nothing. */

@@ -59,8 +59,8 @@ export class DeletedTopics {
 
   /**
    * Adds a job that removes a deleted topic's objects from the bucket. Uploads may still be in flight, so the job
-   * checks again after at least one request timeout. The delay is at most 20 timeouts, because with a day-long sweep
-   * interval the broker might restart before the second check.
+   * checks a second time after the sweep interval, clamped to between 1 and 20 request timeouts. Without the upper
+   * limit, the wait could last a day, and the broker might restart before it ends.
    */
   private addPurge(topic: string, topicId: Uuid): RunningJob {
     const { world, io, counters, protection } = this.deps

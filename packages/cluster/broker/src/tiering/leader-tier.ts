@@ -159,8 +159,8 @@ function leaderPartition(replica: BrokerReplica, mode: LeaderPartition['mode'], 
         machine.highWatermark,
         clock.earliestMs(),
       ),
-    // Never correct a segment's timestamp to an earlier time. If its largest timestamp came from a clock that was
-    // ahead, other records in the segment may be newer than the corrected time, and would expire too early.
+    // Apply the clock correction only if it makes the segment younger. The segment's largest timestamp may come from a
+    // clock that was ahead, but other records in it may be newer than the corrected time. Those would expire too early.
     ageMs: (timestamp) => clock.earliestMs() - Math.max(timestamp, clock.timestampCorrection()(timestamp)),
     isClockNew: () => clock.isNew,
     nowUs: () => world.clock.monotonicUs(),

@@ -47,7 +47,7 @@ export class RemoteReads {
       directory: brokerConfigValue(properties, 'remote.log.cache.dir') || `${first.path}/${REMOTE_CACHE}`,
       nodeId,
       maxBytes: parseInteger(brokerConfigValue(properties, 'remote.log.cache.bytes')),
-      // Always leave room for the logs, because even a custom cache directory may be on their file system.
+      // Always leave room for the partition logs. Even a custom cache directory may share a file system with them.
       reserveBytes: () => first.logs.neededBytes,
     })
   }

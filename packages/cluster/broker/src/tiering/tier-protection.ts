@@ -42,8 +42,8 @@ export class TierProtection {
   }
 
   /**
-   * Whether tiered data is being kept for restore points. This is off while any broker runs a release without restore
-   * points, because none can be taken then, and that broker would delete the data anyway.
+   * Whether tiered data is being kept for restore points. It is false while any broker is too old to support them: the
+   * cluster cannot take restore points then, and the old broker would delete the data anyway.
    */
   private get isActive(): boolean {
     return this.isEnabled && outdatedBrokers(this.image).length === 0

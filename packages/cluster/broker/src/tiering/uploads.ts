@@ -83,7 +83,8 @@ export class Uploads {
   }
 
   /**
-   * Called when a replica's role, leader epoch, tier head or settings may have changed, or it has gone out of service.
+   * Called when a replica goes out of service, or when its role, leader epoch, remote tier state or settings may have
+   * changed.
    */
   replicaChanged(replica: BrokerReplica): void {
     if (this.intervalTimer === null) return

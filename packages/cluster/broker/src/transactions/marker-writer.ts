@@ -5,7 +5,7 @@ import type { TransactionMarkers } from '@millrace/transactions'
 import type { MetadataRefresh } from '../controller-link/metadata-refresh.ts'
 import type { BrokerRequests } from '../coordinators/runtime/broker-requests.ts'
 
-/** The markers that a coordinator wants for one transaction. */
+/** A coordinator's request to write the markers of one transaction. */
 export interface MarkerRequest extends TransactionMarkers {
   readonly coordinatorEpoch: number
   /** False when this broker is no longer the coordinator. */

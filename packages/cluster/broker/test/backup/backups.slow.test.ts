@@ -77,7 +77,7 @@ it('never has an effect without its cause, although they are on different broker
   const site = await Site.with({}, { replicas: [1, 2, 3], broker: { 'backup.interval.ms': '20' } })
   const { cluster } = site
   await cluster.topic('ring', [[1], [2], [3]])
-  // Delay the moment at which broker 3 records its offsets.
+  // Delay requests to broker 3, so that it captures its offsets for a restore point later than the other brokers.
   const { requests, context } = cluster.broker(1)
   const send = requests.send.bind(requests)
   vi.spyOn(requests, 'send').mockImplementation((...args) => {

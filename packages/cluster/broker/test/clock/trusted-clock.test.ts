@@ -23,7 +23,9 @@ class Clocks {
     return this.clocks[0] as TrustedClock
   }
 
-  /** How far each broker's expiry time and timestamp time are from the true time. */
+  /**
+   * For each broker, how far `earliestMs` (used for expiry) and `wallMs` (used for timestamps) are from the true time.
+   */
   get bounds(): number[][] {
     return this.clocks.map((clock) => [clock.earliestMs() - this.trueMs, clock.wallMs() - this.trueMs])
   }

@@ -51,8 +51,8 @@ class Follower implements MetadataListener {
   }
 
   /**
-   * Checks that a lost-brokers notice does not overtake a metadata entry. In place of a broker ID, the test's notices
-   * carry the index of the entry that was sent before them.
+   * Checks that the controller's list of lost brokers does not overtake a metadata entry. In this test, the list holds
+   * the index of the preceding entry instead of a broker ID.
    */
   lostBrokers([index = 0]: readonly number[]): void {
     assert(this.feed.index >= index, 'a notice overtook an entry')

@@ -21,7 +21,10 @@ async function compacted(): Promise<VirtualPartition> {
   return partition
 }
 
-/** Lets broker 2 copy the gap left by the compacted first value, but not the second value. */
+/**
+ * Lets broker 2 replicate past the offset of the first value, which compaction removed. Kills it before it gets the
+ * second value.
+ */
 async function copyPartly(partition: VirtualPartition): Promise<void> {
   const { cluster } = partition
   cluster.start(2)

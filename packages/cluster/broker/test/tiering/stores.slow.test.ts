@@ -8,8 +8,8 @@ const segments = (cluster: UploadingCluster): number => cluster.keys.filter((key
 
 describe.each(['segments', 'all writes'])('a full store that refuses %s', (refused) => {
   /**
-   * Creates a cluster whose object store is full after ten segments. Two more segments have been waiting for upload for
-   * longer than the bucket ownership lease.
+   * Creates a cluster whose object store is full after ten segments. Writes two more segments, whose uploads fail, and
+   * then waits longer than `remote.log.owner.lease.ms`.
    */
   async function filled(): Promise<UploadingCluster> {
     const cluster = await UploadingCluster.with(TIERED, { broker: { 'remote.log.owner.lease.ms': '12000' } })

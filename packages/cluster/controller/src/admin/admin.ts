@@ -93,8 +93,8 @@ export class Admin {
     const request = tryDecode(api, apiVersion, body)
     if (request === null) return refuse(ErrorCode.INVALID_REQUEST)
     const reply: Reply<unknown> = (response, index) => {
-      // Index 0 tells the broker that the request was not applied, so it is safe to retry. We cannot use -1, because
-      // older controllers send that even if the request may still be applied.
+      // Send index 0, which tells the broker that the request was not applied and is safe to retry. NOT_APPLIED (-1)
+      // would be ambiguous, because older controllers send -1 even if the request may still be applied.
       if (response === null && index === NOT_APPLIED)
         return respond({ error: ErrorCode.NOT_CONTROLLER, index: 0, body: NO_BODY })
       if (response === null) return refuse(ErrorCode.REQUEST_TIMED_OUT)

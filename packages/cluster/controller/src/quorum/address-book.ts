@@ -39,8 +39,8 @@ export class AddressBook {
    */
   bootstrap(): void {
     const { nodeId, voters, known = [] } = this.#config
-    // Skip initial voters that have since been removed from the quorum, because the settings often still list them. If
-    // this node is an observer, skip none: it may need the former voters to find the current ones.
+    // The settings often still list founding voters that have since left the quorum, so skip those. An observer keeps
+    // them, because it may need the former voters to find the current ones.
     const isRemoved = (id: number): boolean =>
       this.#isListed(nodeId) && !this.#isListed(id) && this.#log.initialVoters().includes(id)
     for (const voter of voters) if (!isRemoved(voter.id)) this.addConfigured(voter)

@@ -46,8 +46,8 @@ export class Applier {
   /** The voter set at `index`. */
   voterSet: VoterSet = snapshotVoterSet(null)
   /**
-   * The payload bytes applied since the last snapshot. An entry that changes many partitions counts as if it listed
-   * each of them, even if it is small, because replaying it after a restart takes that much work.
+   * The payload bytes applied since the last snapshot. An entry counts as at least `CHANGE_BYTES` per partition that it
+   * changes, because even a small entry is slow to replay if it changes many partitions.
    */
   bytesSinceSnapshot = 0
   /** The size of the last snapshot. */

@@ -52,8 +52,9 @@ export interface BootstrapDeps {
  * - No existing cluster has contacted this node.
  * - No other node with our ID responds at our configured address.
  *
- * The second condition protects a node that has a new disk and whose settings lack controllers that were added later.
- * The third is met even if nothing responds, because some nodes cannot reach their own address.
+ * The second condition matters after a disk replacement, because the cluster may have controllers that this node's
+ * settings do not list. The third does not require us to reach ourselves, because some nodes cannot connect to their
+ * own address.
  */
 export class Bootstrap {
   readonly #deps: BootstrapDeps

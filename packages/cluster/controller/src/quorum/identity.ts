@@ -17,11 +17,11 @@ export interface Formation {
 }
 
 /**
- * This node's identity in the quorum. Its file is written after the first Raft log write and before the first message
- * is sent. An identity file with an empty log therefore means that the log was lost.
+ * This node's identity in the quorum. The identity file is written after the first Raft log write, and before the node
+ * sends any message. So if the file exists but the log is empty, the log was lost.
  */
 export interface Identity {
-  /** The id of the metadata directory, or a new one that was created when the Raft log had lost data. */
+  /** Normally the ID of the metadata directory. If the Raft log loses data, the node generates a new ID. */
   readonly directoryId: Uuid
   readonly clusterId: Uuid
   /** The cluster ID and initial voters, or null if this node lost them and rejoined the quorum. */

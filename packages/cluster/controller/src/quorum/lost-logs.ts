@@ -1,7 +1,7 @@
 import { ACCEPT_DAMAGED_LOG, type Disk, MillraceError, replaceSmallFile } from '@millrace/base'
 
 /**
- * The name of a marker file that means that this node's log must never be used again. It is written when a node finds
+ * The name of a marker file. If it exists, this node's log must never be used again. A node writes it on discovering
  * that it has been leading as the sole voter while the real quorum was also running.
  */
 export const DIVERGED = 'diverged'

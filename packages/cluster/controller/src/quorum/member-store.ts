@@ -177,8 +177,8 @@ export class MemberStore {
   }
 
   /**
-   * Decides how to start. A node that has lost its log and knows no other voter must refuse to start. Before refusing,
-   * it waits for incoming connections, because the cluster may have other voters that only the lost log listed.
+   * Decides how to start. A node that has lost its log and knows no other voter must refuse to start. But the lost log
+   * may have listed other voters, so the node first waits for one of them to connect.
    */
   #decide(identity: IdentityResult, done: Outcome<Identity | null>, stepsLeft = CONTACT_STEPS): void {
     if (this.#closed) return
@@ -194,9 +194,9 @@ export class MemberStore {
   }
 
   /**
-   * A node with a damaged log takes a new identity, but the operator can later choose to accept the damage. This method
-   * then switches back to the former identity and its log, unless a leader has already contacted the new identity. If
-   * it does not switch, it calls `otherwise`.
+   * Switches back to this node's former identity and its damaged log, if the operator has asked for that with the
+   * `ACCEPT_DAMAGED_LOG` file. This is possible only until a leader contacts the new identity. Calls `otherwise` if it
+   * does not switch.
    */
   #returnIfAccepted(stored: IdentityResult, otherwise: () => void, done: Outcome<Identity | null>): void {
     const steps = chain(done)

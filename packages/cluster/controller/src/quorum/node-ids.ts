@@ -3,7 +3,9 @@ import type { Hello } from '@millrace/rpc'
 import { probeNode, type ProbeResult } from './probe.ts'
 import { NOT_OPEN_YET, sameAddress } from './peer-link.ts'
 
-/** The current owner of a node ID: the node that is connected under it, or else the voter with that ID. */
+/**
+ * The current owner of a node ID. This is the connected node with that ID or, if there is none, the voter with that ID.
+ */
 export interface Holder {
   readonly directoryId: Uuid
   /** The owner's process ID, or null if unknown. */

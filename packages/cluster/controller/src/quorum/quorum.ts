@@ -127,7 +127,8 @@ class QuorumNode implements Quorum {
     const { controllers } = this
     const initialVoters = this.#initialVoters
     if (this.#member?.driver.status.isStatic ?? true) return false
-    // Compare the voters as well, because older releases drop the `isStatic` flag even if nothing has changed.
+    // A cleared `isStatic` flag does not prove that an operator changed the voters, because older releases drop the
+    // flag even without a change. So also compare the controllers with the initial voters.
     return controllers.length !== initialVoters.length || controllers.some(({ id }) => !initialVoters.includes(id))
   }
 

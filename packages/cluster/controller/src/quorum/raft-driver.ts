@@ -147,7 +147,7 @@ export class RaftDriver {
     return this.#reported.kind === 'leader' && this.#output?.role === 'leader'
   }
 
-  /** All intended voters according to the log; empty if it does not list them yet. */
+  /** The nodes that should be voters according to the log. Empty if the log has no such list yet. */
   get controllers(): readonly VoterAddress[] {
     return this.#machine.view.addresses
   }

@@ -82,13 +82,15 @@ export class SoleVoter {
   }
 
   /**
-   * Whether a peer's hello proves that voters were added after our log ends, so that our log must be an old backup. The
-   * proof is a voter set that includes other nodes and has a later log position than ours. A crash cannot explain such
-   * a set, because a sole voter persists a new set before sending it.
+   * Whether a peer's hello proves that our log is an old backup, taken before more voters were added. The peer's voter
+   * set must include other nodes, and one of these must hold:
    *
-   * The peer may not report a later position, and older releases report none at all. Its set is then proof only if our
-   * log has never had another voter. Even so, a set of this node and one other voter counts only if the peer is that
-   * voter. Otherwise the peer may just have a new identity and still be listing its old one.
+   * - The set has a later log position than ours. A crash cannot explain that, because a sole voter persists a new set
+   *   before sending it.
+   * - Our log has never had another voter. This also works for older releases, which report no log position.
+   *
+   * The second rule has an exception. If the set is just this node and one other voter, the peer must be that voter.
+   * Otherwise the other voter might only be a former identity of the peer.
    */
   #provesGrowth(hello: Hello): boolean {
     const { voters, votersAt } = hello

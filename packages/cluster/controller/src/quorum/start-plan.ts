@@ -49,9 +49,8 @@ export type StartPlan =
  * cases apart when there is no usable log.
  *
  * If the log is empty and there is no identity file, the node has acknowledged nothing. It may create a cluster. It may
- * also vote in an existing cluster whose first entry lists it as an initial voter, however late it joins. That entry is
- * written before the other voters have stored anything, so after a crash during creation the cluster may need this
- * node's vote.
+ * also vote in an existing cluster that lists it as an initial voter, however late it joins. The cluster may need this
+ * vote, because a crash during its creation can leave some initial voters with nothing stored.
  *
  * If the log is empty but there is an identity file, or a cluster ID in `meta.properties`, the node has lost data. Its
  * identity must never vote again, so the node joins as a learner with a new directory ID. The leader then removes the

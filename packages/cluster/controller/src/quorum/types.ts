@@ -140,8 +140,9 @@ export interface Quorum {
    */
   changeVoters(request: VoterRequest, done: (outcome: ChangeOutcome) => void): void
   /**
-   * The intended voters according to the log. Empty until a leader has recorded them, and in a cluster that has only
-   * ever had one voter.
+   * The nodes that should be voters according to the log, including any that are waiting to regain their vote after a
+   * disk replacement. The list is empty until a leader records it. It stays empty if the cluster has only ever had one
+   * voter.
    */
   readonly controllers: readonly VoterAddress[]
   /**

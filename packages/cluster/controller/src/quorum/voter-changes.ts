@@ -171,11 +171,11 @@ export class VoterChanges {
   }
 
   /**
-   * Plans an update of the controller list in the log if an address is missing or stale. The list is first written only
-   * when all addresses are known, because an omitted node could not regain its vote after a disk replacement.
+   * Plans an update of the controller list in the log if an address is missing or stale. The first list is not written
+   * until all addresses are known, because an omitted node could not regain its vote after a disk replacement.
    *
-   * A node that has always been the sole voter writes no list. It has nobody to dial, and the missing list tells
-   * `SoleVoter` that a log dates from before any other voter was added.
+   * A node that has always been the sole voter has nobody to dial, so it writes no list. `SoleVoter` relies on this to
+   * recognize a log from before other voters were added.
    */
   #move(status: RaftStatus): PlannedChange | null {
     const intendedVoters = this.#intendedVoters(status)

@@ -114,8 +114,8 @@ describe('the addresses of the controllers', () => {
         await converge(group)
       }
       expect(group.member(5).applied).toContain('before')
-      // Adding voters through the settings must not set `hasChangedVoters`. That flag locks out controllers of the
-      // oldest release, but they support this way of adding voters and must still be admitted during an upgrade.
+      // Adding voters through the settings must not set `hasChangedVoters`. Controllers of the oldest release support
+      // such additions, and the flag would needlessly lock those controllers out during an upgrade.
       expect(group.member(1).quorum.hasChangedVoters).toBe(false)
       await remove(group, 5)
       await converge(group)

@@ -125,8 +125,8 @@ class LoadTable {
   }
 
   /**
-   * Moves partitions away from the most loaded members until no move improves the balance. Once a member finds no
-   * recipient, it is not tried again, because later moves only add to the load of its possible recipients.
+   * Moves partitions away from the most loaded members until no move improves the balance. A member that cannot shed a
+   * partition is not tried again, because the members that could take its partitions only get more loaded.
    */
   balance(): void {
     const balanced = new Uint8Array(this.members.length)

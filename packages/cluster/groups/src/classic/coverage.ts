@@ -91,7 +91,10 @@ export class AssignmentCoverage {
     return this.requestNow(subscribed, leader)
   }
 
-  /** Returns the reason to start a rebalance, or null if all partitions that this member may describe are assigned. */
+  /**
+   * Returns the reason to start a rebalance, or null if all partitions are assigned. Ignores topics for which `member`
+   * lacks the Describe permission.
+   */
   requestNow(subscribed: Subscribed, member: TopicAccess): string | null {
     const { gaps, topicsHash } = this.compare(subscribed)
     const gap = firstVisible(gaps, member)

@@ -207,8 +207,8 @@ export class ClassicGroup {
   }
 
   /**
-   * Completes the join phase if all members have joined. A group's first join phase is an exception, because more
-   * members may still be starting. That phase ends only at its deadline or in `membersLost`.
+   * Completes the join phase if all members have joined. Does nothing in a group's first join phase, because more
+   * members may still be starting. Only its deadline or a member's timeout (see `membersLost`) can end that phase.
    */
   maybeCompleteJoin(call: CallContext): void {
     if (this.joinPhase !== null && !this.joinPhase.isInitial && this.allJoined) this.completeJoin(call)

@@ -43,8 +43,8 @@ function knownMember({ members }: ClassicGroup, { memberId, groupInstanceId }: J
 }
 
 /**
- * Whether the group has room for the member. During a rebalance, only members that have already joined count towards
- * the limit, so the last to join are rejected.
+ * Whether the group has room for the member. During a rebalance, only members that have already rejoined count towards
+ * the limit. Once it is reached, even existing members that have yet to rejoin are rejected.
  */
 function hasCapacity(group: ClassicGroup, known: ClassicMember | null): boolean {
   const { maxSize } = group.config
@@ -187,8 +187,8 @@ function replaceStatic(
 
 /**
  * Returns a key for comparing a member's subscribed topics across a restart. The key omits owned partitions and
- * assignor data, which change on every restart. For a member that is not a consumer, the topics are unknown and the key
- * is constant, so the member always keeps its assignment.
+ * assignor data, which change on every restart. If the member is not a consumer, we cannot decode its topics. The key
+ * is then constant, so a restart never looks like a subscription change.
  */
 function subscriptionKey({ isConsumerProtocol, protocol }: ClassicGroup, member: ClassicMember): string {
   const topics = isConsumerProtocol ? subscribedTopics(member.metadata(protocol)) : null

@@ -93,8 +93,8 @@ function storedJoinParams(stored: StoredMember, protocol: string): JoinParams {
 }
 
 /**
- * Whether the stored member was just built from this in-memory member, which is detected by their sharing one metadata
- * buffer. If so, the in-memory member holds more information than the record and must not be overwritten.
+ * Whether `stored` was just built from `member`, in which case both point to the same metadata buffer. Such a member
+ * must not be overwritten, because it holds more information than the record.
  */
 function isJustWritten(member: ClassicMember, stored: StoredMember, protocol: string): boolean {
   return member.supports(protocol) && member.metadata(protocol) === stored.subscription

@@ -37,8 +37,8 @@ export function expireMembers(group: TimedGroup, call: CallContext): void {
     group.remove(member, call.out)
     lost = true
   }
-  // Treat an expired pending member ID like a lost member, because the rebalance may have been waiting only for that
-  // client to join.
+  // Also react if a member ID has expired before its client joined. That client may have been the last one that the
+  // rebalance was waiting for.
   if (lost || (forgotten && group.joinPhase !== null)) group.membersLost(call)
 }
 

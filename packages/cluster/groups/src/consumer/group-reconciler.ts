@@ -207,8 +207,8 @@ export class GroupReconciler {
   }
 
   /**
-   * Whether a member's target includes a topic that the member is no longer authorized to describe. If so, the next
-   * assignment must not be delayed.
+   * Whether some member's target assignment includes a topic that the member is no longer authorized to describe. If
+   * so, a new assignment is computed at once, without waiting for `assignmentIntervalMs`.
    */
   private get hasHiddenTarget(): boolean {
     for (const { memberId, metadata } of this.replayed.members.values())

@@ -103,8 +103,11 @@ function update(reconciler: GroupReconciler, request: ConsumerHeartbeat, memberI
 }
 
 /**
- * Builds the heartbeat response. The assignment is included if it has changed, if the request was a full heartbeat, or
- * (unlike in Kafka) if the member missed the response that carried its new epoch.
+ * Builds the heartbeat response. The assignment is included in three cases:
+ *
+ * - The assignment has changed.
+ * - The member is joining, or has resent its subscription, owned partitions and rebalance timeout.
+ * - The member missed the response with its new epoch. Kafka omits the assignment in this case.
  */
 function toResponse(
   reconciler: GroupReconciler,

@@ -5,8 +5,8 @@ import type { MemberMetadata } from './member.ts'
 
 /** The member's data after a heartbeat. Null fields of the request keep their former value. */
 export function mergeMetadata(stored: MemberMetadata | null, request: ConsumerHeartbeat): MemberMetadata {
-  // A joining member sends all fields, so do not fall back on the stored metadata. The stored values could be stale,
-  // because a static member may have restarted with a different kind of subscription.
+  // Ignore the stored metadata on a join, because the request has all fields and the stored values may be stale. For
+  // example, a static member may have restarted and switched from a regex to a list of topics.
   const before = request.memberEpoch === 0 ? null : stored
   return {
     instanceId: request.instanceId ?? before?.instanceId ?? null,

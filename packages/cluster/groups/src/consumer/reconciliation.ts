@@ -58,8 +58,8 @@ export function reconcile(
   }
   if (current.state === MemberState.waiting) return keepIfEqual(current, nextStep(current, goal, owned))
   if (owned === null || ownsAny(owned, current.revoking)) return current
-  // The member has revoked its partitions, so bump its epoch by one as confirmation. Do so even if the member must
-  // revoke more partitions before it reaches the target epoch.
+  // Acknowledge the completed revocation with a new member epoch. If the member has more partitions to revoke, its
+  // epoch goes up by one. Otherwise it moves straight to the target epoch.
   return nextStep(current, goal, owned, current.memberEpoch + 1)
 }
 

@@ -34,8 +34,8 @@ export class Subscriptions {
   private readonly resolutions = new Map<string, RegexResolution>()
   readonly permissions = new TopicPermissions()
   /**
-   * For each regular expression, the topic metadata version and the permissions version from which its published
-   * matches were computed.
+   * For each regular expression, the versions of the topic metadata and of the permissions when `publish` last computed
+   * its matches.
    */
   private readonly published = new Map<string, { readonly version: number; readonly permissions: number }>()
   /** The topic metadata version that was last checked, or null to force a refresh. */

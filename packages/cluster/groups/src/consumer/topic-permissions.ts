@@ -9,7 +9,7 @@ const TTL_MS = 10 * 60_000
 interface MemberPermissions extends TopicAccess {
   readonly untilMs: number
   readonly decisions: Map<string, boolean>
-  /** The list from which the member's hidden topics were last computed. */
+  /** The topic list that was last passed to `hiddenAmong` for this member, or null before the first call. */
   checked: readonly string[] | null
 }
 
@@ -19,7 +19,7 @@ interface MemberPermissions extends TopicAccess {
  */
 export class TopicPermissions {
   private readonly known = new Map<string, MemberPermissions>()
-  /** True once a request has arrived without permissions, which means that the cluster has no authorizer. */
+  /** True if the cluster has no authorizer. This becomes known when a request arrives without `mayDescribe`. */
   private isOpen = false
   /** A counter that increases whenever an authorization decision may have changed. */
   version = 0

@@ -19,8 +19,8 @@ interface SeenCommit {
 /** The number of commits in the window. */
 const WINDOW = 10
 /**
- * The minimum time without a commit before a group counts as stopped, if it has committed only once or twice. That is
- * too few commits to estimate the group's usual commit interval.
+ * One or two commits are too few to estimate a group's commit interval. Such a group counts as stopped only after at
+ * least this long without a commit.
  */
 const LONE_COMMIT_MS = 300_000
 
@@ -39,8 +39,8 @@ const LONE_COMMIT_MS = 300_000
 export class LagWindow {
   private readonly commits: SeenCommit[] = []
   /**
-   * The log end offsets measured since the last commit. If the committed offset has reached any of them, the group was
-   * caught up at that time and does not count as lagging.
+   * The log end offsets recently measured since the last commit. The group counts as caught up if its committed offset
+   * is at or above any of them.
    */
   private ends: number[] = []
 

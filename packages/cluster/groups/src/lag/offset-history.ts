@@ -35,7 +35,7 @@ export class OffsetHistory {
     if (points.length > MAX_POINTS) points.splice(this.leastSignificant(atMs), 1)
   }
 
-  /** Removes the points that are only needed for offsets below this one. */
+  /** Drops the history before `offset`. The last point at or below `offset` is kept for interpolation. */
   forgetBelow(offset: number): void {
     let before = 0
     while (before + 1 < this.points.length && (this.points[before + 1] as Point).offset <= offset) before++

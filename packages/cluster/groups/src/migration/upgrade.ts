@@ -128,9 +128,9 @@ function toMemberMetadata(member: ClassicMember, protocol: string | null): Membe
 }
 
 /**
- * Returns each member's partitions, with at most one owner per partition. During a rebalance the assignments are empty,
- * but cooperative members report the partitions they still own when they join. These claims are used unless they
- * conflict with an assignment.
+ * Returns each member's partitions, with at most one owner per partition. Members first get the partitions in their
+ * assignments. Each then gets the partitions that it reported owning in JoinGroup, unless they are already taken. The
+ * second step matters during a rebalance, when assignments are empty but cooperative members still own partitions.
  */
 function partitionsByMember({ members, protocol }: ClassicGroup, topics: TopicsView): Map<string, AssignmentBuilder> {
   const taken = new Map<Uuid, Set<number>>()

@@ -8,7 +8,10 @@ import type { Commit } from './group-offsets.ts'
 /** The tolerated skew between the coordinator's monotonic clock and its wall clock. */
 const TOLERANCE_MS = 3_600_000
 
-/** The monotonic time, which drives timeouts, and upper and lower bounds on the true time. */
+/**
+ * `nowMs` is the monotonic time, which drives timeouts. Clocks can be wrong, so the real time is given as a range, from
+ * `earliestMs` to `wallMs`.
+ */
 interface Clocks {
   readonly nowMs: number
   readonly wallMs: number
@@ -16,8 +19,10 @@ interface Clocks {
 }
 
 /**
- * What an expiry round does with an offset. `unread` records that the topic has no subscriber, which starts the
- * offset's retention period. `dated` gives the offset a new timestamp, which restarts that period.
+ * What an expiry round does with an offset. Besides keeping or removing the offset, it can:
+ *
+ * - start the retention period, because the topic has no subscriber (`unread`)
+ * - restart the retention period by giving the offset a new timestamp (`dated`)
  */
 type ExpiryAction = 'kept' | 'unread' | 'dated' | 'removed'
 

@@ -25,7 +25,7 @@ export function matchesTopicId(topics: TopicsView, name: string, id: Uuid): bool
  * new topic of the same name.
  */
 export class GroupOffsets {
-  /** The topics that may have offsets with `unreadMs`. */
+  /** The topics whose offsets may be marked as having no subscriber (see `unreadMs`). */
   readonly unread = new Set<string>()
   private readonly view: TopicsView
   private readonly topics = new Map<string, Map<number, Commit>>()

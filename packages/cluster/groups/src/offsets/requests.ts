@@ -164,8 +164,8 @@ function readOffsets(
 ): Fetched {
   const offsets = registry.offsetsOf(groupId)
   const topics = asked ?? allPartitions(offsets)
-  // Do not report an offset as mirrored while members are consuming its topic, because those members now control the
-  // offset.
+  // A special leader epoch marks an offset as mirrored from another cluster. Hide that mark while members are consuming
+  // the topic, because they now control the offset.
   const showsMirrored = (topic: string): boolean =>
     memberEpoch === MIRRORED_OFFSET_EPOCH && !isConsumed(registry.offsetGroup(groupId), topic)
   return topics.map(({ name, partitions }) => ({

@@ -10,8 +10,8 @@ type Offset = ValueOf<'offsetCommit'>
 const TOPIC_ID = 'topic.id'
 const UNREAD_MS = 'unread.ms'
 /**
- * The header written for each protocol of a member that supports several. Its value is the member's index in the
- * record, a space, and the protocol name.
+ * If a member supports several protocols, the record gets one such header per protocol. The value is the member's index
+ * in the record, a space, and the protocol name.
  */
 const PROTOCOL = 'protocol'
 const REQUESTED_HASH = 'requested.hash'
@@ -23,7 +23,7 @@ declare const TextDecoder: new () => { decode(bytes: Uint8Array): string }
 const encoder = new TextEncoder()
 const decoder = new TextDecoder()
 
-/** Encodes a record for the log, storing the fields that its value version lacks in headers. */
+/** Encodes a record for the log. Fields that the value's format cannot hold go into record headers. */
 export function encodeWithHeaders(record: GroupRecord): CoordinatorRecord {
   if (record.name === 'groupMetadata' && record.value !== null) {
     const headers = record.value.members.flatMap(({ protocols = [] }, at) =>

@@ -81,7 +81,7 @@ const OffsetCommitValue = message({
     /** The expiry time if the commit specified its own retention time, or else -1. */
     expireMs: between(1, 1, int64, -1),
     topicId: ignorable(tagged(0, 4, uuid, ZERO_UUID)),
-    /** The tagged field in which an earlier release stored `expireMs` in version 4. */
+    /** Version 4 has no `expireMs` field, so an earlier release stored that time in this tagged field. */
     ownExpireMs: tagged(OWN_TAGS, 4, int64, -1),
   },
 })
@@ -276,8 +276,8 @@ type StoredGroup = TypeOf<typeof GroupMetadataValue>
 
 interface GroupValue extends StoredGroup {
   /**
-   * The hash of the topic metadata when the coordinator last requested a rebalance because of unassigned partitions.
-   * Set only if partitions were still unassigned afterwards, so that the request is not repeated.
+   * The coordinator requests a rebalance when it finds unassigned partitions, but only once per topic change. This is
+   * the hash of the topic metadata at the last such request. It is absent once all partitions are assigned.
    */
   readonly requestedHash?: number
   /** The members. If a member supports several protocols, `protocols` lists their names. */

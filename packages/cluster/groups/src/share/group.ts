@@ -260,7 +260,8 @@ export class ShareGroup {
     const { replayed, context } = this
     const subscribed = replayed.subscribedTopics()
     const intents = new Map<Uuid, TopicState | null>()
-    // Also track topics that have no subscriber now, because records in their new partitions count as lag.
+    // Include topics that have delivery state but no subscriber. If such a topic gains partitions, they need state too,
+    // so that their records show up in the group's lag.
     const followed = new Set(subscribed)
     for (const [topicId, { name }] of replayed.states.topics) {
       if (context.topics.byId(topicId) === null) intents.set(topicId, null)
@@ -270,8 +271,8 @@ export class ShareGroup {
       const topicInfo = context.topics.byName(name)
       if (topicInfo === null) continue
       const topic = replayed.states.topics.get(topicInfo.id) ?? newTopicState(name)
-      // Do not request state for added partitions while the topic's earlier partitions are still being initialized. The
-      // added partitions need a different start offset, so they wait for the next round.
+      // If a topic grows while its delivery state is still being created, let that creation finish first. The original
+      // partitions start at `share.auto.offset.reset` and added ones at offset 0, so one request cannot cover both.
       if (!topic.isDeleting && topic.ready === topic.known && topic.known < topicInfo.partitions)
         intents.set(topicInfo.id, { ...topic, known: topicInfo.partitions })
     }

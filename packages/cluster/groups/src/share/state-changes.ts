@@ -6,8 +6,8 @@ import { isPending, partitionRange, toRecordValue, type TopicState, type TopicSt
 
 const RETRY_MS = { first: 100, max: 10_000 }
 /**
- * How long to wait for the result of a round of state changes. The result normally arrives much sooner. But if the
- * record that announces the round takes too long to commit, no result ever arrives.
+ * How long to wait for the result of a round of state changes, which normally arrives much sooner. The timeout is
+ * needed because each round starts by committing a record. If that commit takes too long, no result ever arrives.
  */
 const ROUND_TIMEOUT_MS = 30_000
 
@@ -108,9 +108,9 @@ export class StateChanges {
 }
 
 /**
- * Returns a topic's state after a round has completed. `done` is the state that the round applied. Changes requested
- * during the round stay pending. If the round included resets, the whole list of resets can be cleared, because no new
- * reset is accepted while one is pending.
+ * Returns a topic's state after a round has applied the state `done`. Changes requested during the round stay pending.
+ *
+ * A round that applied any resets has applied all of them, because no new reset is accepted while one is pending.
  */
 function stateAfter(topic: TopicState, done: TopicState): TopicState {
   if (topic.isDeleting) return topic

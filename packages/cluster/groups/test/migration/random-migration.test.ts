@@ -134,8 +134,8 @@ class Classic extends Consumer {
   }
 
   /**
-   * Restarts the client's session timer, unless the request failed. After an error, the client cannot assume that the
-   * coordinator has extended the session.
+   * Restarts the client's session timer if the request has succeeded or is still waiting. A failed request may not have
+   * extended the session on the coordinator.
    */
   private askedNow(asked: Asked<{ readonly error: ErrorCode }>): void {
     if (asked.waits || asked.response.error === ErrorCode.NONE) this.heardMs = this.world.nowMs

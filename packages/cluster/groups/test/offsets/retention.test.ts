@@ -117,7 +117,7 @@ describe('the offsets of an empty group', () => {
   test.each([30, -30])('do not expire when the clock was wrong by %i days at the start, and is set right', (days) => {
     const harness = new ShardHarness()
     harness.topics.set('t', 1)
-    // The coordinator's time starts from the wrong wall clock and converges only slowly on the corrected one.
+    // The monotonic clock is set from the wall clock at startup, so it stays wrong long after the wall clock is fixed.
     harness.nowMs += (30 + days) * DAY_MS
     harness.wrongMs = -days * DAY_MS
     harness.reload()

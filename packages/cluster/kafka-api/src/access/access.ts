@@ -21,7 +21,10 @@ export type AuthorizationResult<Request, Response> =
   | {
       /** The allowed part of the request. */
       readonly request?: Request
-      /** Adds the errors of the denied part to the response, and removes what the principal may not see. */
+      /**
+       * Adjusts the handler's response: adds errors for the denied items, and removes data that the principal may not
+       * see.
+       */
       readonly complete?: (response: Response) => Response
       /** A per-topic check for handlers that resolve topics themselves, from topic ids or a fetch session. */
       readonly topicError?: TopicError

@@ -121,10 +121,11 @@ interface RequestedSetting {
 }
 
 /**
- * Whether a request changes a topic's mirror settings. Such a change needs extra permission, because it could expose
- * any topic of the source cluster or stop a mirror. Unchanged values do not count, because tools that clone or edit a
- * topic send back every setting. `present` holds the topic's current settings, or is null if this node does not know
- * the topic yet.
+ * Whether a request changes a topic's mirror settings. That needs ALTER on the cluster, because a client could use
+ * these settings to read any topic of the source cluster, or to stop a mirror.
+ *
+ * Resending a current value is not a change, because tools that clone or edit a topic send back every setting.
+ * `present` holds the topic's current settings, or is null if this node does not know the topic yet.
  */
 function changesMirrorSettings(
   given: readonly RequestedSetting[],

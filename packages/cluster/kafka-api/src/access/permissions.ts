@@ -72,7 +72,7 @@ export class Permissions {
     return this.may(operation, ResourceType.TRANSACTIONAL_ID, id)
   }
 
-  /** Whether the operation is allowed on at least one possible topic name. */
+  /** Whether the ACLs allow the operation on at least one topic, which need not exist. */
   mayAnyTopic(operation: Operation): boolean {
     return this.authorizer.isAllowedOnAny(this.caller, operation, ResourceType.TOPIC)
   }

@@ -49,7 +49,7 @@ const FAST_PATH_MS = 50
  * In Millrace such a request may have to wait for a disk, so a very short timeout would make it fail.
  */
 const MIN_ACKS_1_TIMEOUT_MS = 30_000
-/** The approximate memory that a request retains for a partition whose batch is written. */
+/** The approximate memory per partition that a request still holds after its batches have been written. */
 const PARTITION_BYTES = 256
 
 /**
@@ -105,7 +105,8 @@ class PendingProduce extends Deadline {
   private readonly topics: ProduceTopic[] = []
   private readonly partitions: ProducePartition[] = []
   /**
-   * The number of batches still being decompressed or compressed, plus one until `validate` reaches the last partition.
+   * The number of unfinished validation tasks: one for the loop in `validate`, and one for each batch that is still
+   * being decompressed or compressed.
    */
   private unvalidated = 1
   /** Lets the next request of the connection start; null if the batches were validated at once. */
@@ -171,7 +172,10 @@ class PendingProduce extends Deadline {
     this.validated()
   }
 
-  /** Called after {@link FAST_PATH_MS} to account for the memory of a waiting request, and again at the timeout. */
+  /**
+   * Called first after {@link FAST_PATH_MS}, to reduce the request's memory charge once its batches are written. Called
+   * again at the request's timeout, to fail the unfinished partitions.
+   */
   expire(): void {
     this.exchange.connection.guard(() => {
       if (!this.isLate) this.whenWritten(() => this.markWaitingForFollowers())
@@ -247,9 +251,9 @@ class PendingProduce extends Deadline {
   }
 
   /**
-   * Recycles the request's frame buffer once the logs have copied the batches out of it. That happens at the end of
-   * this event loop turn, or later if a disk is slow. If a batch is delayed for any other reason, the buffer is left to
-   * the garbage collector.
+   * Recycles the request's buffer once the logs have copied the batches out of it, normally at the end of this event
+   * loop turn. This method also waits for a slow disk. If something else delays a batch, the buffer is left to the
+   * garbage collector.
    */
   private recycleIfWritten(frame: Uint8Array): void {
     const { replicas } = this

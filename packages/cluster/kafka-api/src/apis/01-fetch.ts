@@ -100,9 +100,9 @@ function reauthorize(partitions: readonly FetchPartition[], { topicError }: Fetc
 }
 
 /**
- * Shuffles a throttled consumer's partitions, so that no partition starves. Normally fetch sessions and librdkafka
- * ensure fairness by rotating the partitions by one position per fetch. Under a quota, however, every second fetch is
- * empty, so the same partitions could always be first in the empty fetches and never be read.
+ * Shuffles a throttled consumer's partitions, so that none starves. Fetch sessions and librdkafka normally ensure
+ * fairness by putting a different partition first in each fetch. Under a quota, however, every second response is
+ * empty. With two partitions, for example, the same partition would lose its turn every time.
  */
 function shuffle(partitions: readonly FetchPartition[], random: Random): FetchPartition[] {
   const order: FetchPartition[] = []

@@ -39,7 +39,7 @@ const TOPIC_WORK = 2
 interface Visibility {
   /** The topic as the client sees it; null if it is left out. */
   shown(topic: TopicResponse): TopicResponse | null
-  /** The responses for topics that were removed from the request. */
+  /** The error responses for the requested topics that failed authorization. */
   readonly denied: readonly TopicResponse[]
 }
 
@@ -248,11 +248,12 @@ class MetadataBuilder {
   }
 
   /**
-   * Returns the topics for an all-topics request. The list is a snapshot, so that a topic that is recreated while the
-   * response is being built does not appear twice.
+   * Returns the topics for an all-topics request. The list is a snapshot, so a topic cannot appear twice if it is
+   * recreated while the response is being built.
    *
-   * Schedule topics and retry topics are hidden from third-party clients, whose subscription patterns would otherwise
-   * match them. Millrace's own tools see every topic, because migrations and drains need the full list.
+   * Topics that hold scheduled records or retries are hidden from third-party clients, whose subscription patterns
+   * would otherwise match them. Millrace's own tools see every topic, because they need the full list to run a
+   * migration or drain a broker.
    */
   private listedTopics(): readonly TopicImage[] {
     const all = Array.from(this.image.topics.values())
@@ -264,8 +265,8 @@ class MetadataBuilder {
     const name = requested.name ?? ''
     const error = this.unknownTopic(name)
     const isAwaited = error !== ErrorCode.LEADER_NOT_AVAILABLE && error !== ErrorCode.INVALID_TOPIC_EXCEPTION
-    // For a missing schedule topic, report the topic that it delivers to. The absence of that target topic is the real
-    // cause.
+    // A schedule topic holds records for later delivery to a target topic. If the schedule topic is missing, the real
+    // cause is a missing target, so count the failed lookup under the target's name.
     if (isAwaited) this.deps.traffic.missed(this.exchange, scheduleTarget(name) ?? name)
     return failedTopic(error, name)
   }

@@ -24,13 +24,13 @@ const BATCHED_SINCE = 8
 const TOPIC_IDS_SINCE = 10
 
 /**
- * Returns committed offsets, or -1 for a partition that has none. A loading coordinator returns an error, because -1
- * would make consumers reset their position. A missing group has no offsets and is not an error. A null topic list
- * requests all topics.
+ * Returns committed offsets, or -1 for a partition that has none. A coordinator that is still loading returns an error,
+ * because -1 would make consumers reset their position. A missing group has no offsets and is not an error. A null
+ * topic list requests all topics.
  *
  * The broker first refreshes its metadata, in case a topic was just recreated. With stale metadata, the client could
- * get the old topic's offset and skip the new topic's first records. The refresh is skipped if the request names all
- * topics by ids that the broker knows.
+ * get the old topic's offset and skip the new topic's first records. No refresh is needed if the request uses topic ids
+ * and the broker knows each of them.
  */
 export function offsetFetch(
   exchange: Exchange<OffsetFetchResponse>,

@@ -80,8 +80,9 @@ function failed(memberId: string, error: ErrorCode, version: number): JoinGroupR
 /**
  * Checks access to the group when the request arrives, and again before the response, which can be sent much later.
  *
- * The group leader receives the other members' subscriptions unfiltered, including topics that it may not describe. The
- * leader needs those names to report the authorization failure, and to assign the topics once access is granted.
+ * The group leader receives the other members' full subscriptions, even topics that it is not authorized to describe.
+ * Without those names, the leader could neither report that it lacks access to the topics, nor assign them once access
+ * is granted.
  */
 export const joinGroupAccess: AccessRule<JoinGroupRequest, JoinGroupResponse> = ({ request, version, permissions }) => {
   const denial = (): JoinGroupResponse | null =>

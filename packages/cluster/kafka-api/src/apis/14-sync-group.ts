@@ -70,9 +70,9 @@ function failed(error: ErrorCode): SyncGroupResponse {
 /**
  * Checks access to the group when the request arrives, and again before the response, which can be sent much later.
  *
- * If a member's assignment contains a topic that the member may not describe, the request fails. Silently dropping
- * those partitions would leave them unread without anyone noticing. A leader that assigned the topic to itself is
- * exempt.
+ * The request fails if the member is assigned a topic that it is not authorized to describe. Silently dropping those
+ * partitions would leave them unread without anyone noticing. The check skips topics that the group leader assigns to
+ * itself in this request.
  */
 export const syncGroupAccess: AccessRule<SyncGroupRequest, SyncGroupResponse> = ({ request, permissions }) => {
   const { groupId, memberId } = request

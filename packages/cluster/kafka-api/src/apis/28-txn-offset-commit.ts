@@ -94,7 +94,9 @@ function commit(
   if (!exchange.finished) exchange.onDisconnect = cancel
 }
 
-/** Translates a partition leader's errors into the group coordinator errors that clients expect. */
+/**
+ * Translates errors from the write to `__consumer_offsets` into errors that clients expect from a group coordinator.
+ */
 function errorForClient(error: ErrorCode, exchange: Exchange): ErrorCode {
   switch (error) {
     case ErrorCode.NOT_ENOUGH_REPLICAS:

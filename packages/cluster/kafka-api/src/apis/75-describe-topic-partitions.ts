@@ -137,8 +137,10 @@ export const describeTopicPartitionsAccess: AccessRule<
 
 /**
  * Lists the topics that the client may describe, starting at the cursor. Filtering before pagination keeps denied
- * topics from filling a page or appearing in a cursor. The list stops once it covers the cursor's topic, one full page,
- * and one more topic for the next cursor.
+ * topics from filling a page or appearing in a cursor.
+ *
+ * A page holds at most `MAX_PARTITIONS` topics. The list allows two more: the topic of this cursor and the topic of the
+ * next.
  */
 function visibleTopics(
   { sortedTopics }: HandlerDeps,

@@ -13,7 +13,10 @@ type GroupResponse = DescribeShareGroupOffsetsResponse['groups'][number]
 type TopicResponse = GroupResponse['topics'][number]
 type PartitionResponse = TopicResponse['partitions'][number]
 
-/** A group's response before its offsets are filled in, and the partitions that have delivery state. */
+/**
+ * The result of looking up a share group. `group` is its response, still without offsets. `withState` lists the
+ * partitions that have delivery state.
+ */
 interface Found {
   readonly group: GroupResponse
   readonly withState: readonly NamedPartitions[]

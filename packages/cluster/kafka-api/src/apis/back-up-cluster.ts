@@ -4,7 +4,7 @@ import { Operation } from '@millrace/security'
 import { type AccessRule, CLUSTER_DENIED } from '../access/access.ts'
 import type { Handler } from '../handler-deps.ts'
 
-/** Requires ALTER on the cluster, because taking a restore point briefly delays all producers. */
+/** Requires ALTER on the cluster, because taking a backup (a restore point) briefly delays all producers. */
 export const backUpClusterAccess: AccessRule<BackUpClusterRequest, BackUpClusterResponse> = ({ permissions }) =>
   permissions.mayCluster(Operation.ALTER)
     ? null

@@ -91,8 +91,10 @@ export const restoreCluster: Handler<RestoreClusterRequest, RestoreClusterRespon
 
 /**
  * Whether a running restore blocks this request. The caller then closes the connection, because all client libraries
- * retry after a disconnect. A half-restored cluster may be used only by the embedded client that performs the latest
- * restore attempt, which is recognized by its client ID.
+ * retry after a disconnect.
+ *
+ * Only the internal client that performs the restore may use a half-restored cluster. Its client ID must match the
+ * latest restore attempt.
  */
 export function waitsForRestore({ api, clientId }: Exchange, { broker, listener }: HandlerDeps): boolean {
   const attempt = broker.image.tierOwner === null ? null : restoreAttempt(broker.image)

@@ -13,7 +13,7 @@ export interface FoundCredential {
   readonly exists: boolean
 }
 
-/** The parameters of a credential that an unauthenticated client can observe, apart from the random bytes. */
+/** A credential's iteration count and salt format. Any client can see these before it has authenticated. */
 interface CredentialParameters {
   readonly iterations: number
   /** The salt length, or 'text' for a salt in the format that Kafka's tools generate. */
@@ -108,7 +108,10 @@ export class ScramUsers {
     return distinct.size === 0 ? [DEFAULT_PARAMETERS] : [...distinct.values()]
   }
 
-  /** Returns the bootstrap user's credential. It is computed on demand, because the salt depends on the metadata. */
+  /**
+   * Returns the bootstrap user's credential. It cannot be computed at startup, because the salt is derived from a
+   * secret in the cluster metadata.
+   */
   private firstUser(mechanism: ScramMechanism): ScramCredential | null {
     const user = this.first.get(mechanism)
     if (user === undefined) return null

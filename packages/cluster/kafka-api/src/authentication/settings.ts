@@ -12,8 +12,8 @@ export interface TokenUser {
 }
 
 /**
- * Checks a JSON Web Token. Rejects with the reason if it is not valid. `log` is notified when the keys of the issuer
- * cannot be read.
+ * Verifies a JSON Web Token. If the token is invalid, the promise rejects with the reason. A failure to read the
+ * issuer's keys is logged to `log`.
  */
 export type VerifyToken = (token: string, log?: Logger) => Promise<TokenUser>
 

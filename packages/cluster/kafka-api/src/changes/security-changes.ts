@@ -42,7 +42,8 @@ export const deleteAclsChanges: Describe<DeleteAclsRequest, DeleteAclsResponse> 
     const named = results.flatMap(({ matchingAcls }) =>
       filterSuccessful(matchingAcls).map((match) => decodeAcl({ ...match, resourcePatternType: match.patternType })),
     )
-    // If the controller's response was lost, no deleted ACLs are listed, so derive them from the metadata.
+    // A successful result lists no ACLs if the controller's response was lost. In that case, find the deleted ACLs by
+    // comparing the metadata before and after.
     const isNamed = named.length > 0 || results.length === 0
     return (isNamed ? named : deletedBy(filters, before, image.acls)).map((acl) => aclChange(acl, 'delete'))
   }

@@ -48,8 +48,8 @@ export const createTopicsChanges: Describe<Pick<CreateTopicsRequest, 'topics'>, 
 }
 
 /**
- * Describes the topic change made by a RestoreCluster request: either a topic was created from a restore point, or a
- * topic was deleted after a restore point had been taken.
+ * Describes the topic change made by a RestoreCluster request. The request has either restored a topic from a backup,
+ * or taken a backup and then deleted a topic.
  */
 export function restoredTopicChanges(
   { image }: BrokerContext,

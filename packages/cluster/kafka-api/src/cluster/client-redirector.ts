@@ -38,8 +38,8 @@ const MAX_CLIENTS = 10_000
 /** The highest correlation id that a client uses for its first request. */
 const FIRST_ID = 1
 /**
- * If a connection's first correlation ID is at least this high, the client is reconnecting and is not a new process.
- * Clients that keep counting their IDs across connections reach this value within a few attempts.
+ * A connection whose first correlation ID is at least this high comes from a reconnecting client, not a new process.
+ * Some clients do not reset the ID when they reconnect, and so reach this value within a few attempts.
  */
 const RETURNED_ID = 8
 /**
@@ -80,7 +80,10 @@ interface ConnectionState {
   readonly client: ClientState
   /**
    * The correlation id of the connection's initial ApiVersions request, or null if the connection began with another
-   * request. A redirected group member does not reconnect, so each of its redirected requests updates this id.
+   * request. A low id suggests a newly started client (see `isNew`).
+   *
+   * Group members retry on the same connection, so they would look new forever. Each redirected group request therefore
+   * replaces this id with its own.
    */
   firstId: number | null
   hasMetadata: boolean
@@ -128,13 +131,14 @@ export class ClientRedirector {
     // Always serve debug requests, because no other broker can diagnose this one.
     if (key === DebugNodeApi.key) return true
     if (key === MetadataApi.key && !state.hasMetadata) return (state.hasMetadata = true)
-    // Of a group member's requests, only JoinGroup counts as an attempt. Clients retry the other group requests without
-    // looking for another coordinator, so those retries do not show that other brokers are unreachable.
+    // Count this redirect toward `ATTEMPTS`, except for group requests other than JoinGroup. Clients retry those
+    // without looking for another coordinator, so the retries do not show that other brokers are unreachable.
     if (!this.serves(state) && (key === JoinGroupApi.key || !MEMBER_APIS.has(key))) this.countAttempt(state)
     state.isServed = this.serves(state)
     if (state.isServed) return true
     if (MEMBER_APIS.has(key) && state.firstId !== null) state.firstId = exchange.correlationId
-    // With acks=0, kafkajs notices only a refused connection and not a closed one, so close the port briefly.
+    // With acks=0, kafkajs does not notice that its connection was closed. It does notice a failure to connect, so stop
+    // listening for a moment.
     if (key === ProduceApi.key && state.firstId === null && state.client.attempts > 1) this.port.pause()
     return MEMBER_APIS.has(key)
   }

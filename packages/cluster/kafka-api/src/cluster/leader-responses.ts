@@ -126,7 +126,10 @@ class DelayedResponse extends Deadline {
     exchange.onDisconnect = () => this.end()
   }
 
-  /** Responds if no other leader of this response is still being replaced. Returns the size of the response. */
+  /**
+   * Sends the response, unless one of its partitions is still waiting for a leader election. Returns the size of the
+   * response.
+   */
   retry(): number {
     const { exchange } = this
     if (exchange.finished || this.isEnded) return 0

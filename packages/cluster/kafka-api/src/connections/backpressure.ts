@@ -5,15 +5,15 @@ import type { PendingRequests, ListenerResources } from './pending-requests.ts'
 import type { BudgetWaiter } from './request-budget.ts'
 
 /**
- * Why a connection does not start its next request. Whatever releases a hold makes the connection advance.
+ * Why a connection does not start its next request. Any event that ends a pause also wakes the connection.
  *
- * | hold | while | released by | bound |
+ * | reason | applies while | ended by | duration limited by |
  * |---|---|---|---|
- * | `unread` | the send buffer is full | a read, or a disconnect | `connections.max.idle.ms`, the response budget |
+ * | `unread` | the send buffer is full | a client read or disconnect | `connections.max.idle.ms`, the response budget |
  * | `quota` | the client is throttled | a timer, or a disconnect | {@link MAX_MUTE_MS} |
- * | `pending` | too many requests or responses are pending | a written response | the timeout of the oldest request |
- * | `memory` | the request budget is exhausted | free memory, or a turn to exceed it | the turns ahead of it |
- * | `order` | the last request must not be overtaken | its handler, or its completion | the timeout of that request |
+ * | `pending` | too many requests or responses are pending | a written response | the oldest request's timeout |
+ * | `memory` | the request budget is exhausted | freed memory, or permission to exceed it | the queue ahead |
+ * | `order` | the last request must not be overtaken | its handler, or its completion | that request's timeout |
  * | `turn` | other clients are served | a timer | one turn of the event loop |
  */
 export type PauseReason = 'unread' | 'quota' | 'pending' | 'memory' | 'order' | 'turn'

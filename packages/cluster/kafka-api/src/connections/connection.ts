@@ -15,7 +15,7 @@ import { SLICE_US } from './time-slicing.ts'
 const STALLED_US = 10_000_000
 /** The combined size of a request's length, API key, version and correlation id. */
 const HEADER_BYTES = 12
-/** How long a disconnected client's requests are still processed, in checks that run once per second. */
+/** For how many seconds a disconnected client's requests are still processed, as counted by a once-per-second check. */
 const MAX_DRAINING_CHECKS = 300
 
 /** The listener of a connection. */
@@ -66,8 +66,8 @@ export class Connection implements ClientConnection, ByteHandler, BudgetWaiter {
   /** The bytes charged to the request budget for requests that have not started. */
   private frameBytes = 0
   /**
-   * The part of `frameBytes` that is charged to the budget's separate allowance for waiting requests. Buffered frames
-   * are charged there while a per-connection limit pauses the connection.
+   * Equal to `frameBytes` while a per-connection limit pauses the connection, and 0 otherwise. `RequestBudget` counts
+   * these bytes as waiting requests, which have a separate memory allowance.
    */
   private waitingFrameBytes = 0
   /**
@@ -262,7 +262,7 @@ export class Connection implements ClientConnection, ByteHandler, BudgetWaiter {
     this.close()
   }
 
-  /** Does everything that the connection can do now. */
+  /** Writes the responses that are ready, and starts as many queued fetches and requests as backpressure allows. */
   private advance(): void {
     this.advanceScheduled = false
     const { pending } = this

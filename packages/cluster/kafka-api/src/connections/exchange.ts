@@ -32,7 +32,7 @@ export type TopicError = (topic: string) => ErrorCode
 
 /**
  * The restrictions that authorization places on an allowed request. `complete` adjusts the response before it is sent.
- * Its parameter is declared as `never`, but receives the exchange's response.
+ * Its parameter type is `never` so that a function for any response type can be assigned to it.
  */
 interface Restriction {
   readonly complete?: (response: never) => unknown
@@ -117,9 +117,10 @@ export class Exchange<Response = unknown> {
   /** The memory that the request takes now. */
   retainedBytes: number
   /**
-   * Set by the handler while the node is actively working on the request, as opposed to waiting for something. A
-   * working request continues if its client disconnects, whereas a waiting request is dropped. A working request's
-   * memory also counts against the request budget, and so can delay other requests.
+   * The handler sets this flag while it is processing the request and not merely waiting. The flag has two effects:
+   *
+   * - The request is not dropped if its client disconnects.
+   * - The request's memory counts against the request budget, and so can delay other requests.
    */
   isWorking = false
   /** If true, later requests on the connection do not start until this request finishes. */
@@ -130,7 +131,10 @@ export class Exchange<Response = unknown> {
   finished = false
   /** Called when the client disconnects before the response, so that a waiting request can be dropped. */
   onDisconnect: (() => void) | null = null
-  /** Called with the response to the allowed part of the request, also if the client has disconnected. */
+  /**
+   * Called with the handler's response, before the errors for unauthorized items are added. It is called even if the
+   * client has disconnected.
+   */
   onResponse: ((response: never) => void) | null = null
   /** Returns the authorization error for a topic. Null if the client may use all topics. */
   topicError: TopicError | null = null
@@ -187,8 +191,8 @@ export class Exchange<Response = unknown> {
   }
 
   /**
-   * Reduces the request to the part that the handler has not served itself. `add` merges the handler's own results into
-   * the eventual response.
+   * Lets a handler serve part of a request locally and forward the remainder. `rest` replaces the request. When the
+   * response to `rest` arrives, `add` merges the local results into it.
    */
   narrow(rest: unknown, add: (response: Response) => Response): void {
     const { complete } = this
@@ -223,7 +227,10 @@ export class Exchange<Response = unknown> {
     this.connection.advanceSoon()
   }
 
-  /** Reduces the memory charge for `bytes` of opaque data, which do not grow when the request is decoded. */
+  /**
+   * Declares that `bytes` of the request are never decoded. They are then charged at their actual size, instead of
+   * `DECODED_FACTOR` times that size.
+   */
   hasOpaqueBytes(bytes: number): void {
     if (this.chargedBytes > SMALL_BYTES && !this.finished) this.retainedBytes -= bytes * (DECODED_FACTOR - 1)
   }

@@ -9,7 +9,7 @@ const SMALLEST_FRAME = 8
  * with the announced length.
  */
 const FIRST_CAPACITY = 64 * 1024
-/** The cap on the initial buffer size, which is raised for connections that have sent large frames before. */
+/** A connection that has sent large frames before gets a larger initial buffer, up to this size. */
 const MAX_FIRST_CAPACITY = 1024 * 1024
 
 /**

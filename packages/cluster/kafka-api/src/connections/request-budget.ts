@@ -2,7 +2,7 @@ import { BUDGETS } from '@millrace/base'
 
 /** A connection, as the budget sees it. */
 export interface BudgetWaiter {
-  /** Whether the connection is charged for requests that have already started. */
+  /** Whether the connection has requests in progress that count against the budget. */
   readonly hasPendingRequests: boolean
   /** Whether the connection is partway through a large request, and would keep reading if the budget had room. */
   readonly wantsToRead: boolean
@@ -157,8 +157,8 @@ export class RequestBudget {
   }
 
   /**
-   * Lets the next waiting connection exceed the budget. `isCheck` is true if the caller is the periodic check. The next
-   * check is then a full interval away, so the connection must have made progress by then.
+   * Lets the next waiting connection exceed the budget. If the periodic check is the caller (`isCheck`), the connection
+   * must make progress by the next check. Otherwise it is excused from the next check, which may be only a moment away.
    */
   private grantNextOverdraft(isCheck: boolean): void {
     for (const waiter of this.waiters) {

@@ -38,7 +38,7 @@ export class ResponseBudget {
 export class ReadProgress {
   private unsentBefore = 0
 
-  /** Whether the client has read {@link PROGRESS_BYTES} since this was last true. */
+  /** Whether the client has read at least {@link PROGRESS_BYTES} since this method last returned true. */
   hasAdvanced({ unsentBytes = 0 }: ByteStream): boolean {
     const hasAdvanced = this.unsentBefore - unsentBytes >= PROGRESS_BYTES
     if (hasAdvanced || unsentBytes > this.unsentBefore) this.unsentBefore = unsentBytes

@@ -13,7 +13,7 @@ interface Work<T> {
 
 /**
  * Processes a list from a request in time slices, serving other clients in between. Stops if the client disconnects,
- * unless a change observer still needs the result.
+ * unless an `onResponse` callback still needs the result.
  */
 export function forEachSliced<T>(
   exchange: Pick<Exchange, 'finished' | 'onResponse' | 'connection'>,

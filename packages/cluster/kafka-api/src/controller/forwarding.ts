@@ -72,8 +72,9 @@ function firstInt32({ buffer, byteOffset }: Uint8Array): number {
 }
 
 /**
- * Returns how long to wait for the controller. A timeout of 0 is replaced with the default. Responding at once with
- * REQUEST_TIMED_OUT would hide a rejection by the controller, because librdkafka would treat that error as success.
+ * Returns how long to wait for the controller. A timeout of 0 is replaced with the default. Otherwise the request would
+ * fail at once with REQUEST_TIMED_OUT, which librdkafka would treat as success even if the controller rejected the
+ * request.
  */
 function requestTimeoutMs(request: unknown): number {
   const { timeoutMs = 0 } = request as { readonly timeoutMs?: number }

@@ -29,8 +29,8 @@ const TIMEOUT_MS = 10_000
 const MAX_TOPICS = 1000
 
 /**
- * Creates topics that a client asked for in a Metadata request (`auto.create.topics.enable`), and schedule topics. The
- * client retries until they exist.
+ * Creates missing topics that a client asks for in a Metadata request. The client retries until they exist. This covers
+ * ordinary topics (`auto.create.topics.enable`) as well as schedule topics, which hold records for later delivery.
  */
 export class TopicCreation {
   private readonly broker: BrokerContext

@@ -27,7 +27,10 @@ export class FetchMemory implements ReadMemory {
     this.pool = pool
   }
 
-  /** How many bytes the fetch should read now: less while other fetches use the pool, but at least one piece. */
+  /**
+   * How many bytes the fetch should read now. The amount shrinks when the pool is short of buffers, but never below
+   * `LIMITS.fetchPieceBytes`.
+   */
   get allowance(): number {
     return (
       Math.max(1, Math.min(LIMITS.buffersPerFetch - this.buffers.length, this.pool.available)) * LIMITS.fetchPieceBytes

@@ -189,10 +189,11 @@ export class FetchPartition extends PartitionWaiter implements FetchedPartition 
   }
 
   /**
-   * Whether the slice may be appended to the records read so far. Every aborted transaction that is still open at the
-   * end of those records must also be listed in the slice. A restore or an unclean election between the two reads can
-   * remove an abort marker. Without the marker, the client would skip that producer's records for the rest of the
-   * response.
+   * Whether the slice may be appended to the records read so far. The slice must fit, and both reads must agree on the
+   * aborted transactions that span the boundary between them.
+   *
+   * They can disagree if a restore or an unclean election has removed an abort marker in the meantime. The client would
+   * then never see the marker, and would skip that producer's records for the rest of the response.
    */
   isContinuedBy({ bytes, aborted = NONE_ABORTED }: ReplicaSlice): boolean {
     if (bytes > this.remainingBytes) return false
@@ -225,8 +226,8 @@ export class FetchPartition extends PartitionWaiter implements FetchedPartition 
   }
 
   /**
-   * If the partition has no records to return, returns the last empty batch that was skipped. Clients that track batch
-   * offsets can then move past the gap.
+   * If no records were read, adds the last skipped empty batch to the response. Clients that track batch offsets can
+   * then move past the gap.
    */
   addSkippedBatch(): void {
     const { skipped } = this

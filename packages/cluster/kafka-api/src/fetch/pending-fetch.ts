@@ -53,8 +53,8 @@ export class PendingFetch extends Deadline implements PartitionFetch {
   /** Whether a partition has already been allowed to exceed the limits with its first batch. */
   private firstBatchGiven = false
   /**
-   * A batch that was held back because it exceeds its partition's size limit, which only the first partition may do.
-   * The batch is returned after all if the fetch finds no other records.
+   * A batch that was left out because it exceeds its partition's size limit. Only the first batch of a response may
+   * exceed that limit, so this batch is sent only if the fetch finds no other records.
    */
   private oversized: { partition: FetchPartition; slice: ReplicaSlice } | null = null
   /** Whether batches without records were skipped since the last `refresh`. */
@@ -224,8 +224,8 @@ export class PendingFetch extends Deadline implements PartitionFetch {
     if (error !== null) {
       partition.fail(ErrorCode.KAFKA_STORAGE_ERROR)
       this.hasFailedRead = true
-      // Remember the partition if the failed read was from the remote tier. A failed remote read comes with a slice
-      // that is marked as pending, whereas a failed local read comes with no slice.
+      // Remember failed reads from the remote tier. They have `slice.isPending` set, whereas a failed local read passes
+      // no slice at all.
       if ((slice as ReplicaSlice | undefined)?.isPending === true) (this.unavailable ??= []).push(partition)
       return true
     }

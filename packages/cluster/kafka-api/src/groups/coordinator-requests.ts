@@ -7,8 +7,8 @@ import { forEachSliced } from '../connections/time-slicing.ts'
 import type { HandlerDeps } from '../handler-deps.ts'
 
 /**
- * A request waits while the coordinator of one of its groups is starting. To keep that check cheap, it covers at most
- * this many groups.
+ * A request waits if the coordinator of any of its groups is still starting. To limit the cost, only this many of the
+ * request's groups are checked.
  */
 const MAX_AWAITED_GROUPS = 100
 

@@ -51,8 +51,8 @@ const MAX_SYNC_BYTES: Readonly<Record<Codec, number>> = {
 }
 
 /**
- * Per-codec multipliers for `syncCompressedBytes`, the size up to which a batch is decompressed inline. zstd gets a
- * higher limit because it is several times faster than gzip. Snappy and lz4 get the highest, because they run on the
+ * A batch is decompressed inline if its size is at most `syncCompressedBytes` times its codec's factor. zstd gets a
+ * higher factor than gzip because it is several times faster. Snappy and lz4 get the highest, because they run on the
  * main thread in any case.
  */
 const INLINE_FACTOR = { gzip: 1, zstd: 8, snappy: 16, lz4: 16 } as const

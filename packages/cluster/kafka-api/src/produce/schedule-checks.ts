@@ -63,7 +63,10 @@ export function checkScheduledRecords(
 
 const FULL = 'too many records are waiting; raise scheduler.max.records of the topic'
 
-/** Checks the schedule topic's layout, which can be wrong only if an operator created or altered the topic. */
+/**
+ * Checks that the schedule topic is compacted and that the batch is for partition 0. This can fail only if an operator
+ * created or altered the topic.
+ */
 function layoutProblem({ topic, index }: ProducePartition, cleanupPolicy: string | undefined): string | null {
   if (index !== 0) return `only partition 0 of ${topic} is delivered`
   return cleanupPolicy?.trim() === 'compact' ? null : `${topic} must have cleanup.policy=compact`

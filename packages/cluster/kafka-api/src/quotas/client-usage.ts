@@ -9,8 +9,7 @@ export interface ClientUsageDeps {
   readonly caller: Caller
   readonly clientId: string
   /**
-   * The version of the quota meters when this object was created. A different version later means that the meters have
-   * been replaced.
+   * The version of the quota meters when this object was created. Used to detect that the meters have been replaced.
    */
   readonly version: number
   /** The client's meters. Each is null if the client has no quota of that kind. */

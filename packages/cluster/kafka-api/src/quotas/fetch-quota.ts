@@ -1,4 +1,7 @@
-/** Limits the total that waiting consumers reserve from an exhausted quota, roughly, in seconds of refill. */
+/**
+ * Determines how much a waiting consumer may reserve: at most this many seconds' worth of the quota, divided by the
+ * number of waiting consumers.
+ */
 const ROUND_SECONDS = 2
 
 /** A consumer's place in the queue: the bytes that it has reserved, and when it may fetch them. */

@@ -15,8 +15,8 @@ const EVICTION_US = 120_000_000
 /** The number of partitions that every session may have, regardless of other sessions. */
 const GUARANTEED_PARTITIONS = 100
 /**
- * The total number of partitions that all share sessions together may have beyond `GUARANTEED_PARTITIONS` each. Without
- * this limit, a client could add partitions to its session without bound.
+ * A session with more than `GUARANTEED_PARTITIONS` takes the excess from a pool of this size, which all sessions share.
+ * Without this limit, a client could grow its session without bound.
  */
 const SHARED_PARTITIONS = 100_000
 

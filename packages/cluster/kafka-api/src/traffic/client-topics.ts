@@ -9,7 +9,7 @@ export class ClientTopic {
   bytesOut = 0
   /** The part of `bytesOut` that came from files. */
   fileBytesOut = 0
-  /** The bytes that no longer count toward `weight`. */
+  /** The amount that `age` has subtracted from `weight` so far. */
   private agedBytes = 0
 
   constructor(client: ClientTraffic, topicId: Uuid) {

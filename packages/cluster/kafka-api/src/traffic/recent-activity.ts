@@ -93,7 +93,7 @@ export class RecentActivity {
     let peak = 0
     for (const { atUs, counters } of this.samples.toReversed()) {
       const busyMs = counters.get(load)?.['busyMs'] ?? 0
-      // Apply a minimum period length, because the latest period may have only just begun.
+      // Avoid dividing by a tiny interval, because the newest sample may have been taken only a moment ago.
       peak = Math.max(peak, (1000 * (end.busyMs - busyMs)) / Math.max(end.atUs - atUs, SAMPLE_INTERVAL_US / 5))
       end = { atUs, busyMs }
     }

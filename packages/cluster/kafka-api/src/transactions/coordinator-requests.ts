@@ -13,8 +13,8 @@ export interface TransactionCoordinatorRequest<R, Response> {
 }
 
 /**
- * Sends a request to the transaction coordinator. The client gets its response no later than when the resulting records
- * are committed.
+ * Sends a request to the transaction coordinator and relays the result to the client. The response may have to wait
+ * until the coordinator's records are committed, but no longer.
  */
 export function callTransactionCoordinator<R, Response>(
   exchange: Exchange<Response>,

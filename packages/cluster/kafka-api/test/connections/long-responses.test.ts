@@ -112,7 +112,10 @@ test('a long response waits for an election, and is built once', () => {
 test('a client that names its topics does not wait for many that list all topics, nor do they wait for many like it', () => {
   using _ = overrideLimits({ describedPartitionsPerTurn: 4 })
   const named = ['open', 'secret'].map((name) => ({ name, topicId: ZERO_UUID }))
-  /** Returns how many of 30 earlier clients have been answered by the time a later client is. */
+  /**
+   * Sends requests from 30 clients and then from one more. Returns how many of the 30 are answered before that last
+   * one.
+   */
   const servedBefore = (earlier: MetadataRequest['topics'], later: MetadataRequest['topics']): number => {
     const { world, connect } = cluster()
     const clients = Array.from({ length: 30 }, () => connect())

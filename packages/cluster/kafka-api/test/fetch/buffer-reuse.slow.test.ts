@@ -175,7 +175,7 @@ test('no client receives bytes of a returned buffer while connections are killed
       readers.push(reader)
       return reader
     }
-    // Kills depend on the number of received chunks and not on time, so that slow machines run the same test.
+    // Kill readers after a random number of chunks, not after a delay, so that slow machines run the same test.
     const onChunk = (): void => {
       if (random.below(CHUNKS_BETWEEN_KILLS) > 0) return
       const victim = random.below(alive.length)

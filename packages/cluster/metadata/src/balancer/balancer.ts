@@ -22,8 +22,8 @@ type Request = RequestOf<'balanceReplicas'>
 const MIN_PAUSE_MS = 1_000
 const MAX_PAUSE_MS = 60_000
 /**
- * How much each partition adds to the pause between rounds once the cluster is balanced. This keeps the controller from
- * spending much time on checking a large cluster.
+ * Once the cluster is balanced, the pause between rounds grows with the partition count, at this rate. This keeps the
+ * controller from spending much time on checking a large cluster.
  */
 const PAUSE_MS_PER_PARTITION = 1
 
@@ -174,9 +174,10 @@ class Step {
   }
 
   /**
-   * Suspends the current pass while the maximum number of moves is running. If some replicas of lost brokers could not
-   * be replaced earlier, a balancing pass is abandoned after a while so that they are retried. They cannot wait for the
-   * end of the pass, which can take days.
+   * Suspends the current pass while the maximum number of moves is running.
+   *
+   * A pass that evens out replicas or leaders can take days. If replicas of lost brokers still need replacing, such a
+   * pass is abandoned after `MAX_PAUSE_MS`, so that the balancer can retry those replacements.
    */
   private waitForCapacity({ goal, sinceMs }: Pass): false {
     const { progress } = this

@@ -96,7 +96,10 @@ export class Loads {
     return null
   }
 
-  /** Makes a replica on a broker with clearly fewer leaders the preferred leader. */
+  /**
+   * Proposes a new preferred leader, if one of the partition's brokers leads clearly fewer partitions than the current
+   * preferred leader does.
+   */
   balanceLeaders(replicas: readonly number[]): Choice | null {
     const source = this.open.get(replicas[0] as number)
     const [target] = replicas.flatMap((id) => this.open.get(id) ?? []).toSorted((a, b) => a.leaders - b.leaders)

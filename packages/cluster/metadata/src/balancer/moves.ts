@@ -79,9 +79,9 @@ export class Moves {
   }
 
   /**
-   * Cancels moves to new replicas that cannot catch up, and the moves of every topic for which `reasonOf` returns a
-   * reason. In both cases, a new replica that has already caught up is kept, because it may be needed to preserve
-   * acknowledged records. Leaderless partitions are left alone.
+   * Cancels a move if its new replica cannot catch up, or if `reasonOf` returns a reason for its topic. A new replica
+   * that has already caught up is always kept, because it may be needed to preserve acknowledged records. Leaderless
+   * partitions are left alone.
    */
   cancel(reasonOf: (topic: string) => string | null): void {
     for (const move of this.running.values()) {

@@ -22,7 +22,10 @@ export interface SeenBroker {
   /** A fingerprint of the broker's state, which changes with anything that matters for balancing. */
   readonly condition: string
   readonly downSinceMs: number | null
-  /** The start of the current downtime, not counting an outage of many brokers. */
+  /**
+   * When the countdown to replacing the broker's replicas began. Null while the broker is up, and during an outage of
+   * many brokers, so the countdown restarts after an outage.
+   */
   readonly missedSinceMs: number | null
   readonly fullUntilMs: number
 }

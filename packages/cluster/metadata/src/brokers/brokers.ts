@@ -64,9 +64,11 @@ export function* registerBroker(
 }
 
 /**
- * Fences a broker in a separate log entry, before the rest of a split decision marks the broker's replicas as
- * untrusted. This matters if the controller fails halfway. The next controller would otherwise see an unfenced broker
- * and elect it as the last known leader, discarding records that only other replicas have.
+ * If a decision is split across several log entries, fences the broker in the first entry. Later entries mark the
+ * broker's replicas as possibly incomplete.
+ *
+ * The order matters if the controller fails halfway. If the broker were still unfenced, the next controller would elect
+ * it as the last known leader, discarding records that only other replicas have.
  */
 function* fenceFirst(context: MachineContext, broker: BrokerImage): Generator<readonly MetadataRecord[], void, void> {
   if (!context.splitter.splits || broker.fenced) return
@@ -165,7 +167,7 @@ function partitionChanges(
   }
   const damaged = new Set(request.damaged.map(partitionIdKey))
   const itself = new Set([brokerId])
-  // In page-cache mode records may be lost, unless the old incarnation stopped cleanly.
+  // With the `pagecache` flush mode, the broker may have lost unflushed records unless it shut down cleanly.
   const fromMemory = old?.flushMode === 'pagecache'
   const lostMemory = fromMemory && request.previousBrokerEpoch !== old.epoch
   const decider = new PartitionDecider(state, config.properties, { brokers: [broker] })
@@ -173,7 +175,7 @@ function partitionChanges(
     const directory = directoryOf(partition, brokerId)
     used.add(directory)
     const older = outdated.includes(directory) ? { untrusted: itself, restored: itself } : {}
-    // A replica can be both restored and damaged, which is common with file-by-file backups.
+    // Keep the flags in `older`, because a replica restored from a file-by-file backup is often damaged as well.
     if (damaged.size > 0 && damaged.has(partitionIdKey(partition)))
       return { ...older, untrusted: itself, damaged: itself }
     // In page-cache mode, an offline directory counts as lost too, because it may not have been closed cleanly.
@@ -210,7 +212,10 @@ export function* heartbeat(
   return { records, response: { error, fenced, shuttingDown, handedOver } }
 }
 
-/** Records the new generations of a broker's log directories. */
+/**
+ * Records the new generations of a broker's log directories. A generation is a counter that reveals whether a directory
+ * was restored from an older copy.
+ */
 export function reportGenerations(
   { state }: MachineContext,
   request: RequestOf<'reportGenerations'>,

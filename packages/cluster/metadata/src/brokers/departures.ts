@@ -16,14 +16,14 @@ interface BrokerLeaving {
 }
 
 /**
- * If at most this many brokers leave together, every `brokersLeave` record lists all of them. If more leave, a record
- * lists only those that are in the ISR of a partition that it covers. The list must stay short, because replaying the
- * record searches it once per replica.
+ * If at most this many brokers leave together, every `brokersLeave` record lists all of them. If more leave, each
+ * record lists only the departing brokers in its own partitions' ISRs. The list must stay short, because replay
+ * searches it once per replica.
  */
 const FEW_BROKERS = 8
 /**
- * The size of a topic range in `leaveByRanges`, measured in parts of the split decision. Smaller ranges would need more
- * records.
+ * Each topic range in `leaveByRanges` has about enough partitions to fill this many log entries. Smaller ranges would
+ * need more records.
  */
 const RANGE_PARTS = 5
 
@@ -31,16 +31,17 @@ const RANGE_PARTS = 5
  * Removes several brokers from leaderships and ISRs together, so that leadership never moves from one departing broker
  * to another. `gone` holds the brokers' new states.
  *
- * A split decision writes compact `brokersLeave` records, from which every node derives the changes with
- * `leaveByRule1`. A partition gets an explicit change only if that rule gives the wrong result.
+ * If the decision is split across several log entries (parts), it uses compact `brokersLeave` records. Every node
+ * expands these into partition changes with `leaveByRule1`. A partition gets its own record only if that function gives
+ * the wrong result.
  */
 export function* removeFromIsrs(context: MachineContext, gone: readonly BrokerImage[]): PartSteps {
   const { state, config, splitter } = context
   const decider = new PartitionDecider(state, config.properties, { brokers: gone })
   const minIsr = effectiveMinIsr(new Map(), state.configs({ kind: 'broker', name: '' }))
   const leaving = { gone: new Set(gone.map(({ id }) => id)), minIsr }
-  // Work range by range only if at most half the brokers leave. If more leave, most partitions would be covered by
-  // several `brokersLeave` records, and the lists of exceptions in those records would flood the log.
+  // Do not use `leaveByRanges` if more than half the brokers leave. Most partitions would then be covered by several
+  // `brokersLeave` records, and those records' lists of partitions to skip (`except`) would flood the log.
   if (splitter.splits && gone.length > FEW_BROKERS && 2 * gone.length <= state.brokers.size)
     return yield* leaveByRanges(context, leaving, decider)
   const done = new Set<number>()
@@ -49,7 +50,7 @@ export function* removeFromIsrs(context: MachineContext, gone: readonly BrokerIm
   let open: MetadataRecord[] = []
   for (const { id } of gone) {
     if (splitter.splits) {
-      // End the open part first, because the leave rule must see the changes made for earlier brokers.
+      // Write the pending records first, because `leaveByRule1` must see the changes made for earlier brokers.
       if (done.size > 0) open = yield* splitter.endPart(open)
       open = yield* leaveInParts(context, { ...leaving, brokerId: id }, decide)
     } else open = yield* splitter.each(state.partitionsOf(id), decide, open)
@@ -77,8 +78,8 @@ function* leaveByRanges(
         run.add(partition, partition.replicas.some((id) => done.has(id)) ? null : decider.change(partition, {}))
         splitter.visited++
         if (!splitter.isFull) continue
-        // Write this part of the decision before reading the next partition. The part may hold records for another
-        // broker that change that partition.
+        // Write the pending records before reading the next partition, because a record for an earlier broker may
+        // change that partition.
         yield* splitter.endPart(partRecords(runs.splice(0)))
         run = null
       }
@@ -98,8 +99,8 @@ function partRecords(runs: readonly LeaveRun[]): MetadataRecord[] {
 }
 
 /**
- * Removes one broker from its partitions, writing one part of the split decision for each run of consecutive
- * partitions. Only one partition object is held in memory at a time.
+ * Removes one broker from its partitions, writing one log entry for every `splitter.size` partitions. Only one
+ * partition object is held in memory at a time.
  */
 function* leaveInParts(
   { state, splitter }: MachineContext,

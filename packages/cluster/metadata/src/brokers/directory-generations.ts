@@ -20,9 +20,11 @@ export function outdatedDirectories({ generations }: Registering, old: BrokerIma
 }
 
 /**
- * Returns the directory generations to store after a registration. If an online directory reports no generation, the
- * stored value is dropped, because a release without generations may have used the directory since. An offline
- * directory keeps its stored generation while it is in `used`, the set of directories with assigned replicas.
+ * Returns the directory generations to store after a registration.
+ *
+ * An online directory that reports no generation loses its stored value. It may have been used in the meantime by an
+ * older release, which does not track generations. An offline directory keeps its stored value as long as replicas are
+ * assigned to it (`used`).
  */
 export function nextGenerations(
   { directories, generations }: Registering,

@@ -44,7 +44,10 @@ export function* configChangeRecords(context: MachineContext, altered: ReadonlyM
   return yield* splitter.each(affectedPartitions(context, touched, 'leaderless'), elect, [...records, ...before])
 }
 
-/** Yields the partitions that these resources' settings apply to and that may be in the condition `kind`. */
+/**
+ * Yields the partitions that these resources' settings apply to. For cluster-wide settings, `kind` narrows the search.
+ * The result can still include partitions that do not match `kind`.
+ */
 function* affectedPartitions(
   { state }: MachineContext,
   resources: readonly ConfigResource[],

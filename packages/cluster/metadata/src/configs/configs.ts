@@ -100,8 +100,8 @@ export function alterConfigs(
 }
 
 /**
- * Returns the settings that are kept when a request replaces all of a resource's settings. The client may have omitted
- * them only because it does not know that they exist.
+ * Returns the settings that survive even if an AlterConfigs request omits them. That request replaces all of a
+ * resource's settings, but the client may not know that these exist.
  */
 function keptSettings(resource: ConfigResource, stored: Properties): Iterable<string> {
   if (resource.kind !== 'topic') return isClusterWide(resource) ? [MIN_ISR, 'producer.id.first'] : []

@@ -37,15 +37,23 @@ export interface PartitionImage {
    * earlier epochs. All later leaders inherited its log, so the current leader may lack those records too.
    */
   readonly lastNonIsrElectionEpoch: number
-  /** The leader epochs [`lostFromEpoch`, `lostToEpoch`), whose records an election has allowed to be lost. */
+  /**
+   * The range of lost leader epochs, [`lostFromEpoch`, `lostToEpoch`). An election has accepted that records written in
+   * these epochs may be lost.
+   */
   readonly lostFromEpoch: number
   readonly lostToEpoch: number
-  /** Exceptions to the lost epoch range: epochs between two lossy elections that neither election discarded. */
+  /**
+   * The epochs inside the lost range whose records were kept. For example, if one election discards epoch 2 and a later
+   * one discards epoch 5, the lost range is [2, 6) and epochs 3 and 4 are kept.
+   */
   readonly keptEpochs: readonly EpochRange[]
   /**
    * The leader epoch in which a replica with a stale log (such as a restored backup) became the leader. From that epoch
-   * on, followers may have records that the leader lacks. If the stale replica has yet to be elected, the value is the
-   * next epoch. The value is 0 if there is no stale replica, or once all replicas are in sync again.
+   * on, followers may have records that the leader lacks.
+   *
+   * While the partition is leaderless and may elect a stale replica, the value is `leaderEpoch + 1`. It is 0 if there
+   * is no stale replica, or once all replicas are in sync again.
    */
   readonly staleLeaderEpoch: number
   /**
@@ -154,7 +162,7 @@ export type ConfigResource = { readonly kind: 'topic' | 'broker' | 'group'; read
 export interface ImageChanges {
   /** True if a snapshot was loaded, in which case anything may have changed and the lists are empty. */
   readonly all: boolean
-  /** The created and changed partitions. A new tier head counts as a change. */
+  /** The created and changed partitions, including those whose tiered storage state (`tierHead`) changed. */
   readonly partitions: readonly Pick<PartitionImage, 'topicId' | 'partition'>[]
   readonly createdTopics: readonly TopicImage[]
   /**
@@ -199,8 +207,9 @@ export interface ClusterImage extends ScramCredentials {
    */
   readonly tierOwner: Uuid | null
   /**
-   * The ID of the claim on the bucket that the controller has accepted. The same configured location can lead different
-   * brokers to different stores. Only the store that contains this claim belongs to the cluster.
+   * The ID of the claim that the controller has accepted. A claim is a marker object that a broker writes to the
+   * bucket. Brokers with the same bucket name and prefix may still reach different object stores, and only the store
+   * with this marker belongs to the cluster.
    */
   readonly tierClaim: Uuid | null
   /** The bucket and prefix on which all brokers last agreed; null without a `tierOwner`. */

@@ -1,5 +1,5 @@
 interface Shard<Key, Value> {
-  /** Only the map with this token may modify the entries. */
+  /** The `token` of the only map that may modify this shard in place. */
   readonly owner: symbol
   readonly entries: Map<Key, Value>
 }

@@ -2,7 +2,7 @@
 const CHUNK = 128
 
 interface Chunk {
-  /** Only the set with this token may modify the keys. */
+  /** The `token` of the only set that may modify this chunk in place. */
   readonly owner: symbol
   /** The chunk's keys in ascending order. Never empty. */
   readonly keys: number[]

@@ -8,8 +8,8 @@ const CHUNK = 64
 type Chunks = PackedPartition[][]
 
 /**
- * One version of a topic. The topic map that owns this version modifies it in place until it is sealed, which happens
- * when a reader obtains it. Further changes go to a new version, which shares the unchanged chunks of partitions.
+ * One version of a topic. A version is modified in place until it is handed to a reader, which seals it. Later changes
+ * go to a new version. The two versions share their unchanged chunks of partitions.
  */
 export class StoredTopic implements TopicImage {
   readonly id: Uuid

@@ -17,7 +17,10 @@ const KEYS_PER_TOPIC = 2 ** 22
  */
 const SMALL_TOPIC = 100
 
-/** A range of consecutive topics, given as the partition keys [`from`, `to`) of one table. */
+/**
+ * A range of consecutive topics, given as the partition keys [`from`, `to`). The keys are valid only in the
+ * `TopicTable` that produced them.
+ */
 export interface TopicRange {
   readonly from: number
   readonly to: number
@@ -40,7 +43,7 @@ export class TopicTable {
   partitionCount: number
   /** An optional collector that is notified of each change. */
   changes: ChangeCollector | null = null
-  /** Topic names with "." or "_", by their collision key. */
+  /** The topic names that contain "." or "_", grouped by `topicCollisionKey`. For example, "a.b" has the key "a_b". */
   private readonly similar: ShardedMap<string, readonly string[]>
   private readonly packer: PartitionPacker
   private nextSerial: number

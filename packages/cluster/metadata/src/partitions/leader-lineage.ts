@@ -14,7 +14,7 @@ export interface LeaderChange {
    * therefore do not truncate records that the leader lacks.
    */
   readonly source: 'isr' | 'elr' | 'suspect' | 'unclean'
-  /** Whether the fallback leader, which leads if no complete replica returns, is a stale copy. */
+  /** Whether the partition may have to elect a replica with a stale log, if no complete replica returns. */
   readonly hasOlderCopy: boolean
   readonly allInSync: boolean
   /**
@@ -30,8 +30,8 @@ type Lineage = Pick<
 >
 
 /**
- * Computes the lineage fields of a `partitionChange`. When the logs of two replicas diverge, these epochs determine
- * whose records are kept.
+ * Computes the fields of a `partitionChange` that describe past elections. When the logs of two replicas diverge, these
+ * fields determine whose records are kept.
  */
 export function nextLineage(partition: PartitionImage, leaderChange: LeaderChange): Lineage {
   const { leader, leaderEpoch, source } = leaderChange

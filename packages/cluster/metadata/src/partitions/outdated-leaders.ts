@@ -32,9 +32,9 @@ export function* replaceLeaders(
     if (contradicts(report, state.tierHead(report.topicId, report.partition))) return null
     // Ignore the report if the reporting follower is not yet eligible to lead. The follower will repeat the report.
     if (!decider.eligible(brokerId, partition.directories[partition.replicas.indexOf(brokerId)] as string)) return null
-    // Find the first epoch in which the stale replica was the leader. Normally that is the epoch of the last non-ISR
-    // election, but it can be earlier if the broker has restarted since. The follower's report supplies the earlier
-    // epoch, unless the follower's log is empty.
+    // Find the first epoch in which the stale replica led. Normally that is `lastNonIsrElectionEpoch`, but the replica
+    // may have led before that, restarted, and been elected again. In that case `report.nextEpoch` has the first epoch.
+    // It cannot be used if the follower's log is empty.
     const nextEpoch = report.writtenEpoch === -1 ? null : report.nextEpoch
     const firstEpoch = Math.min(partition.lastNonIsrElectionEpoch, nextEpoch ?? Infinity)
     const lostFromEpoch = Math.max(firstEpoch, report.writtenEpoch + 1)

@@ -189,8 +189,9 @@ function toLeaderChange(
 /**
  * Applies the requested change, and completes a reassignment once all target replicas are in sync.
  *
- * Completion removes the outgoing replicas, so it is postponed while one of them may hold the most complete log. That
- * includes a change that elects a possibly incomplete leader, unless the outgoing replicas have lost their data.
+ * Completion removes the outgoing replicas, so it is postponed while one of them may hold the most complete log. In
+ * particular, it is postponed if this change elects a possibly incomplete leader and an outgoing replica still has its
+ * data.
  */
 function applyChange(
   partition: PartitionImage,
@@ -350,7 +351,7 @@ function isIntact(partition: PartitionImage, broker: number, context: ElectionCo
   return !rebuilding.includes(broker) && !addingReplicas.includes(broker) && !isRestored(partition, broker, context)
 }
 
-/** The replicas that an unclean election tries first, up to and including `broker`. */
+/** Returns `broker` and all replicas that an unclean election would try before it. */
 export function triedUntil(partition: PartitionImage, broker: number): ReadonlySet<number> {
   const order = oldestFirst(partition)
   return new Set(order.slice(0, order.indexOf(broker) + 1))

@@ -67,8 +67,8 @@ export class PartitionDecider {
   }
 
   /**
-   * Whether a partition needs an update when this broker becomes active, because it has no leader or the broker's
-   * replica needs a directory.
+   * Whether a partition needs an update when this broker becomes active. It does if the partition has no leader, or if
+   * the broker's replica needs a directory.
    */
   waitsFor({ leader, replicas, directories }: PartitionImage, id: number): boolean {
     return leader === -1 || !this.hasDirectory(id, directories[replicas.indexOf(id)] as Uuid)

@@ -29,8 +29,9 @@ export interface RequestedChange {
   /** Set if the leader is being replaced because it lacks acknowledged records. */
   readonly outdated?: OutdatedLeader
   /**
-   * Set when the leader offers to resign because it cannot reach these followers. If the followers can form a large
-   * enough ISR on their own, leadership moves to one of them, which must be an ELR member.
+   * Set when the leader offers to resign because it cannot reach these followers. The offer is accepted if the
+   * followers can form a large enough ISR on their own, and one of them is in the ELR. That follower becomes the
+   * leader.
    */
   readonly resignsTo?: readonly number[]
   /**

@@ -11,9 +11,8 @@ interface Candidate {
 }
 
 /**
- * Chooses log directories for the new replicas of one decision, preferring the directory with the fewest replicas
- * relative to its free space. A full directory is used only if all uncordoned directories are full, and a cordoned
- * directory only if all are cordoned.
+ * Chooses log directories for the new replicas of one decision. It prefers the directory with the fewest replicas
+ * relative to its free space. Full directories are a fallback, and cordoned directories are the last resort.
  */
 export class DirectoryPlacement {
   private readonly state: ImageState

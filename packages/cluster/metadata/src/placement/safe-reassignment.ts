@@ -72,9 +72,11 @@ function checkDropped(partition: PartitionImage, assignment: Assignment): void {
 }
 
 /**
- * Rejects an assignment that drops a replica which may be more complete than the leader, as can happen after the leader
- * was restored from a backup. The removal cannot be postponed instead, because replicas that an earlier reassignment
- * added are dropped immediately.
+ * Rejects an assignment that would immediately drop a replica that may have more records than the leader. Such a
+ * replica can exist after the leader was restored from a backup.
+ *
+ * Most removals wait until the reassignment completes. But replicas that an earlier reassignment was adding are dropped
+ * at once, so only a rejection can protect them.
  */
 function checkCompared(decider: PartitionDecider, partition: PartitionImage, { replicas }: Assignment): void {
   const best = partition.replicas.find(

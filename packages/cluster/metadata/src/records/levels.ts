@@ -16,8 +16,8 @@ interface Level {
   /** The records that nodes of a lower level cannot read. */
   readonly records?: readonly RecordName[]
   /**
-   * Detects from the metadata that a cluster is at this level although it was never finalized. Only the levels of
-   * Millrace 0.1 need this check. That version raises the level implicitly when a feature is first used, and scripts
+   * Whether the cluster has reached this level by using one of its features, without finalizing an upgrade. Only the
+   * levels of Millrace 0.1 need this check. That version raises the level when a feature is first used, and scripts
    * rely on that behavior.
    */
   readonly isInUse?: (image: ClusterImage) => boolean

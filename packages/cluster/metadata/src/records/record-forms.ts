@@ -13,7 +13,7 @@ const LOG_START = 'log start '
 
 /** How a row is stored as a setting. */
 interface SettingForm<Row> {
-  /** Appending a row's key to this prefix gives the setting's `RESOURCE:SETTING` name. */
+  /** A row is stored under the name `prefix + key`, which has the form `RESOURCE:SETTING`. */
   readonly prefix: string
   format(row: Row): string
   parse(text: string): Row

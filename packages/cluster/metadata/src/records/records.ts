@@ -80,8 +80,9 @@ export const PartitionChangeRecord = record({
     lostFromEpoch: tagged(8, 0, int32, -1),
     lostToEpoch: tagged(9, 0, int32, -1),
     /**
-     * The following four fields are written in every change record, even if unchanged. A controller of an earlier
-     * release cannot keep them up to date. Its records omit the fields, and so reset them to their defaults.
+     * The following four fields are written in every change record, even if unchanged. A record without them resets
+     * them to their defaults. Such a record comes from a controller of an earlier release, which cannot keep them up to
+     * date.
      */
     keptEpochs: tagged(10, 0, array(epochRange), []),
     staleLeaderEpoch: tagged(11, 0, int32, 0),
@@ -230,7 +231,7 @@ export const ScramCredentialRecord = record({
   },
 })
 
-/** One limit of a client quota. A null name in the entity is the default. */
+/** One limit of a client quota. A null `entityName` means the default entity of its type, such as the default user. */
 export const ClientQuotaRecord = record({
   type: 15,
   name: 'clientQuota',
@@ -256,7 +257,7 @@ export const BrokersLeaveRecord = record({
   flexible: 0,
   fields: {
     brokers: array(int32),
-    /** The `min.insync.replicas` that the rule assumes. */
+    /** The `min.insync.replicas` that `leaveByRule1` uses for all partitions in the range. */
     minIsr: int32,
     brokerId: int32,
     /** The first partition that the record covers. */

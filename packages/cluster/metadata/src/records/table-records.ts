@@ -50,7 +50,8 @@ export const TABLE_RECORDS = [
   table(36, 'restoreSource', { point: string, isLoaded: bool }),
   // The key is the ID of the new topic.
   table(37, 'restoreTopicSource', { point: string, topic: string }),
-  // The key is the ID of the topic. The point is null until the topic is deleted.
+  // The key is the ID of the topic. `point` names the restore point taken for the deletion, and is null until the topic
+  // is deleted.
   table(38, 'topicDeletion', { attempt: string, brokerId: int32, point: nullableString }),
   // The key is the ID of the topic.
   table(39, 'undeletedTopic', { incarnation: int32 }),

@@ -23,8 +23,10 @@ export interface RestoredTopic {
 export type UndeleteStep = 'close' | 'reopen' | 'delete' | 'undelete' | 'open'
 
 /**
- * One step of a restore. In a cluster restore, `begin` fences earlier attempts, and only `add` carries records and
- * topics. The `topic` step restores a single topic into a running cluster. See `undelete.ts` for the other steps.
+ * One step of a restore. A cluster restore has the steps `begin`, `add` and `end`. `begin` fences off earlier restore
+ * attempts. Of these three, only `add` uses `records` and `topics`.
+ *
+ * The `topic` step restores a single topic into a running cluster. See `undelete.ts` for the other steps.
  */
 export interface RestoreStep {
   readonly attempt: Uuid
@@ -122,8 +124,8 @@ export function topicIncarnation(image: Tables, topicId: Uuid): number {
 export type TopicClosure = 'deleting' | 'undeleting'
 
 /**
- * Returns why a topic is closed to clients, or null if it is open. Closing a topic also closes the companion topics
- * that would be deleted with it.
+ * Returns why a topic is closed to clients, or null if it is open. Closing a topic also closes any topic that would be
+ * deleted with it (see `deletedWith`).
  */
 export function topicClosure(image: ClusterImage, name: string): TopicClosure | null {
   const deletions = image.table('topicDeletion')

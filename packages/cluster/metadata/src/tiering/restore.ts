@@ -71,8 +71,8 @@ export function* restoredClusterRecords(
     for (const [name, value] of lost.configs(resource))
       if (name !== 'cluster.name') yield configRecord(resource, name, value)
   for (const [user, row] of lost.table('removedUser')) yield rowRecord('removedUser', user, row)
-  // Without a snapshot, the highest used producer ID is unknown, so use the current Unix time in milliseconds as a safe
-  // upper bound.
+  // Without a snapshot, the highest used producer ID is unknown. The Unix time in milliseconds (over 10^12) is large
+  // enough to serve as an upper bound.
   const used =
     lost.clusterId === null
       ? Math.floor(nowMs)

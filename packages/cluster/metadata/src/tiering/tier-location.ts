@@ -24,8 +24,8 @@ export function locateTier(
   if (isAgreed && location !== '' && location !== state.tierLocation && outdatedNodes.length === 0) {
     // Fork the generator, so that drawing the owner token does not affect replica placement.
     const owner = state.tierOwner ?? randomUuid(config.random.fork('tier owner'))
-    // Once segments have been uploaded, keep the existing claim when the location changes. The new bucket must then
-    // contain that claim, which it does only if it is a copy of the old bucket.
+    // Once segments have been uploaded, the cluster may move only to a copy of its bucket. Keeping the claim enforces
+    // this: the claim names a marker object in the old bucket, which the new bucket must contain too.
     const claim = state.tiers.hasManifests ? state.tierClaim : null
     records.push({ name: 'tierOwner', value: { owner, location, claim } })
   }

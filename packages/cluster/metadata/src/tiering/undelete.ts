@@ -43,7 +43,9 @@ export function deletionStep(
   return [...records, ...deleted.flatMap((removed) => removalRecords(state, removed))]
 }
 
-/** Returns the records that store the new incarnation of each undeleted topic. */
+/**
+ * Returns the records that store each undeleted topic's incarnation: the leader epoch at which its partitions restart.
+ */
 export function incarnationRecords(context: MachineContext, topics: readonly RestoredTopic[]): MetadataRecord[] {
   const { state } = context
   checkFinalized(context)
@@ -58,8 +60,8 @@ export function incarnationRecords(context: MachineContext, topics: readonly Res
 }
 
 /**
- * Handles the `open` step of an undelete. Each topic's `leaderEpoch` identifies the incarnation that this attempt
- * restored, so the step fails if the topic has been deleted again in the meantime.
+ * Handles the `open` step of an undelete. The step fails if a topic has been deleted again in the meantime. Even if
+ * that topic exists again by now, its incarnation no longer matches the request's `leaderEpoch`.
  */
 export function openingRecords({ state }: MachineContext, topics: readonly RestoredTopic[]): MetadataRecord[] {
   return topics.flatMap(({ topicId, name, leaderEpoch }) => {

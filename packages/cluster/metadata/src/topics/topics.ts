@@ -39,7 +39,7 @@ export function* createTopics(
   context: MachineContext,
   { topics, validateOnly }: RequestOf<'createTopics'>,
 ): SplitDecision<ResponseOf<'createTopics'>> {
-  /** The new topics by collision key, see `topicCollisionKey`. */
+  /** The names of the topics created so far, keyed by `topicCollisionKey` to detect clashes such as "a.b" and "a_b". */
   const created = new Map<string, string>()
   const twice = duplicates(topics.map(({ name }) => name))
   const budget = createBudget(context)
@@ -73,8 +73,8 @@ function* eachTopic<T, R>(
     if (splitter.isFull) records = yield* splitter.endPart(records)
     splitter.visited++
     response.push(decide(topic, records))
-    // A large topic cannot be split across parts. Yield an empty part, so that building its records and writing them at
-    // least happen in separate event loop turns.
+    // All records of a topic must go into one part, even if the topic is large. To block the event loop for less time,
+    // yield an empty part, so that the records are written in a later turn.
     if (records.length > 2 * splitter.size) yield []
   }
   return { records, response }

@@ -70,7 +70,9 @@ export function* allPartitions(image: ImageState): Iterable<PartitionImage> {
   for (const topic of image.topics.values()) yield* topic.partitions
 }
 
-/** A partition's state after a power failure, the largest state that all partitions can be in at once. */
+/**
+ * A partition's state after a power failure. This is the worst case for memory that can affect all partitions at once.
+ */
 export function outage({ replicas, directories }: PartitionImage): Change {
   return {
     leader: -1,

@@ -19,7 +19,7 @@ export interface GroupOptions {
    * processed after each input.
    */
   readonly lazy?: (member: Member) => boolean
-  /** Called after every output of a member, which may need a sync, a read or a snapshot. */
+  /** Called after each output of a member. The member may then be waiting for a sync, a read or a snapshot. */
   readonly settled?: (member: Member) => void
   /** Delivers the messages. By default they stay in `network` until the test takes them. */
   readonly carrier?: Transport

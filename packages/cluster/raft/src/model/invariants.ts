@@ -217,8 +217,9 @@ export class Invariants {
    * Checks that every node that could currently win an election has all committed entries. A node could win if its log
    * is at least as up to date as the logs of a majority.
    *
-   * It would be too strict to require this of any node whose log is more up to date than one other node's. A follower
-   * can learn that old entries are committed before it receives the newer entry that committed them.
+   * Comparing nodes in pairs would be too strict: A's log can be more up to date than B's, yet lack entries that B
+   * knows are committed. This is because B can learn that old entries are committed before it receives the newer entry
+   * that committed them.
    */
   #moreUpToDate(member: Member, all: readonly Member[]): void {
     const { snapshot } = member.memory

@@ -15,7 +15,7 @@ const MAX_CONCURRENT_STATS = 4
  */
 const THREAD_ENTRIES = 4096
 
-/** The size that the thread reports for a directory. */
+/** The worker thread reports this value in place of a size if the entry is a directory. */
 const DIRECTORY = -1
 /**
  * The source code of the worker thread, which reads each entry's size and modification time. The thread posts partial

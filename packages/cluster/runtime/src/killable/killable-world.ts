@@ -4,8 +4,8 @@ import { killablePeers, killableStreams } from './killable-network.ts'
 import { killableObjects } from './killable-objects.ts'
 
 /**
- * A world that can be killed like a process: its sockets and timers are closed, and operations in progress never
- * complete.
+ * A node's environment (`World`) that can be killed like a process. Killing it closes its sockets and timers, and
+ * operations in progress never complete.
  */
 export interface KillableWorld {
   readonly world: World

@@ -222,9 +222,10 @@ export class FileBackend implements ObjectBackend {
   }
 
   /**
-   * Returns the size of a listed entry, or null for a directory without objects. A file that was deleted after the
-   * directory was read is still listed, with size 0. The read may have missed a newer file that replaced it, and the
-   * listing would otherwise show neither file.
+   * Returns the size of a listed entry, or null for a directory without objects.
+   *
+   * A file that was deleted after `readdir` gets size 0 and stays in the listing. Suppose that a writer creates file B
+   * and deletes file A just after `readdir`. If A were dropped, the listing would show neither file.
    */
   private async readSize(key: string, signal: AbortSignal): Promise<number | null> {
     if (key.endsWith('/')) return (await this.entries({ prefix: key }, signal).next()).done === true ? null : 0

@@ -82,8 +82,8 @@ export function takeMessages(stream: Http2Stream, lane: Lane, receiver: MessageR
 }
 
 /**
- * Wraps a receiver so that it gets a copy of each message. An uncopied message is a view that keeps the whole read
- * buffer alive. That is acceptable only for replication messages, which are short-lived.
+ * Wraps a receiver so that it gets a copy of each message. Otherwise a message would be a view that keeps the whole
+ * read buffer alive. Only replication messages are short-lived enough to skip the copy.
  */
 function copyingReceiver({ message, invalid }: MessageReceiver): MessageReceiver {
   const deliverCopy = (bytes: Uint8Array): void => {

@@ -10,16 +10,16 @@ import type { Lane } from '@millrace/base'
 export const MAX_FRAME_BYTES = 16 * 1024 * 1024
 /**
  * The HTTP/2 flow control window for data sent from the accepting node to the opening node. The other direction keeps
- * the default of 64 KB.
+ * the default of 64 KB, so the receiver of bulk data must open the stream. Followers connect to their leader, and a
+ * learner connects to the node that has the snapshot.
  *
- * Node's HTTP/2 stops reading from a connection while a write to it is blocked, which happens when the kernel's socket
- * buffers are full. That limits both windows:
+ * When the kernel's socket buffers are full, a write blocks, and Node's HTTP/2 stops reading from that connection. The
+ * windows must therefore stay small:
  *
  * - If both sides were blocked at once, they would deadlock. So one window must always fit into the socket buffers.
  * - A blocked leader reads no acks. Under full load, an ack takes 0.5 ms with a 512 KB window, and 10 ms with 8 MB.
  *
- * At 512 KB, the window does not limit throughput for round trips of up to 1 ms. Bulk data must flow in this direction,
- * so followers open streams to their leader, and a learner opens a stream to the node that has the snapshot.
+ * At 512 KB, the window does not limit throughput for round trips of up to 1 ms.
  */
 const OPENER_WINDOW_BYTES = 512 * 1024
 
@@ -33,7 +33,9 @@ const COMMON_OPTIONS: ChannelOptions = {
   'grpc.enable_channelz': 0,
 }
 
-/** The gRPC options of the opening end: one connection attempt, no retries, no proxy, and no delay of frames. */
+/**
+ * The gRPC options of the node that opens a stream: one connection attempt, no retries, no proxy and no retry buffer.
+ */
 export const CHANNEL_OPTIONS: ChannelOptions = {
   ...COMMON_OPTIONS,
   'grpc-node.flow_control_window': OPENER_WINDOW_BYTES,

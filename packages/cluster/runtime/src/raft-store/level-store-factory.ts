@@ -87,8 +87,8 @@ class StoreOpener {
   }
 
   /**
-   * Makes the log of this generation current again, keeping the highest known term and vote. Returns false if that log
-   * was only created to replace a damaged log, in which case the caller tries the previous generation.
+   * Makes the log of this generation current again, keeping the highest known term and vote. Returns false if this log
+   * is itself just the replacement for an earlier damaged log. The caller then tries the previous generation.
    */
   private async reinstate(generation: number): Promise<boolean> {
     const isRenamed = !(await this.generations()).includes(generation)
@@ -226,8 +226,8 @@ class StoreOpener {
 }
 
 /**
- * Checks the state stored in the log against the `quorum-state` file. The log is synced first, so a crash can leave it
- * one write ahead of the file. Any other difference means that data was lost.
+ * Checks the state stored in the log against the `quorum-state` file. Each write syncs the log before the file, so
+ * after a crash the log may be one write ahead. Any other difference means that data was lost.
  */
 function checkAgainst(recorded: StoredState, state: StoredState): void {
   const ahead = state.sequence - recorded.sequence

@@ -40,7 +40,10 @@ export class LogExtent {
     this.lastIndex = index
   }
 
-  /** Applies truncation, trimming and restart, in this order. Returns the entries to delete at the end of the log. */
+  /**
+   * Applies `truncateFrom`, `trimTo` and `restartAt`, in this order. Returns the range of entries that the store must
+   * delete from the log's tail.
+   */
   cut(change: RaftWrite): Removed {
     const removed = change.truncateFrom === undefined ? NOTHING : this.truncate(change.truncateFrom)
     if (change.trimTo !== undefined) this.trim(change.trimTo)

@@ -1,7 +1,10 @@
 import { crc32c } from '@millrace/records'
 import type { HardState } from '@millrace/base'
 
-/** The state of a store. Every change writes it twice: into the log's batch and into the file `quorum-state`. */
+/**
+ * The state of a Raft store. Every change saves it in two places: in LevelDB, in the same batch as the log entries, and
+ * in the file `quorum-state`.
+ */
 export interface StoredState {
   /** The number in the name of the current log's directory. */
   readonly generation: number

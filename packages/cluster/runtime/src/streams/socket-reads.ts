@@ -3,9 +3,8 @@ import type { Socket } from 'node:net'
 const TLS_RECORD_BYTES = 16 * 1024
 
 /**
- * All plaintext sockets of this thread read into this buffer. A new buffer for every read would cost 0.1 to 0.2 s of
- * CPU time per GB for allocation and garbage collection, and a receiver that keeps a few bytes would keep the whole
- * buffer.
+ * All plaintext sockets of this thread read into this buffer. Allocating a buffer per read would cost 0.1 to 0.2 s of
+ * CPU time per GB, including garbage collection. It would also let a small slice pin a whole buffer in memory.
  */
 const sharedBuffer = Buffer.allocUnsafeSlow(64 * 1024)
 

@@ -28,8 +28,8 @@ export const HANDSHAKE_LIMITS: HandshakeLimits = {
 }
 
 /**
- * The number of event loop turns between two handshakes, enough to serve a request. An idle turn costs only
- * microseconds.
+ * The number of event loop turns to wait between two handshakes, which is enough to serve a request. If there is no
+ * other work, the wait takes only microseconds.
  */
 const TURNS_BETWEEN_HANDSHAKES = 3
 

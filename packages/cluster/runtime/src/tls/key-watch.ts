@@ -38,7 +38,7 @@ export class KeyWatch {
   /** The rules for recognizing node certificates, or null for a client listener. */
   private readonly nodes: NodeCertificates | null
   private seen: string
-  /** Why the current key files were rejected, or null if they are in use. */
+  /** Why the key files on disk were rejected at the last reload, or null if they were accepted. */
   private rejection: string | null = null
   private checksSinceReading = 0
   private timer: NodeJS.Timeout | null = null

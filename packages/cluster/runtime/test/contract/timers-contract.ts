@@ -118,7 +118,7 @@ const TURNS: Readonly<Record<string, (env: TimersEnv) => Promise<void>>> = {
     let rounds = 0
     const again = (): void => {
       rounds++
-      // Always run a second round, because on a busy machine the timer may already have fired after the first.
+      // The test waits for a second round, so run one even if the timer has already fired, as it can on a busy machine.
       if (!over || rounds === 1) timers.endOfTurn(again)
     }
     timers.endOfTurn(again)

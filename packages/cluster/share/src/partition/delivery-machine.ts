@@ -123,7 +123,10 @@ export class DeliveryMachine {
     })
   }
 
-  /** Locks records from the batches for the member. Offsets in between that have nothing to deliver are archived. */
+  /**
+   * Locks records from the batches for the member. Offsets that are skipped because they have nothing to deliver are
+   * archived.
+   */
   acquire<Batch extends LogBatch>(
     { member, limits, batches, from }: AcquireRequest<Batch>,
     nowMs: number,
@@ -207,7 +210,7 @@ export class DeliveryMachine {
     this.archiveDeleted()
   }
 
-  /** Returns up to `maxRuns` runs of records whose dead letters are still to be written. */
+  /** Returns up to `maxRuns` offset ranges whose records still have to be written to the dead letter topic. */
   undeliverable(maxRuns: number): UndeliverableRecords[] {
     const found: UndeliverableRecords[] = []
     for (const { firstOffset, lastOffset, deliveryCount, state } of this.runs.all) {

@@ -17,7 +17,7 @@ export interface Run {
   lastOffset: number
   state: RecordState
   deliveryCount: number
-  /** The total number of records in the last delivery that included this run. */
+  /** How many records were delivered together when this run was last acquired, including those of other runs. */
   deliverySize: number
   /** The member that holds the lock, and when it expires. Meaningful only while the records are acquired. */
   holder: string

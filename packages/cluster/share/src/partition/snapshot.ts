@@ -18,7 +18,7 @@ const STORED: Readonly<Record<RecordState, number>> = {
   archived: 4,
 }
 
-/** Converts the runs to their stored form, omitting records that were never delivered. */
+/** Converts the in-memory delivery state to its stored form, omitting records that were never delivered. */
 export function toSnapshot(runs: Runs): DeliverySnapshot {
   const batches: { -readonly [Key in keyof StateBatch]: number }[] = []
   for (const { firstOffset, lastOffset, state, deliveryCount: count } of runs.all) {

@@ -29,7 +29,10 @@ export interface StateShardHost {
   /** A random integer from 0 to `limit` - 1. */
   randomBelow(limit: number): number
   hasTopic(topicId: Uuid): boolean
-  /** The first leader epoch after the last undelete of a topic; 0 if there was none. */
+  /**
+   * For a topic that was deleted and then restored (undeleted), the first leader epoch after the latest restore.
+   * Returns 0 for other topics.
+   */
   incarnation(topicId: Uuid): number
 }
 
@@ -139,8 +142,8 @@ export class StateShard implements CoordinatorMachine<StateRequest> {
 
   private restored(operation: StateOperation, wallMs: number): ShareSnapshot | ErrorCode {
     const { leaderEpoch, deliveryCompleteCount, batches } = operation
-    // Make the caller retry until this broker's metadata includes the topic's undelete. A lagging broker might not even
-    // have applied the topic's deletion yet, and applying it later would remove the restored state.
+    // Make the caller retry until this broker's metadata shows that the topic was undeleted. Otherwise a lagging broker
+    // could restore the state, then learn of the topic's earlier deletion, and remove the state again.
     if (this.host.incarnation(operation.topicId) <= leaderEpoch) return ErrorCode.COORDINATOR_NOT_AVAILABLE
     const created = this.createSnapshot(operation, wallMs)
     return typeof created === 'number' ? created : { ...created, leaderEpoch, deliveryCompleteCount, batches }

@@ -14,7 +14,7 @@ import { ACCEPT, GAP, Model, type ModelRecord, offsetsOf, REJECT, RELEASE, RENEW
 const MEMBERS = ['a', 'b', 'c']
 const STORED_STATES = ['available', 'invalid', 'finished', 'archiving', 'finished']
 
-/** Gives the same random inputs to a machine and to the model. */
+/** Gives the same random inputs to a `DeliveryMachine` and to the reference model. */
 export class Trial {
   readonly model: Model
   machine: DeliveryMachine
@@ -101,8 +101,8 @@ export class Trial {
   private checkLimits(limits: AcquireLimits, taken: readonly ModelRecord[], batches: readonly LogBatch[]): void {
     const { deliveryCountLimit } = this.model.options
     const bytes = batches.reduce((sum, batch) => sum + batch.bytes, 0)
-    // Unless `isRecordLimit` is set, a fetch may exceed the record limit to complete its last batch. So count only up
-    // to the start of that batch.
+    // Unless `isRecordLimit` is set, a fetch may exceed the record limit to complete its last batch. In that case,
+    // ignore the records after that batch's first offset.
     const limited = taken.filter(({ offset }) => limits.isRecordLimit || offset <= (batches.at(-1)?.firstOffset ?? 0))
     const isLastAttempt = taken.some(({ deliveries }) => deliveries > 2 && deliveries === deliveryCountLimit)
     assert.ok(limited.length <= limits.maxRecords)

@@ -19,9 +19,9 @@ export class Compactor {
   /** The logs that have already been compacted in this round. */
   private served = new WeakSet<SegmentedLog>()
   /**
-   * Whether the compactor may roll active segments that are overdue for compaction. It rolls only once per call of
-   * `run`. Records with old timestamps are overdue as soon as they arrive, so checking after every pass would cause
-   * constant rolls.
+   * Whether the compactor may roll active segments that are overdue for compaction. Each call of `run` allows one check
+   * for such segments. Checking after every pass would cause constant rolls, because records with old timestamps are
+   * overdue as soon as they arrive.
    */
   private mayRoll = false
   private readonly pauses = new Set<{ readonly log: SegmentedLog }>()
@@ -69,7 +69,10 @@ export class Compactor {
     yield* readAges(this.logs())
   }
 
-  /** Rolls active segments that have exceeded `max.compaction.lag.ms` without an append to trigger the roll. */
+  /**
+   * Rolls active segments that have exceeded `max.compaction.lag.ms`. An append normally triggers this roll, but a log
+   * may be idle.
+   */
   private *rollOverdue(settings: CompactionSettings): Steps {
     this.mayRoll = false
     const { world, journal, space } = this.deps

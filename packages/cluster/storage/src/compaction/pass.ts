@@ -66,7 +66,8 @@ export class CompactionPass {
   /** Runs the pass. Fails with ECLOSED if it is cancelled, and with `CorruptLogError` if the log is damaged. */
   run(done: Done<void>): void {
     const steps = [
-      // Run the pending end-of-log check first, because it must see the files before compaction replaces them.
+      // If crash recovery skipped this log, its last batches may not have been checked for damage yet. Check them now,
+      // before compaction replaces the files.
       (ended: Done<void>) => this.plan.log.reader.checkEnd(ended),
       (ended: Done<void>) => (this.alive() ? this.plan.log.marks.raiseCompaction(this.plan.end, ended) : ended(null)),
       (ended: Done<void>) => this.buildOffsetMap(ended),
@@ -86,8 +87,8 @@ export class CompactionPass {
   private buildOffsetMap(done: Done<void>): void {
     const { segments, dirtyFrom, end } = this.plan
     const visitor = new OffsetMapBuilder(this.map, dirtyFrom, end, this.transactions)
-    // Skip already compacted segments, unless they have transaction markers. The pass must find each producer's last
-    // marker.
+    // Scan the dirty segments. Also scan compacted segments that may have transaction markers, because the pass must
+    // find each producer's last marker.
     const needed = segments.filter(
       ({ hasMarkers }, at) => hasMarkers || (segments[at + 1]?.baseOffset ?? end) > dirtyFrom,
     )

@@ -67,8 +67,8 @@ function planCompaction(log: SegmentedLog, nowMs: number): CompactionPlan | null
 }
 
 /**
- * The number of segments that may be rewritten: those below the high watermark, the recovery point and the oldest
- * undecided transaction.
+ * The number of segments that may be rewritten: those below the high watermark, the recovery point and the oldest open
+ * transaction. A transaction counts as open until its marker is below the high watermark.
  */
 function countCleanable(log: SegmentedLog, dirtyFrom: number, nowMs: number): number {
   const { observer } = log

@@ -36,8 +36,8 @@ export class CompactedTransactions {
   }
 
   /**
-   * Returns a copy for compacting the next part of the log, so that the original stays valid if that attempt is
-   * abandoned.
+   * Returns a copy to use while compacting the next part of the log. If that work is abandoned, this object is still
+   * valid for a retry.
    */
   next(): CompactedTransactions {
     return new CompactedTransactions(this.observer, this)

@@ -56,8 +56,8 @@ export function parseEpochs(bytes: Uint8Array): EpochStart[] | null {
 }
 
 /**
- * Encodes the purge mark and the compaction mark on one line. Older releases read only the purge mark, which comes
- * first.
+ * Encodes the two marks that record what compaction has removed (see `CompactionMarks`). They share one line. `purge`
+ * comes first, because older releases read only that mark.
  */
 export function encodeMarks(purge: Mark, compaction: Mark): Uint8Array {
   return encodeLines([`${purge.epoch} ${purge.endOffset} ${compaction.epoch} ${compaction.endOffset}`])

@@ -144,9 +144,11 @@ export class DirectoryCheckpoints {
   }
 
   /**
-   * Returns the recovery point to checkpoint. It must not advance while a truncation has yet to reach the log's files.
-   * The leader epoch file is not updated during that time, because a crash would bring the truncated records back.
-   * Startup relies on the epoch file to cover every record below the recovery point.
+   * Returns the recovery point to checkpoint. It does not advance while a truncation is waiting to be applied to the
+   * log's files.
+   *
+   * Startup expects the leader epoch file to cover every record below the recovery point. That file cannot be updated
+   * during the wait, because a crash would bring the truncated records back.
    */
   private recoveryPointOf({ name, truncation, recoveryPoint }: SegmentedLog): number {
     if (!truncation.isDelayed) return recoveryPoint

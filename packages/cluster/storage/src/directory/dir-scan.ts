@@ -14,11 +14,11 @@ import type { Checkpoints } from './checkpoints.ts'
 /** The entries of a log directory, classified by name. */
 export interface DirScan {
   /**
-   * The directories that may hold logs, grouped by priority into rounds. The rounds are opened in order, and a
-   * directory is skipped if its partition or topic ID conflicts with a log from an earlier round.
+   * The directories that may hold logs, in groups that startup opens one after another. A directory is skipped if its
+   * partition or topic ID conflicts with a log from an earlier group.
    *
-   * Directories listed in the checkpoints come first. Names with a suffix precede plain names, because a log gets a
-   * suffix only when its plain name cannot be used.
+   * Directories listed in the checkpoints come first. Names with a random suffix precede plain `<topic>-<partition>`
+   * names, because a log gets a suffix only when its plain name cannot be used.
    */
   readonly rounds: readonly (readonly string[])[]
   /** The directories of deleted logs. */
@@ -76,7 +76,7 @@ export function readTopicPartition(disk: Disk, dir: string, done: Done<TopicPart
   readSmallFile(disk, `${dir}/${TOPIC_NAME}`, (error, bytes) => {
     const topic = new TextDecoder().decode(bytes ?? new Uint8Array(0))
     const isValid = topic.startsWith(suffixed.topic) && topicNameProblem(topic) === null
-    // If the full topic name is lost, use the shortened one. No replica will claim that log, so it gets moved aside.
+    // If the full topic name is lost, use the shortened one. The log then matches no replica, and is moved to `stray/`.
     done(error, isValid ? { topic, partition: suffixed.partition } : suffixed)
   })
 }

@@ -40,7 +40,7 @@ export interface StartupDeps extends LogDeps {
   readonly dirs: PartitionDirs
   /** Retires the previous process's journal. In `fsync` mode, it also starts a new one. */
   beginJournal(done: Done<void>): void
-  /** Writes the list of fully synced logs, which the next startup can skip if this process is killed. */
+  /** Writes the list of fully synced logs. If this process is killed, crash recovery can skip those logs. */
   writeSettled(done: Done<void>): void
 }
 
@@ -128,10 +128,11 @@ export class DirectoryLoader {
     const writeSettled = directory.retryOnExhaustion((ended) => directory.writeSettled(ended))
     // After a crash, replace the old journal only once the segments and the checkpoints are on disk.
     if (!this.clean) return [(ended) => this.syncReplayed(ended), checkpoint, beginJournal, writeSettled]
-    // The order matters if the process crashes between these steps. The journal is replaced while the clean shutdown
-    // marker still exists, because a startup without the marker would replay the old journal. The checkpoints are
-    // written after the marker is gone, because they lower the recovery points. A startup that finds the marker treats
-    // each recovery point as the log end offset.
+    // The order matters if the process crashes between these steps. Replace the journal before removing the clean
+    // shutdown marker, or the next startup would replay the old journal.
+    //
+    // Write the checkpoints after removing the marker. The new recovery points may be below the log end offsets, but a
+    // startup that finds the marker assumes that each log ends at its recovery point.
     return [
       beginJournal,
       directory.retryOnExhaustion((ended) => this.removeCleanShutdownMarker(ended)),
@@ -325,7 +326,7 @@ export class DirectoryLoader {
     directory.retryOnExhaustion((ended) => rescueChanges(directory.world.disk, dir, changes, ended))(done)
   }
 
-  /** Restores the state of the log's observer. Call it after recovery and journal replay. */
+  /** Restores the log's producer state, which its `BatchObserver` holds. Call it after recovery and journal replay. */
   private observe(log: SegmentedLog, { changes, expected, settled, listing }: OpenedLog, done: Done<void>): void {
     const { observe } = this.options
     if (observe === undefined) return done(null)

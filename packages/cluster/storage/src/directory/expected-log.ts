@@ -60,9 +60,10 @@ export class ExpectedLog {
 
   /**
    * Returns an error message if the log's first segment is missing, or null otherwise. Segments are deleted only after
-   * the new log start offset is on disk, so a first segment that begins above that offset indicates a lost file. A
-   * first segment beyond the known log end is accepted: the log was emptied and restarted there, but had not persisted
-   * its new start offset yet.
+   * the new log start offset is on disk. So if the first segment begins above that offset, a file was lost.
+   *
+   * The exception is a first segment beyond the known log end. It means that `truncateFullyAt` emptied the log, and the
+   * new start offset had not reached the disk yet.
    */
   checkFirstSegment(baseOffset: number): string | null {
     const { changes, logStart } = this

@@ -139,8 +139,8 @@ export class FileLogCopy implements LogCopy<PartitionLog> {
     const steps: readonly Step[] = [
       (ended) => disk.mkdir(dir, ended),
       replaceSmallFile(disk, dir, PARTITION_METADATA, encodePartitionMetadata(source.topicId, source.incarnation)),
-      // The target log directory may have held this partition before. Run a checkpoint there, so that the old log's
-      // journal entries are never replayed into the copy.
+      // The target log directory may have held this partition before, so its journal may still have entries for it. Run
+      // a checkpoint to make those entries obsolete, or crash recovery could replay them into the copy.
       (ended) => (target.journal === null ? target.checkpoint(ended) : target.journal.checkpoint(ended)),
     ]
     inOrder(steps, (error) => {
@@ -286,8 +286,8 @@ export class FileLogCopy implements LogCopy<PartitionLog> {
   }
 
   /**
-   * Syncs a file. Any failure except ENOSPC becomes EIO, so that it is not mistaken for a temporary shortage and
-   * retried.
+   * Syncs a file. Any failure except ENOSPC is reported as EIO, so that the caller does not treat it as transient and
+   * retry.
    */
   private sync(file: File, done: Done<void>): void {
     file.sync((error) =>

@@ -54,7 +54,10 @@ import { SettledLogs } from './settled-logs.ts'
  * from hanging.
  */
 const OPENING_TIMEOUT_US = 30_000_000
-/** Compaction's share of the disk grows by one step for each such interval that a log has been waiting. */
+/**
+ * Controls how fast compaction gains disk bandwidth when it falls behind. Its I/O weight doubles once a log has waited
+ * this long for compaction, triples after twice as long, and so on.
+ */
 const COMPACTION_DEBT_MS = 60_000
 
 /**
@@ -230,9 +233,9 @@ class FileLogDirectory implements LogDirectory, PartitionDirDeps, StartupDeps, S
   /**
    * Syncs all segments, so that the journal can drop its copy of their changes.
    *
-   * If a truncation has not reached the files yet, this method waits for it and then syncs again. Until then, a crash
-   * would bring back the truncated segments, which syncs skip, so the journal must keep its record of the truncation. A
-   * truncation can be held up by a full disk, or by a later truncation that is not journaled yet.
+   * If a truncation has not been applied to the files yet, this method waits for it and then syncs again. The journal
+   * must keep the truncation's entry until then: a sync does not touch the removed segments, so a crash would bring
+   * them back. A truncation can be held up by a full disk, or by a later truncation that is not journaled yet.
    */
   private syncRemaining(done: Done<void>, schedule?: () => number): void {
     const again = (): void => {
@@ -245,7 +248,7 @@ class FileLogDirectory implements LogDirectory, PartitionDirDeps, StartupDeps, S
     }, schedule)
   }
 
-  /** Writes the list of fully synced logs. `covered` is the first journal group after the last checkpoint. */
+  /** Writes the list of fully synced logs. The last checkpoint covers all journal writes numbered below `covered`. */
   writeSettled(done: Done<void>, covered?: number): void {
     const { settled } = this
     if (this.failed !== null || settled === null) return done(this.failed)

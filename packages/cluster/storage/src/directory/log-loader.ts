@@ -59,7 +59,7 @@ export type OpenedPartitionDir =
       /** Changes in the journal that are still to be replayed. */
       readonly changes: LogChanges | null
       readonly expected: ExpectedLog
-      /** The log's entry in the list of settled logs, or null unless the log still matches that entry. */
+      /** The log's entry in the list of fully synced logs. Null if the log has no entry, or no longer matches it. */
       readonly settled: SettledLog | null
       readonly listing: DirListing
     }
@@ -137,7 +137,7 @@ class LogLoader {
     this.open(new LeaderEpochCache(this.settled.epochs))
   }
 
-  /** Finishes interrupted swaps and lists the directory again. */
+  /** Finishes the segment replacements of an interrupted compaction, and lists the directory again. */
   private completeSwaps(): void {
     const { world, remover } = this.request
     completeSwaps({ disk: world.disk, remover, dir: this.dir, listing: this.listing }, (error) =>
@@ -293,10 +293,12 @@ class LogLoader {
   }
 
   /**
-   * Opens a log that was emptied and restarted at a new offset. The segments are normally discarded, because the
-   * journal can rebuild the log. However, `writeThrough` appends reach the segments before the journal. To preserve
-   * them, the segments are kept if they begin within the restarted log and end with a higher leader epoch than any
-   * removed record.
+   * Opens a log that, according to the journal, was emptied and continues at `initialOffset`. The segments are normally
+   * discarded, because the journal can rebuild the log.
+   *
+   * However, `writeThrough` appends reach the segments before the journal, so segments written after the log was
+   * emptied must be kept. Such segments begin between `initialOffset` and the log start, and end with a leader epoch
+   * above `removedEpoch`.
    */
   private openEmptied(segments: Segment[], { initialOffset, removedEpoch }: LogChanges): void {
     const restart = (): void => this.openRestarted(initialOffset ?? 0)
@@ -311,7 +313,8 @@ class LogLoader {
   }
 
   /**
-   * Removes all segments and begins an empty log: the log was restarted, and the journal has all records since then.
+   * Removes all segments and begins an empty log at `offset`. This is safe because the journal has every record that
+   * was appended since the log was emptied.
    */
   private openRestarted(offset: number): void {
     const { remover, files } = this.request

@@ -218,8 +218,8 @@ class LogRecovery {
 
   private accept(at: number, position: number | null): void {
     if (position === null) return this.conclude(at, null)
-    // Sync the truncated indexes before truncating the log. The truncated log may match its last checkpoint again, so
-    // after another crash, startup would trust the index files without checking them.
+    // Sync the truncated indexes before truncating the log. Once truncated, the log may look unchanged since its last
+    // checkpoint. After another crash, startup would then trust the index files without checking them.
     const { segments, disk } = this.request
     syncIndexes(disk, segments[this.firstScanned] as Segment, (error) => {
       if (error === null) this.conclude(at, position)

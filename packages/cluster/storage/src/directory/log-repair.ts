@@ -221,9 +221,10 @@ class Repair {
   }
 
   /**
-   * Returns an upper bound on the leader epochs in a segment. The epoch checkpoint normally provides the bound. If
-   * records were rescued from the journal, the segment may hold large appends that are newer than the checkpoint, so
-   * the bound is raised to the epoch of the next file's first batch.
+   * Returns an upper bound on the leader epochs in a segment, normally the last epoch in the epoch checkpoint.
+   *
+   * If records were rescued from the journal, that checkpoint may be outdated: large appends go directly to the
+   * segment, and may have newer epochs. The bound is then raised to the epoch of the next file's first batch.
    */
   private findLastEpoch(at: number, done: Done<number>): void {
     const { disk, dir } = this.request

@@ -149,8 +149,8 @@ export class PartitionDirs {
     const { directory } = this
     const { journal } = directory
     this.adopt(log)
-    // Add a no-op entry to force a journal write. That write marks the entries of any earlier log of this partition as
-    // obsolete.
+    // Add a no-op entry to force a journal write, because a checkpoint takes effect only once a journal write records
+    // it. Recovery then ignores the entries of any earlier log of this partition.
     journal?.addChange(log, { op: 'trim', from: log.logStart })
     inOrder(
       [(ended) => directory.checkpoint(ended), (ended) => (journal === null ? ended(null) : journal.flush(ended))],
@@ -166,7 +166,8 @@ export class PartitionDirs {
     const { world, space, remover, path } = directory
     const own = this.unregister(log)
     // Erase the journal's copy of the records, which could otherwise outlive `max.compaction.lag.ms`. Compaction
-    // normally triggers this, but a log that has moved to another disk erases only that disk's journal.
+    // normally triggers the erasure. But if the log has moved to another disk, compacting it there does not erase this
+    // disk's journal.
     if (hasMaxLag(own)) directory.journal?.eraseSoon()
     const target = `${path}/${deletedDirName(own.topic, own.partition, randomHex(world))}`
     const rename = (): IoError | null => {

@@ -133,7 +133,8 @@ class RunSearch {
 
   private decide(batch: Batch, following: Batch | null): void {
     const { path, below, expectedEnd, knownEpoch } = this.request
-    // Accept a jump in offsets, as after a damaged range, only if the batch does not overlap the following batch.
+    // Offsets may jump ahead after a damaged range. Accept such a jump only if this batch does not overlap the next
+    // one.
     const isOffsetValid =
       batch.baseOffset === this.next ||
       (batch.baseOffset > this.next && batch.endOffset <= (following?.baseOffset ?? expectedEnd))

@@ -21,10 +21,10 @@ import type { SegmentedLog } from '../log/partition-log.ts'
  * Writes the file that lists the fully synced ("settled") logs of a log directory.
  *
  * Crash recovery can skip a listed log if the journal has no entries for it and its files have the listed sizes.
- * Comparing sizes is enough, because any change that bypasses the journal grows a file or adds one. A truncation back
- * to the recovery point, which could restore the listed sizes, is always journaled first.
+ * Comparing sizes is enough, because any change that bypasses the journal grows a file or adds one. A truncation could
+ * shrink the files back to the listed sizes, but such a truncation is always journaled first.
  *
- * The list is tied to one journal. Each checkpoint rewrites the list before the journal discards any entries.
+ * The list is valid for only one journal ID. Each checkpoint rewrites the list before the journal discards any entries.
  */
 export class SettledLogs {
   private readonly disk: Disk
@@ -54,7 +54,7 @@ export class SettledLogs {
     return this.mentioned.has(name)
   }
 
-  /** Writes the file. The last checkpoint covers all groups of the journal below `covered`. */
+  /** Writes the file. The last checkpoint covers all journal writes numbered below `covered`. */
   write(done: Done<void>, covered = this.firstNeeded): void {
     this.firstNeeded = covered
     this.writeNext(done)

@@ -9,8 +9,8 @@ import type { DirectoryCheckpoints } from './checkpoints.ts'
 import type { PartitionDirs } from './partition-dirs.ts'
 
 /**
- * How many writes may fail from a resource shortage before `close` gives up. That is safe, because startup can do
- * without the files written at shutdown.
+ * How many writes may fail from a resource shortage before `close` gives up. Giving up is safe, because startup does
+ * not require the files written at shutdown.
  */
 export const CLOSE_ATTEMPTS = 4
 /** How often to poll whether the last truncations are on disk. */

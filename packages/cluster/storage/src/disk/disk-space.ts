@@ -35,7 +35,10 @@ export class DiskSpace {
   private timer: Timer | null = null
   private ended = false
   private polling = false
-  /** Whether the first check has run. Space is reserved only from the second check on, to keep startup fast. */
+  /**
+   * Whether free space has been checked at least once. The first check does not create the reserve file, to keep
+   * startup fast.
+   */
   private started = false
 
   constructor(options: DiskSpaceOptions) {

@@ -19,8 +19,8 @@ export function diskViews(disk: Disk, io: IoScheduler, { flushMode, failed }: Di
     names: 'metadata',
     reads: 'read',
     writes: 'copy',
-    // If clients are waiting for a sync, it uses the `metadata` I/O class, which bypasses the I/O window. This applies
-    // to a new log's `partition.metadata`, and to all files if there is no journal.
+    // Syncs that clients wait for use the `metadata` I/O class, which is exempt from the limit on bytes in flight.
+    // Clients wait for the sync of a new log's `partition.metadata`, and for all syncs if there is no journal.
     syncs: (path) => (flushMode === 'pagecache' || path.includes(PARTITION_METADATA) ? 'metadata' : 'checkpoint'),
   }
   const view = (policy: Partial<IoPolicy>): Disk => new ScheduledDisk(disk, io, { ...general, ...policy })
@@ -34,8 +34,8 @@ export function diskViews(disk: Disk, io: IoScheduler, { flushMode, failed }: Di
       writeback: { ioClass: 'compaction', pacesReads: true },
     }),
     moves: view({ reads: 'copy', syncs: () => 'copy' }),
-    // The last pass of a move is not throttled, because it blocks appends and copies only a little, recently written
-    // data.
+    // The last copy pass of a move between disks is not throttled. Appends are blocked while it runs, and it copies
+    // only a small amount of recent data.
     handover: view({ reads: 'cached', syncs: () => 'metadata' }),
   }
 }

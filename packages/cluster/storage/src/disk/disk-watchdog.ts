@@ -27,7 +27,7 @@ export interface DiskCall<T> {
   readonly isBackground?: boolean
   /** Returns the number of bytes that the call transfers. */
   bytes(): number
-  /** Additional bytes that a sync may have to write, because an earlier process left them in the page cache. */
+  /** Additional bytes that a sync may have to write, because a previous run of the node left them in the page cache. */
   readonly extraBytes?: number
   /**
    * Runs the call. A call made of many small operations reports each through `progressed`, and times out only if

@@ -39,7 +39,10 @@ export const FUTURE_REPLICAS = 'future-replicas'
 /** The default directory of the cache for reads from tiered storage. No partition can have this name. */
 export const REMOTE_CACHE = 'remote-log-cache'
 export const DELETED_SUFFIX = '.deleted'
-/** Suffix of a segment file that is not part of the log yet. Kafka has no such file. */
+/**
+ * The suffix of a provisional segment, which takes appends while a truncation is waiting to be journaled. Kafka has no
+ * such file.
+ */
 export const PROVISIONAL_SUFFIX = '.new'
 
 /**
@@ -144,9 +147,9 @@ export function parseSwapMarkerName(name: string): number | null {
 }
 
 /**
- * The fields in the name of a file that holds batches rescued from the journal. `baseOffset` is the first rescued
- * offset. If the segments continue beyond the rescued batches, only batches with a leader epoch of at least `tailEpoch`
- * are valid there.
+ * The fields in the name of a file that holds a quarantined log's batches, saved from the journal. `baseOffset` is the
+ * file's first offset. The log's segments may hold batches beyond the file's last offset. Such a batch is valid only if
+ * its leader epoch is at least `tailEpoch`.
  */
 export interface RescuedName {
   readonly baseOffset: number

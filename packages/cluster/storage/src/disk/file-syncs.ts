@@ -15,8 +15,8 @@ export interface Writeback {
 }
 
 /**
- * Tracks and syncs the dirty bytes of one open file. A sync sends them all to the disk at once, so writeback and
- * backpressure keep them within the I/O window.
+ * Tracks and syncs the dirty bytes of one open file. A sync sends all dirty bytes to the disk at once, so they must
+ * stay within the disk's limit on bytes in flight (`IoWindow`). Early syncs (writeback) and backpressure ensure that.
  *
  * Syncs run one at a time, because a write error may be reported to only one of two concurrent syncs. The first error
  * is permanent.
@@ -113,7 +113,7 @@ export class FileSyncs {
     if (this.#call !== null) return
     const ioClass = this.#requests[0]?.ioClass ?? this.#dueWriteback()
     if (ioClass === undefined) return
-    // Do not extend the timeout for the sync of a large append. Its segment was synced when it was opened, so no dirty
+    // A sync of the `append` class needs no extended timeout. The segment was synced when it was opened, so no dirty
     // bytes remain from an earlier process.
     if (ioClass === 'append') this.#inheritedBytes = 0
     let covered = Infinity

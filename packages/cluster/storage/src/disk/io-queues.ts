@@ -2,8 +2,9 @@ import { assert } from '@millrace/base'
 import { IoWindow } from './io-window.ts'
 
 /**
- * The I/O classes. Classes with a weight share the I/O window, and those with weight 0 transfer almost no data.
- * `threads` limits a class's concurrent calls, because each call blocks a thread on a hung disk.
+ * The I/O classes. `weight` sets a class's share of the I/O window, which is the disk's limit on bytes in flight.
+ * Classes with weight 0 transfer almost no data. `threads` limits a class's concurrent calls, because if the disk
+ * hangs, each call ties up a thread.
  */
 const CLASSES = {
   /** Journal writes and journal file creation. The journal makes one call at a time, so its calls never queue. */

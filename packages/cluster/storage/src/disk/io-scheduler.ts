@@ -29,7 +29,7 @@ export class IoScheduler {
     this.watchdog = watchdog
   }
 
-  /** Whether a sync of recent appends has taken far longer than the window should allow. */
+  /** Whether the disk is falling behind: a sync of recent appends has been running for more than `BEHIND_US`. */
   get isBehind(): boolean {
     const nowUs = this.world.clock.monotonicUs()
     return Math.max(this.#queues.ageUs('append', nowUs), this.#queues.ageUs('writeback', nowUs)) > BEHIND_US
@@ -77,8 +77,8 @@ export class IoScheduler {
   }
 
   /**
-   * Adjusts the I/O window at the end of the event loop turn, after pending completions have been delivered. Any
-   * earlier, finished calls would still count as running, and a busy event loop would look like a slow disk.
+   * Adjusts the I/O window at the end of the event loop turn, after pending completions have been delivered. Without
+   * that wait, finished calls would still count as running, and a busy event loop would look like a slow disk.
    */
   readonly #adapt = (): void => {
     const nowUs = this.world.clock.monotonicUs()

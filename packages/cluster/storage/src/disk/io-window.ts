@@ -19,7 +19,10 @@ const FLOOR_SAMPLES = 16
 
 /** A snapshot of the disk calls in flight. */
 export interface IoLoad {
-  /** The age of the running commit if the disk is loaded, or 0. */
+  /**
+   * How long the current journal write has been running. It is 0 if no urgent journal write is running, or if too few
+   * bytes are in flight to delay it.
+   */
   readonly commitAgeUs: number
   /** The age of the oldest call that transfers data, or 0. */
   readonly callAgeUs: number
@@ -73,8 +76,8 @@ export class IoWindow {
     const isMinimal = this.#bytes === this.minBytes && loadBytes <= 1.5 * this.minBytes
     const isDisturbed = tookUs >= this.#floorUs && this.isLoaded(loadBytes)
     if (isDisturbed && !isMinimal) return
-    // If commits are slow even at the smallest window, move the baseline toward half their latency. That raises the
-    // target enough that they no longer count as overdue.
+    // If journal writes are slow even at the smallest window, move the baseline toward half their latency. The target
+    // latency is at least 2.5 times the baseline, so such writes then no longer count as overdue.
     const sampleUs = isDisturbed ? Math.max(this.#floorUs, tookUs / 2) : tookUs
     const samples = Math.min(++this.#floorSamples, FLOOR_SAMPLES)
     this.#floorUs += (Math.min(sampleUs, this.targetUs) - this.#floorUs) / samples

@@ -21,8 +21,8 @@ interface Handle {
 }
 
 /**
- * The maximum number of unsynced files that an eviction scan leaves in the LRU list. Such files cannot be closed, so
- * the scan takes any further ones off the list to keep later scans short.
+ * The maximum number of unsynced files that an eviction scan leaves in the LRU list. Unsynced files cannot be closed,
+ * and every scan has to step over them. Those beyond this limit are taken off the list, to keep scans short.
  */
 const MAX_REVISITED = 64
 

@@ -6,7 +6,7 @@ const PAUSE_US = 5000
 
 /** Something that is synced in rounds. */
 export interface SyncTarget {
-  /** Begins a round, which covers everything that was written before this call. */
+  /** Begins this target's sync, which covers everything that was written before this call. */
   beginSync(): SyncWork
 }
 

@@ -74,10 +74,12 @@ export class JournalBacklog {
 }
 
 /**
- * Reports the memory that queued journal entries retain, and the most that they are expected to retain.
+ * Reports the memory that queued journal entries retain, and the expected maximum.
  *
- * The expected maximum exceeds the backlog limit for two reasons. Backpressure applies only to producers, so each
- * leader can still send a full replication window. Entries also pin slabs that they share with the tail cache.
+ * The maximum is higher than the backlog limit for two reasons. First, backpressure stops only producers, so each
+ * leader can still send this node `replicationWindowBytes` of records. Second, an entry keeps a whole block (slab) of
+ * the tail cache in memory.
+ *
  * `spareBuffers` allows for coordinator writes and for requests that were already admitted.
  */
 export function retainedBy(pending: readonly PendingEntry[]): Retained {

@@ -11,8 +11,9 @@ export interface JournalExtent {
 }
 
 /**
- * The net effect of a log's journal entries since the last checkpoint: a restart or truncation, followed by appended
- * extents. A truncation removes earlier extents, so that a replay does not append records only to remove them.
+ * The net effect of a log's journal entries since the last checkpoint: the log may be emptied or truncated, and then
+ * the batches in `extents` are appended. Batches that were later truncated are left out, so that a replay does not
+ * append records only to remove them.
  */
 export class LogChanges {
   /**
@@ -20,11 +21,12 @@ export class LogChanges {
    * describe the previous log.
    */
   initialOffset: number | null = null
-  /** The log was restarted, and its old files are obsolete. */
+  /** Whether the log was emptied to continue at `initialOffset`, which makes its old files obsolete. */
   restarted = false
   /**
-   * The end of the valid part of the synced records, meaning those covered by the last checkpoint or large append. A
-   * truncation into those records lowers this offset.
+   * The offset up to which the records already synced in the segments are valid. A truncation of synced records lowers
+   * it. A large append, which is synced directly in its segment, moves it to the end of that append. Infinity if
+   * neither has happened.
    */
   validEnd = Number.POSITIVE_INFINITY
   /**
@@ -45,7 +47,10 @@ export class LogChanges {
    * afterwards.
    */
   removedEpoch = -1
-  /** The offset up to which a large append has synced the segments. Records below this offset are not replayed. */
+  /**
+   * The end offset of the last large append. Such appends are synced directly in their segments, so records below this
+   * offset are not replayed.
+   */
   syncedEnd = 0
   /** The appended batches, as contiguous extents in offset order. */
   readonly extents: JournalExtent[] = []

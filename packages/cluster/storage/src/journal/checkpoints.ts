@@ -17,7 +17,10 @@ export interface JournalCheckpointsOptions {
   readonly firstPending: () => number
 }
 
-/** Runs the checkpoints that free the journal's groups, one at a time. */
+/**
+ * Runs the journal's checkpoints, one at a time. A checkpoint syncs the segments, so that earlier journal writes
+ * ("groups") are no longer needed.
+ */
 export class JournalCheckpoints {
   /**
    * The first journal group that crash recovery must replay. A new value takes effect once it is on disk in a group

@@ -35,7 +35,7 @@ const MAX_HEADER_BYTES = 1024 * 1024
 /**
  * The kinds of journal entries:
  *
- * - `append`: batches follow, or none if the segments are synced up to the entry's end.
+ * - `append`: batches were appended. The entry omits them if they were synced directly in the segments.
  * - `truncate`: the log was truncated.
  * - `lower`: the log was truncated below its high watermark.
  * - `restart`: the log was emptied and starts at a new offset.
@@ -71,7 +71,10 @@ export function hasJournalPrefix(bytes: Uint8Array): boolean {
 export interface JournalEntry {
   readonly key: Uint8Array
   readonly op: JournalOp
-  /** The log's end before an append; for other kinds the offset of the truncation or of the new log start. */
+  /**
+   * For an append, the log end offset before it. For a truncation, the offset truncated to. Otherwise, the new log
+   * start offset.
+   */
   readonly from: number
   /** The log's end after the change. */
   readonly end: number

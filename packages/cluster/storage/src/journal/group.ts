@@ -32,8 +32,8 @@ export interface PendingEntry extends JournalEntry {
   readonly batches: readonly Uint8Array[]
   readonly done: Done<void> | null
   /**
-   * Whether this entry temporarily leaves the log end below the log start. Later entries fix that by adding the batch
-   * that contains the log start.
+   * Whether the log end offset is temporarily below the log start offset after this entry. It stays there until a later
+   * entry appends the batch that contains the log start.
    */
   readonly isIncomplete?: boolean
 }
@@ -52,8 +52,8 @@ export interface Group {
 }
 
 /**
- * How many entries a journal write may take beyond its limit. A log restart can be followed by a new log start offset
- * and an append, and all three entries must be written together.
+ * How many entries a journal write may take beyond its limit. A `restart` entry can be followed by a `trim` and an
+ * `append` entry, and all three must be written together.
  */
 export const COMPLETING_ENTRIES = 2
 

@@ -235,8 +235,8 @@ export class Journal {
   }
 
   /**
-   * Replaces all journal files. It writes one group to start a new file, runs a checkpoint, and then writes a second
-   * group to release the old files.
+   * Replaces all journal files. A no-op write starts a new file, and a checkpoint then makes the old files obsolete. A
+   * second no-op write records that checkpoint, so that the old files can be removed.
    */
   private erase(): void {
     this.eraseTimer = null

@@ -145,9 +145,9 @@ export class JournalQueue {
 }
 
 /**
- * Picks the entries of a group fairly. Half of the space goes to the oldest entries, so that none starves. The other
- * half favors entries with few bytes queued in their own partition, so that a small append does not wait behind another
- * partition's backlog.
+ * Picks the entries for one journal write fairly. Half of the space goes to the oldest entries, so that none starves.
+ * The other half favors entries near the front of their own partition's queue, measured in bytes. A small append
+ * therefore does not wait behind another partition's backlog.
  */
 function takeTurns(ready: readonly Waiting[], maxBytes: number): Waiting[] {
   const maxEntries = LIMITS.journalGroupEntries

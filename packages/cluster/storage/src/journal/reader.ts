@@ -20,7 +20,9 @@ export interface RecoveredJournal {
   readonly groups: number
   /** The total size of the batches in the journal. */
   readonly bytes: number
-  /** The number of logs whose journaled batches follow large appends that are only in the segments. */
+  /**
+   * The number of logs with both kinds of appends: large ones that bypassed the journal, followed by journaled ones.
+   */
   readonly mixedLogs: number
 }
 

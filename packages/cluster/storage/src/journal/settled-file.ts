@@ -16,7 +16,7 @@ export interface SettledLog {
   readonly endOffset: number
   readonly segment: SegmentSizes
   readonly epochs: readonly EpochStart[]
-  /** The state of the log's observer, in base64; null if it is in a snapshot file. */
+  /** The log's producer state, in base64; null if it is in a snapshot file. */
   readonly state: string | null
 }
 

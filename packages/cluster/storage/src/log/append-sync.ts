@@ -4,7 +4,10 @@ import { scheduled } from '../disk/scheduled-file.ts'
 import type { Segment } from '../segment/segment.ts'
 import type { LogState } from './log-state.ts'
 
-/** Once large appends add up to this size, an early checkpoint pays off. */
+/**
+ * A new log cannot bypass the journal until the next checkpoint. It requests that checkpoint early once its large
+ * appends add up to this size.
+ */
 const BULK_BYTES = 2 * 1024 * 1024
 
 /** The state of the log's regular sync rounds. See `LogSync`. */

@@ -10,10 +10,11 @@ import type { LogSync } from './sync.ts'
 /**
  * Two offsets that record what compaction has removed from this log, or from the log that it was copied from.
  *
- * - The *purge mark*: tombstones and transaction markers below it may have been removed. A follower whose log ends
- *   below this mark could miss them, so it cannot simply catch up.
- * - The *compaction mark*: every removed value was superseded by a record below it. If an unclean election discards
- *   that newer record, the removed value should be current again, but is missing from this log.
+ * Below the *purge mark*, tombstones and transaction markers may have been removed. A follower whose log ends below
+ * this mark could miss them, so it cannot simply catch up.
+ *
+ * Every removed value was superseded by a newer record below the *compaction mark*. If an unclean election truncates
+ * the log below this mark, a key may therefore lose both its old and its new value.
  *
  * A mark is persisted before compaction removes anything below it. Each mark includes a leader epoch, and does not
  * apply to records of higher epochs. This keeps the mark valid if the log is truncated, or if the replica becomes
@@ -54,9 +55,9 @@ export class CompactionMarks {
   raiseCompaction(end: number, done: Done<void>): void {
     const covered = this.coveredEnd(this.compaction)
     if (end <= covered) return this.write(done)
-    // If this log lacks some records below its previous compaction mark, it became leader while incomplete and may be
-    // missing keys. In that case, also raise the purge mark. This forces replicas whose data predates the election to
-    // copy the whole log again.
+    // This replica may have become leader before it had copied the log up to the previous compaction mark. It may then
+    // be missing keys, so raise the purge mark too. That forces replicas with data from before the election to copy the
+    // whole log again.
     const purgedEnd = covered > 0 && covered < this.compaction.endOffset ? covered + 1 : 0
     this.marks = { ...this.marks, compaction: { epoch: this.log.lastEpoch, endOffset: end } }
     this.raisePurge(purgedEnd, done)

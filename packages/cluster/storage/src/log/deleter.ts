@@ -110,9 +110,11 @@ export class SegmentDeleter {
   }
 
   /**
-   * Immediately renames the dropped segments at or above `base`, because a log that restarts at `base` may reuse their
-   * file names. Segments below `base` are still renamed only after the new log start is on disk. Without a journal, a
-   * power loss could otherwise bring back just some of them and leave a hole.
+   * Immediately renames the dropped segments at or above `base`. The log is being emptied to continue at `base`, so new
+   * segments may reuse their file names.
+   *
+   * Segments below `base` must wait until the new log start is on disk. If they were renamed now and there is no
+   * journal, a power loss could undo just some of the renames and leave a hole.
    */
   freeNames(base: number): void {
     this.renameDropped([...this.log.store.dropped].filter(({ baseOffset }) => baseOffset >= base))
@@ -122,8 +124,8 @@ export class SegmentDeleter {
     const { store } = this.log
     const { hasHole } = store
     store.discardDropped(dropped)
-    // Syncs did not count as durable while a power loss could leave a hole in the log. Now that this risk is gone, sync
-    // again.
+    // While a power loss could leave a hole in the log, even synced records were not reported as durable. That risk is
+    // now gone, so sync again to report them.
     if (hasHole && !store.hasHole) this.sync.syncWithoutJournal()
   }
 }

@@ -95,7 +95,7 @@ export abstract class LogState implements JournaledLog, LogInspection {
     return this.#quarantined
   }
 
-  /** The quarantine marker file, or null unless this process quarantined the log. */
+  /** The quarantine marker file if this process quarantined the log, or null otherwise. */
   get quarantineMark(): QuarantineMarker | null {
     return this.#quarantineMark
   }

@@ -18,7 +18,7 @@ export class LogOffsets {
   #syncedEnd: number
   #highWatermark: number
   #cleanedEnd: number
-  /** Below this offset startup replays nothing from the journal. */
+  /** The lowest offset that startup may replay from the journal. */
   #replayStart = 0
   #highestRecoveryPoint = 0
   /**
@@ -168,8 +168,8 @@ export class LogOffsets {
   }
 
   /**
-   * Caps the log's offsets at the new end. The log start is unchanged. So are the highest recovery point and the end of
-   * the last large append, which `onTruncationApplied` lowers.
+   * Caps the log's offsets at the new end, except for the log start. `#highestRecoveryPoint` and `#largeAppendEnd` are
+   * lowered later, by `onTruncationApplied`.
    */
   truncateTo(end: number): void {
     assert(end < this.#end, 'a truncation must lower the log end')

@@ -12,8 +12,8 @@ import type { LogSync } from './sync.ts'
 
 /**
  * Reduces the snapshot rate of logs under bulk load, where creating and removing snapshot files would cost several
- * percent of throughput. A log is under bulk load if large appends fill a whole snapshot interval within `intervalUs`.
- * Its snapshot interval is then multiplied by `intervals`. Disk bandwidth allows only a few such logs at a time.
+ * percent of throughput. A log is under bulk load if large appends make snapshots fall due less than `intervalUs`
+ * apart. It then takes only one in every `intervals` snapshots. Disk bandwidth allows only a few such logs at a time.
  */
 const BULK = { intervalUs: 1_000_000, intervals: 4 }
 
@@ -159,7 +159,7 @@ export class ProducerSnapshots {
     this.outdated = false
   }
 
-  /** Call this after a restart, when the log is empty. Throws `IoError`. */
+  /** Call this after the log has been emptied to continue at a new offset. Throws `IoError`. */
   restarted(): void {
     this.removeAbove(-1)
     this.outdated = false

@@ -251,9 +251,8 @@ export class LogReader {
     const { indexIntervalBytes } = this.log.config
     const allowed = maxBytes + Math.min(indexIntervalBytes, LIMITS.offsetScanBytes)
     const last = segment.index.startBefore(position + allowed)
-    // `last` is the last indexed position within the byte limit. A batch that extends more than one index interval past
-    // `last` must end at the next indexed position, which is beyond the limit. Reading further than that interval is
-    // therefore pointless.
+    // `last` is the last indexed position within the byte limit. Read only one index interval past it. A batch that
+    // crosses that point cannot fit: the next index entry points just after that batch, and is beyond the limit.
     const fitting = last + indexIntervalBytes - position
     return last >= position && allowed - fitting >= LIMITS.wastedReadBytes ? fitting : allowed
   }

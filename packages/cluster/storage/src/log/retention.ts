@@ -252,9 +252,9 @@ export class LogRetention implements RetentionQuery {
   /**
    * Returns the max timestamp of a segment's last batches, or Infinity if the segment must be kept for now.
    *
-   * A damaged segment must not block retention forever. The log is therefore quarantined and copied again from another
-   * replica. If there is no other copy, the result is the indexed max timestamp or the file's modification time,
-   * whichever is later.
+   * If the segment is damaged, the log is quarantined and copied again from another replica, so that the damage does
+   * not block retention forever. If there is no other copy, the result is the indexed max timestamp or the file's
+   * modification time, whichever is later.
    */
   private lastTimestamp(segment: Segment): number {
     const { log } = this

@@ -7,7 +7,7 @@ import type { LogState } from './log-state.ts'
 interface Run {
   readonly batches: Uint8Array[]
   bytes: number
-  /** The base offset of the run's segment: the log's end before the run, so that segments are contiguous. */
+  /** The segment's base offset. It is the log end offset before these batches, so that segments are contiguous. */
   readonly baseOffset: number
 }
 

@@ -265,8 +265,10 @@ export class LogSearch {
 
   /**
    * Scans batches from `start` for the timestamp. According to the time index, no batch before the position `rise` can
-   * match, so the scan jumps to `rise` if that is far ahead. Older releases left some timestamps out of the index, so
-   * the scan does not jump once it has seen such a batch.
+   * match, so the scan jumps to `rise` if that is far ahead.
+   *
+   * The scan does not jump once it has seen a batch header without a max timestamp, because older releases left the
+   * timestamps of such batches out of the index.
    */
   private scan(segmentQuery: SegmentQuery, start: IndexedPosition, rise: IndexedPosition): void {
     const { segment, query, done } = segmentQuery

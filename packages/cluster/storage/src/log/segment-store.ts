@@ -318,8 +318,8 @@ export class SegmentStore implements BufferedLog {
     onUnlisted()
     for (const segment of dropped) {
       this.#sizeBytes -= segment.size
-      // A provisional segment need not wait for the new log start to reach the disk, because startup removes its file
-      // anyway.
+      // Discard a provisional (`.new`) segment without waiting for the new log start to reach the disk. Startup would
+      // remove its file anyway.
       if (segment.provisional) this.discard(segment)
       else {
         if (this.#log.deps.journal === null && segment.unsynced) this.#holes.add(segment)

@@ -59,8 +59,8 @@ export class SnapshotFiles {
   }
 
   /**
-   * Returns the snapshots that must be loaded to get the state at `last`: a full snapshot followed by its increments.
-   * If a file is missing, the result is incomplete, which shows in its first element being an increment.
+   * Returns the snapshots that must be loaded to get the state at `last`: a full snapshot followed by incremental ones.
+   * If a file is missing, the result is incomplete and starts with an incremental snapshot.
    */
   chainOf(last: SnapshotFile): SnapshotFile[] {
     const chain = [last]

@@ -52,7 +52,10 @@ export class LogSync implements SyncTarget {
     this.log.deps.scheduler.syncSoon(this.rolledTarget)
   }
 
-  /** Call this after a truncation. Without a journal, the next durable report waits for a sync. */
+  /**
+   * Call this after a truncation. Without a journal, no more records are reported as durable until the truncation is
+   * synced.
+   */
   truncated(): void {
     this.log.truncation.markUnsynced('truncation')
     this.log.store.markDirty(this.log.active)
@@ -112,8 +115,8 @@ export class LogSync implements SyncTarget {
   beginSync(): SyncWork {
     const { log } = this
     const lower = this.checkpointTooHigh
-    // A write error, such as a full disk, can be ignored here, because a later sync round retries the write. A
-    // checkpoint cannot lose the buffered appends, because it fails if they cannot be written.
+    // Ignore a write error, such as a full disk, because a later sync retries the write. The journal keeps its copy of
+    // the buffered appends meanwhile, because checkpoints fail until they are written.
     if (!log.closed) tryIo(() => log.store.writeBuffered())
     const endOffset = log.writtenEnd
     const waiting = this.waiting

@@ -30,8 +30,8 @@ const APPLIED: TruncationPhase = { kind: 'applied' }
 export class TruncationState {
   #phase = APPLIED
   /**
-   * The kind of change that is waiting for a sync, or null. If both a restart and a truncation are waiting, the value
-   * is `restart`.
+   * The kind of change that is waiting for a sync, or null. `restart` means that the log was emptied to continue at a
+   * new offset, and takes precedence if both kinds are waiting.
    */
   #unsynced: 'truncation' | 'restart' | null = null
   /** The number of truncations that are not journaled yet. */
@@ -119,7 +119,10 @@ export class TruncationState {
     if (this.#unsynced !== 'restart') this.#unsynced = change
   }
 
-  /** Called after a sync. A delayed restart still counts as unsynced, because a crash would restore the old files. */
+  /**
+   * Called after a sync. If the log was emptied but its old files are still in place, that change stays unsynced,
+   * because a crash would restore the old log.
+   */
   onSynced(): void {
     if (this.#unsynced !== 'restart' || !this.isDelayed) this.#unsynced = null
   }

@@ -60,8 +60,9 @@ export class LogTruncator {
     log.offsets.nextGeneration()
     log.epochs.truncateFromEnd(log.endOffset)
     this.sync.truncated()
-    // Journal entries of the previous generation no longer advance the durable end, so add a no-op entry that does. A
-    // `truncate` entry would be unsafe, because replaying it would remove records that exist only in the segments.
+    // The generation has changed, so the journal entries already queued will not advance `durableEnd`. Add a no-op
+    // `trim` entry to advance it. A `truncate` entry would be unsafe, because replaying it would remove records that
+    // exist only in the segments.
     this.writeJournal({ op: 'trim', from: log.logStart })
   }
 
@@ -96,8 +97,8 @@ export class LogTruncator {
     log.tail.truncate(end)
     this.reader.clearPositions()
     this.sync.truncated()
-    // If a delayed truncation replaces all segments, journal it as a restart. Recovery then knows to ignore any old
-    // segment files that a crash brings back.
+    // If a delayed truncation replaces all segments, write a `restart` entry, which says that the log was emptied.
+    // Recovery then ignores any old segment files that a crash brings back.
     if (isDelayed && keep === 0 && position === 0) this.writeRestart(removedEpoch)
     else this.writeJournal({ op: lowersHighWatermark ? 'lower' : 'truncate', from: end, removedEpoch })
     log.snapshots?.truncated()
@@ -137,8 +138,9 @@ export class LogTruncator {
    * that may have been checkpointed. Without the journal entry, startup would treat a log that ends below its recovery
    * point as corrupt, and a log that ends exactly there as unchanged.
    *
-   * The same applies to the end of a large append. A truncation inside a provisional segment never waits, because no
-   * recovery point covers such a segment.
+   * The end offset of a large append counts as a recovery point here, because the journal records that the segments are
+   * synced up to it. A truncation inside a provisional segment never waits, because no recovery point covers such a
+   * segment.
    */
   private mustWaitForJournal(last: Segment, offset: number): boolean {
     if (last.provisional) return false

@@ -38,7 +38,8 @@ export class WriteBuffer {
   add(log: BufferedLog, bytes: number): void {
     this.bytes += bytes
     this.logs.add(log)
-    // Also write if the tail cache is over its limit: the buffered appends of idle logs pin memory that busy logs need.
+    // Write now if this buffer or the tail cache is over its limit. The buffered appends of idle logs pin cache memory
+    // that busy logs need.
     if (this.bytes > LIMITS.delayedBytes || this.tails.isOverLimit) this.writeBuffered()
     else this.scheduleWrite()
   }

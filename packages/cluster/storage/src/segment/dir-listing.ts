@@ -43,7 +43,7 @@ export interface DirListing {
   readonly hasMetadata: boolean
   readonly hasPurgeMark: boolean
   readonly hasEarlierProducers: boolean
-  /** Names of files and directories that no log writes. */
+  /** The names of unrecognized files and directories. */
   readonly foreign: readonly string[]
 }
 

@@ -153,7 +153,7 @@ export class IndexFile {
     this.loaded = count === 0 ? new IndexTable(this.entryBytes) : null
   }
 
-  /** Removes the entries from the file that `truncateToEntries` left there. Throws `IoError`. */
+  /** Truncates the file to match an earlier `truncateToEntries`. Throws `IoError`. */
   trim(disk: Disk): void {
     if (!this.untrimmed) return
     withFile(disk, this.path, 'append', (file) => file.truncateBlocking(this.fileCount * this.entryBytes))

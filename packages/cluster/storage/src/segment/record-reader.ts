@@ -23,7 +23,10 @@ import { isLostFile, CorruptLogError, readSegment, UnreadableError } from './seg
 
 /** The number of records to process between two checks of the time slice. */
 const RECORDS_PER_STEP = 128
-/** The maximum decompressed size of a batch. Larger batches are kept unchanged. */
+/**
+ * The maximum decompressed size of a batch. The records of a larger batch are not read, so compaction keeps it
+ * unchanged.
+ */
 const INFLATE_LIMIT_BYTES = 64 * 1024 * 1024
 
 /** The work on the records of one batch, which can be done in parts. */

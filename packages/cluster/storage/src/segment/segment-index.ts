@@ -151,13 +151,12 @@ export class SegmentIndex {
   }
 
   /**
-   * Returns the last indexed batch at or below the offset up to which both indexes are known to be complete. Both index
+   * Like `lookup`, but uses only the part of the segment for which both indexes are known to be complete. Both index
    * files must be loaded.
    *
-   * After a crash, either file may lack its last entries. The time index is certainly complete up to its last entry,
-   * but that entry can be far back, because no entries are added while timestamps do not rise. A second rule covers
-   * this case: below the recovery point, at most the last `MAX_UNWRITTEN_ENTRIES` entries can be missing. The later of
-   * the two positions is returned.
+   * After a crash, either file may lack its last entries. Two facts each give a safe position, and the later one is
+   * returned. First, the time index is complete up to its last entry, though that entry is far back if timestamps have
+   * stopped rising. Second, below the recovery point, at most the last `MAX_UNWRITTEN_ENTRIES` entries can be missing.
    */
   lookupAfterCrash(relativeOffset: number): IndexedPosition {
     const { times, offsets } = this
@@ -249,7 +248,7 @@ export class SegmentIndex {
     this.resume(keptBytes, lastTime, lastTimeOffset)
   }
 
-  /** Removes the entries from the files that `rewind` left there. Throws `IoError`. */
+  /** Truncates both index files to match an earlier `rewind`. Throws `IoError`. */
   trim(disk: Disk): void {
     this.offsets.trim(disk)
     this.times.trim(disk)

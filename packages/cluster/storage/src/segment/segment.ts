@@ -163,8 +163,8 @@ export class Segment implements FileOwner {
   }
 
   /**
-   * Whether the file handle must stay open, because the segment has unsynced writes or is provisional. A provisional
-   * file is about to be renamed.
+   * Whether the file handle must stay open: either the segment has unsynced writes, or its provisional (`.new`) file is
+   * about to be renamed.
    */
   get unsynced(): boolean {
     return this.dirty || this.syncing || this.provisional
@@ -567,8 +567,8 @@ export interface SegmentDeps {
 }
 
 /**
- * Reads the batches of a segment in the background. Retries if the file cannot be opened: a provisional one may have
- * been renamed.
+ * Reads the batches of a segment in the background. Retries if the file cannot be opened, because a provisional
+ * (`.new`) file may have been renamed meanwhile.
  */
 export function walkSegment(
   disk: Disk,

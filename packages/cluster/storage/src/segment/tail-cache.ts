@@ -2,12 +2,12 @@ import { concatInto, trackRetained } from '@millrace/base'
 import { BATCH_HEADER_BYTES, baseOffset, batchBytes, isGap, nextOffset } from '@millrace/records'
 import type { LogSlice, ReadMemory } from '../types.ts'
 
-/** Size of a slab, unless the whole cache is small. */
+/** The size of a slab, the unit in which the cache allocates memory. A small cache uses smaller slabs. */
 const SLAB_BYTES = 1024 * 1024
 const MIN_SLABS = 8
 /**
- * The minimum fraction of a slab that a read must cover to borrow the slab instead of copying from it. A borrowed slab
- * stays in memory as a whole, so a slow reader could otherwise hold far more memory than it has read.
+ * A read must cover at least this fraction of a slab to get a view of it instead of a copy. A view keeps the whole slab
+ * in memory, so with smaller views, a slow reader could hold far more memory than it has read.
  */
 const LENT_SHARE = 1 / 4
 /** The min size of an append. */
@@ -283,7 +283,10 @@ export class LogTail {
     return true
   }
 
-  /** Like `read`, but without a copy or a loan. The parts are valid only until the next append to any log. */
+  /**
+   * Like `read`, but returns views of the cache without protecting them from being overwritten. They are valid only
+   * until the next append to any log.
+   */
   peek(from: number, maxBytes: number, below: number): LogSlice | null {
     this.lastReadSequence = this.cache.appends
     this.unread = false

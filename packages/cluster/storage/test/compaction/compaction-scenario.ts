@@ -299,9 +299,10 @@ export class CompactionLife {
   }
 
   /**
-   * Updates the model after a crash. Durable records must have survived, so the model keeps them. Any later records are
-   * taken from the log, because the crash may have undone truncations. Compaction has not touched those records yet. If
-   * there are none, the log is left unread, to test compaction before a log's first read.
+   * Updates the model after a crash. The model keeps the durable records, which must have survived. Later records are
+   * read from the log, because the crash may have undone truncations. They cannot have been compacted yet.
+   *
+   * If the log has no later records, it is left unread, to test compaction before a log's first read.
    */
   private takeHistory(): void {
     const { log, durableOffset } = this

@@ -167,8 +167,8 @@ describe('startup', () => {
     expect(one.mentions('backup')).toBe(1)
   })
 
-  // At age 0 there is no checkpoint yet, so startup cannot tell the original directory from the copy and opens one more
-  // log.
+  // With `age: 0`, the crash comes before the first checkpoint. Startup then cannot tell the original directory from
+  // the copy, and opens both.
   it.each([
     { age: 0, opened: 4 },
     { age: 20_000_000, opened: 3 },

@@ -75,8 +75,8 @@ describe.each([['fsync'], ['pagecache']] as const)('a log that restarts at offse
         run.log.read(from, 1000, 100, (error, { parts }) => {
           if (error === null) found.push(...parts.map((batch) => leaderEpoch(batch, 0)))
         })
-      // The test fails if a read of the old log sees epoch 1, which belongs to the new log. Map an empty search result
-      // to 1, so that it fails the test too.
+      // Reads of the old log must never see epoch 1, which belongs to the new log. A search that finds nothing is also
+      // wrong, so record it as epoch 1.
       run.log.offsetForTimestamp(0, (error, hit) => error === null && found.push(hit?.leaderEpoch ?? 1))
       run.world.run(delayUs)
       run.directory.delete(run.log)

@@ -194,8 +194,8 @@ it('a log that is created above offset 0 during a checkpoint of the journal stil
   for (let beforeUs = 0; beforeUs < 4_000; beforeUs += 100) {
     const opened = openDirectory(new SimWorld(1), lists)
     const { world, directory } = opened
-    // Make the checkpoint time predictable by creating and deleting logs continuously. The checkpoint then starts one
-    // minute after the first change, and finishes instantly because no logs remain.
+    // Keep the journal busy by creating and deleting logs, so that its checkpoint starts at a known time: one minute
+    // after the first change. All these logs are deleted by then, so the checkpoint finishes instantly.
     const checkpointUs = world.clock.monotonicUs() + 60_000_000
     for (let partition = 0; partition < 15; partition++) {
       directory.delete(create(opened, partition))

@@ -7,7 +7,10 @@ export const TOPICS_PREFIX = 'topics/'
 /** The kinds of objects under a partition's prefix. Each has its own nested prefix. */
 export type ObjectKind = 'segment' | 'manifest' | 'page'
 
-/** The leader epoch in which an object was written, and the tier head version that it was written for. */
+/**
+ * The leader epoch in which an object was written, and the version of the partition's remote state (`TierHead.version`)
+ * that it was written for.
+ */
 export interface ObjectOrigin {
   readonly leaderEpoch: number
   readonly version: number
@@ -37,7 +40,10 @@ export function partitionPrefix(partition: TieredPartition): string {
   return `${topicPrefix(partition)}${partition.partition}/`
 }
 
-/** Returns the full key for an object name found in a tier head, manifest or manifest page. */
+/**
+ * Returns an object's full key. `name` is relative to the partition's prefix, as stored in a `TierHead`, manifest or
+ * manifest page.
+ */
 export function objectKey(partition: TieredPartition, name: string): string {
   return partitionPrefix(partition) + name
 }

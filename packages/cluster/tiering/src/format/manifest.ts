@@ -44,7 +44,10 @@ export function decodePage(bytes: Uint8Array, key = 'page'): readonly RemoteSegm
   })
 }
 
-/** Summarizes the manifest stored under `name` for the partition's head in the metadata. */
+/**
+ * Returns the summary of a manifest that the cluster metadata keeps in the partition's `TierHead`. `name` is the
+ * manifest's object name.
+ */
 export function manifestExtent({ pages, segments, endOffset, lastEpoch }: Manifest, name: string): TierExtent {
   const count = pages.reduce((sum, page) => sum + page.segments, segments.length)
   return {

@@ -70,8 +70,9 @@ const KEY = /^snapshots\/(\d{10})-([\w-]{22})-(\d{12})-[\w-]{22}\.snapshot$/
 type Kind = (typeof KINDS)[number]
 
 /**
- * Returns a snapshot's key. Keys sort by owner first, so a late write from a former owner never becomes the newest
- * snapshot.
+ * Returns a snapshot's key. `owner` identifies the cluster that owns the bucket, and begins with a counter that
+ * increases when a restored cluster takes over. Keys sort by `owner` first, so a late write from a former owner never
+ * becomes the newest snapshot.
  */
 export function snapshotKey(owner: string, sequence: number, unique: Uuid): string {
   return `${SNAPSHOTS_PREFIX}${owner}-${String(sequence).padStart(12, '0')}-${unique}.snapshot`

@@ -31,8 +31,8 @@ export interface OwnershipDeps {
 export interface OwnershipProposals {
   proposeClaim(claim: Uuid): void
   /**
-   * Proposes a new generation. If `done` receives NONE, this broker's metadata has caught up with the controller as of
-   * the request. It does not mean that the proposal was accepted.
+   * Proposes a new generation. A result of NONE does not mean that the proposal was accepted. It means that this broker
+   * now has all the metadata that the controller had at the time of the request.
    */
   proposeGeneration(generation: number, done: (error: ErrorCode) => void): void
 }
@@ -67,8 +67,8 @@ const FLUSH_US = 1_000_000
  * Decides whether this broker may modify the bucket. Changes require a lease.
  *
  * The broker gets a lease when a bucket listing shows that its cluster is the owner and has a recent heartbeat. The
- * lease period starts before the listing is requested. A cluster that claims the bucket for a restore therefore knows
- * that all old leases have expired once it has seen no heartbeat for 1.5 lease periods.
+ * lease is timed from before the listing was requested, so a slow response cannot extend it. No lease outlives the last
+ * heartbeat by more than 1.5 lease periods. A cluster that claims the bucket for a restore waits that long.
  *
  * A generation number detects metadata that is older than the bucket. After changing the bucket, a broker raises the
  * generation, first in the metadata and then in the heartbeat. If the metadata has a lower generation than the
@@ -93,11 +93,14 @@ export class BucketOwnership {
   /** The generation in which this broker last changed the bucket. Starting the broker counts as a change. */
   private changedGeneration: number | null = null
   /**
-   * If the last ownership check postponed its heartbeat write, the metadata's generation at that time. Null otherwise.
+   * The metadata's generation when a heartbeat write was postponed. Null unless the last ownership check postponed one.
    */
   private postponedGeneration: number | null = null
   private refusal: Refusal | null = null
-  /** The counter to use when recreating a missing claim, so that new snapshots sort last. */
+  /**
+   * The owner counter that the operator should use to recreate a missing claim. It is taken from the newest snapshot,
+   * so that future snapshots sort after the existing ones.
+   */
   private missingCounter = 1
   private failure: IoError | null = null
   private timer: Timer | null = null
@@ -118,7 +121,10 @@ export class BucketOwnership {
     this.timer?.cancel()
   }
 
-  /** Raises the generation to cover this broker's latest changes, waiting at most a second. Call it before shutdown. */
+  /**
+   * Raises the generation if this broker has changed the bucket since it was last raised. Waits at most a second. Call
+   * it before shutdown.
+   */
   flush(done: () => void): void {
     const { image, world } = this.deps
     if (!this.mayWrite || (this.changedGeneration ?? 0) < this.bucketGeneration) return done()
@@ -256,9 +262,9 @@ export class BucketOwnership {
   }
 
   /**
-   * Avoids writing the heartbeat right after another broker has. In that case, grants the lease without a write and
-   * returns true. The write is postponed to a second check shortly afterwards, and is skipped altogether if the
-   * heartbeat's generation has advanced by then.
+   * Postpones this broker's heartbeat if another broker has just written one. A second check follows shortly, and skips
+   * the write altogether if the heartbeat's generation has advanced. Returns true if the lease was granted without a
+   * write.
    */
   private shareHeartbeat(listed: Confirmation, heartbeat: Heartbeat): boolean {
     const { image, world, leaseMs } = this.deps
@@ -275,8 +281,8 @@ export class BucketOwnership {
   }
 
   /**
-   * Unfences the cluster after the operator has removed the heartbeat. The cluster stays fenced while the bucket still
-   * has its restore points, because new points must not build on a history that the cluster has lost.
+   * Unfences the cluster after the operator has removed the heartbeat. The cluster's restore points must have been
+   * removed too. They describe a state that the cluster has lost, so new points must not build on them.
    */
   private liftFence(listed: Confirmation): void {
     const proceed = this.step<Pick<ObjectPage, 'objects'>>(({ objects }) => {
@@ -398,8 +404,8 @@ export class BucketOwnership {
     this.refusal = refusal
     this.lease = this.removalLease = null
     if (isNew) this.deps.world.log.error({ problem: this.problem }, 'this cluster does not own its bucket')
-    // Being superseded is final. After any other refusal, keep checking, because a restore into this cluster can still
-    // make it the owner.
+    // `superseded` is final. In the other states, keep checking, because this cluster can still become the owner
+    // through a restore.
     this.checkAfter(refusal === 'superseded' ? Infinity : RETRY_MS)
   }
 

@@ -14,7 +14,7 @@ export interface Owner {
   readonly token: Uuid
 }
 
-/** The heartbeat of an earlier release: an empty object whose key has the time and the lease. */
+/** A heartbeat in the format of earlier releases: an empty object with the timestamp and lease duration in its key. */
 export interface LegacyHeartbeat {
   readonly key: string
   readonly wallMs: number

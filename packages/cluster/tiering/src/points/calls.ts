@@ -41,8 +41,8 @@ export interface CutCalls {
   release(request: { cut: Uuid }): Promise<void>
   notes(request: { cut: Uuid; from: number; below: number }): Promise<readonly LogSummary[]>
   /**
-   * Reads ranges into an in-memory pack until it is full. Returns one extent for each range that was at least partly
-   * read.
+   * Copies ranges into an in-memory pack (an object with batches from many logs) until the pack is full. Returns the
+   * location in the pack of each range that was fully or partly copied.
    */
   fill(request: { cut: Uuid; pack: string; ranges: readonly LogRange[] }): Promise<readonly Extent[]>
   store(request: { cut: Uuid; pack: string; key: string }): Promise<void>
@@ -60,8 +60,8 @@ export type BrokerCall<Calls extends Record<keyof Calls, (request: never) => Pro
 ) => ReturnType<Calls[Method]>
 
 /**
- * The oldest tier heads of a partition that restore points still refer to. Garbage collection must keep every object
- * that these heads or newer heads refer to.
+ * The oldest versions of a partition's remote log (tier heads) that restore points still need. Garbage collection must
+ * keep all objects of these versions and of newer ones.
  */
 export interface KeptHeads {
   readonly topicId: Uuid

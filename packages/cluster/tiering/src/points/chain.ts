@@ -22,9 +22,9 @@ export interface LogEnd {
  * Returns the extents that a new restore point can reuse. Extents in `sparsePacks` (packs that are mostly garbage) are
  * dropped, so that they are uploaded again.
  *
- * A chain is reusable only if its leader epochs show that the log has not diverged from it. `note` lists only recent
- * epochs, and a partly uploaded chain may end before all of them. In that case, the check uses `source`, the log end at
- * the time of that upload.
+ * Nothing is reused if the log has diverged from the chain. To detect that, the chain's last leader epoch is looked up
+ * in `note`, which lists the log's recent epochs. A partly uploaded chain may end in an epoch too old for that list, so
+ * `source` is tried too. It is where the log ended when the chain's upload was planned.
  */
 export function keptExtents(
   chain: readonly Extent[],
@@ -35,8 +35,8 @@ export function keptExtents(
   const isSameHistory = isPrefix(live.at(-1), note) || isPrefix(source, note)
   if (live.length > 0 && !isSameHistory) return []
   if (totalSpanBytes(live) > 2 * note.localBytes) return []
-  // Keep extents below `purgedEnd` even if their pack is mostly garbage, because dropping one forces all earlier
-  // extents to be uploaded again (see below). That cost is accepted only if this part of the log is small.
+  // Dropping an extent below `purgedEnd` forces all earlier extents to be uploaded again (see below). So unless this
+  // part of the log is small, keep its extents even if their packs are mostly garbage.
   const isPurged = ({ baseOffset }: Extent): boolean => baseOffset < note.purgedEnd
   const hasSmallBase = totalSpanBytes(live.filter(isPurged)) <= LIMITS.packBytes
   const kept = live

@@ -9,9 +9,8 @@ import { listPoints, loadPoint } from './reader.ts'
 const ITEMS_PER_STEP = 2000
 
 /**
- * The objects that the retained restore points of one bucket owner refer to. Only the oldest retained point has to be
- * read. A point can reuse objects only from its predecessor, so an older object that this point does not use is unused
- * by all later points too.
+ * The objects that one bucket owner's retained restore points still need. Reading the oldest retained point is enough,
+ * because each point reuses objects only from its predecessor: once a point drops an object, no later point uses it.
  */
 export interface References {
   readonly owner: Owner
@@ -29,11 +28,11 @@ export interface ExpiryOptions {
   readonly owner: Owner
   readonly retentionMs: number
   /**
-   * Whether the store is too full for new restore points. The restore points of earlier bucket owners normally get
-   * extra retention time, but not in this case.
+   * Whether the store is too full for new restore points. If so, the points of earlier bucket owners lose their extra
+   * retention time.
    */
   readonly isStoreFull?: boolean
-  /** Returns the age of a wall time, which is negative if the time is certainly in the future. */
+  /** Returns the age of a wall-clock time. A negative age means that the time is definitely in the future. */
   ageMs(wallMs: number): number
 }
 

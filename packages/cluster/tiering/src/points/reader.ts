@@ -25,7 +25,8 @@ export interface RestorePoint extends ListedPoint, Pick<PointHeader, 'retention'
 }
 
 /**
- * The next whole batches of a saved log. The log's first batch may begin below `tailOffset` if it contains that offset.
+ * Consecutive whole batches from a saved log. If `tailOffset` is in the middle of a batch, that whole batch is
+ * included.
  */
 export interface SavedBatches {
   readonly log: SavedLog
@@ -149,9 +150,9 @@ export async function* readLogs(
 }
 
 /**
- * Orders the pack downloads. Each log must be read in order, so a pack is downloaded once all of its logs have reached
- * their extents in it. Re-uploaded extents can make such an order impossible, in which case a pack is downloaded in
- * several parts.
+ * Orders the pack downloads so that each log is read in offset order. A pack holds extents of many logs, and is
+ * downloaded after all earlier extents of those logs. Re-uploaded extents can make packs wait for each other. One of
+ * the packs is then downloaded in several parts.
  */
 function* readOrder(logs: readonly SavedLog[]): Iterable<readonly [string, readonly Cursor[]]> {
   const unreached = new Map<string, number>()

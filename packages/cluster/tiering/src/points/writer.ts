@@ -39,8 +39,8 @@ export interface UploadPlan {
    */
   readonly fresh: readonly LogRange[]
   /**
-   * The ranges of old records that are being uploaded again. They go into separate packs. New records are often
-   * replaced soon, which would leave a shared pack mostly garbage again.
+   * The ranges of old records that are being uploaded again. They get their own packs, because extents of new records
+   * are often short-lived. A pack with both kinds would soon be mostly garbage again.
    */
   readonly moved: readonly LogRange[]
 }
@@ -205,8 +205,9 @@ export class PointWriter {
   }
 
   /**
-   * Loads a point, or returns false if it is damaged. Only the newest point's objects are reused, because garbage
-   * collection assumes that a point builds on its direct predecessor.
+   * Loads a restore point, or returns false if it is damaged. If `point` is not the newest, only its header is kept.
+   * Its objects must not be reused, because garbage collection assumes that each point builds on its direct
+   * predecessor.
    */
   private async load(point: ListedPoint, newest: ListedPoint | undefined): Promise<boolean> {
     try {

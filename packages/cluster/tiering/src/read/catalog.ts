@@ -19,8 +19,8 @@ export interface SegmentPart {
 }
 
 /**
- * Locates the blocks of a remote segment by following a head through its manifest, page and index. Each object is
- * validated against the one that refers to it.
+ * Locates the blocks of a remote segment. A lookup goes from the partition's tier head to the manifest, a manifest page
+ * and the segment index. Each object is validated against the one that refers to it.
  */
 export class Catalog {
   private readonly store: ObjectStore

@@ -152,8 +152,8 @@ export class ChunkCache {
     for (const chunk of this.queued) if (chunk.demand.isAbandoned(nowUs)) this.remove(chunk)
     for (const [log, chunks] of this.byLog) {
       const { logStart, localStart } = log.bounds()
-      // If all of the partition's records are local, drop all of its cached chunks. Tiered storage may have been
-      // disabled. Re-enabling it would upload the same records as new objects, making these chunks stale.
+      // Drop all of a partition's chunks if all of its records are local, because tiered storage may have been
+      // disabled. Enabling it again would upload the same records as new objects, and the cached chunks would be stale.
       const count = log.isOver() || logStart >= localStart ? chunks.length : findChunkIndex(chunks, logStart)
       for (const chunk of chunks.slice(0, count).toReversed()) this.remove(chunk)
     }

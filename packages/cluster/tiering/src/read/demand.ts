@@ -13,8 +13,8 @@ export const PIN_PERIODS = 15
 export const CachePriority = { USED: 0, EXPECTED: 1, PINNED: 2 } as const
 
 /**
- * Tracks whether readers want a chunk or lookup, and the failed attempts to fetch it. Waiting readers keep renewing
- * their request, so it expires without an explicit release.
+ * Tracks whether readers still want a chunk or a lookup result, and how often fetching it has failed. Readers never
+ * cancel a request. They repeat it while they wait, and it expires after they stop.
  */
 export class Demand {
   /**

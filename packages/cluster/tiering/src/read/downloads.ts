@@ -100,7 +100,7 @@ export class Downloads {
     }
   }
 
-  /** Schedules a later turn that starts any downloads that have become possible. */
+  /** Sets a timer for `atUs`, which starts as many queued downloads as the limits allow. */
   update(atUs: number = this.nowUs): void {
     if (this.isStopped || (this.alarm !== null && this.alarm.atUs <= atUs)) return
     this.alarm?.timer.cancel()
@@ -213,7 +213,8 @@ export class Downloads {
   }
 
   /**
-   * Handles a failed download or lookup. It is not reported if the offsets below `endOffset` were deleted meanwhile.
+   * Handles a failed download or lookup. The failure is not reported if the records below `endOffset` have been deleted
+   * meanwhile.
    */
   private failed({ log, demand }: Pick<Chunk, 'log' | 'demand'>, endOffset: number, error: IoError): void {
     demand.failed(error, this.nowUs)

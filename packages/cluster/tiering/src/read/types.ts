@@ -54,7 +54,9 @@ export interface ReadCounters {
 export interface ReadStatus extends Readonly<ReadCounters> {
   /** The total size of the chunks on disk. */
   readonly cacheBytes: number
-  /** `remote.log.cache.bytes`, or less while the disk is short of space or fails. */
+  /**
+   * The size limit of the disk cache. It is `remote.log.cache.bytes`, or less while the disk is nearly full or failing.
+   */
   readonly cacheCapacityBytes: number
   /** The total size of the chunks in memory, including downloads in progress. */
   readonly memoryBytes: number

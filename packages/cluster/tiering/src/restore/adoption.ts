@@ -21,8 +21,8 @@ export interface Adoption {
   readonly leaderEpoch: number
   readonly lastSegment: RemoteSegment | null
   /**
-   * The segments that the restore leaves out although they may have been committed. `segments` is their count. All of
-   * them were written for head versions above `version`.
+   * Describes the segments that may have been committed but are not restored. `segments` is their count. They all
+   * belong to tier head versions above `version`.
    */
   readonly unlisted: { readonly segments: number; readonly version: number }
   /** Evidence that uploaded records cannot be restored. */
@@ -59,8 +59,9 @@ export function withoutObjects(known: KnownPartition): Adoption {
 }
 
 /**
- * Chooses the newest manifest whose objects all exist. The manifest itself need not have been committed, because only
- * committed records are uploaded. This lists the prefix and reads manifests and pages, but no segments.
+ * Chooses the newest manifest whose objects all exist. Even a manifest that the controller never committed is safe to
+ * use, because leaders upload only committed records. This function lists the partition's objects and reads manifests
+ * and pages, but downloads no segments.
  */
 export async function adopt(bucket: Bucket, known: KnownPartition): Promise<Adoption> {
   let before = ''
@@ -214,9 +215,9 @@ function chooseAdoption(known: KnownPartition, objects: readonly Stored[], candi
 }
 
 /**
- * Whether a candidate manifest is left over from a failed attempt, which would explain why some of its objects are
- * gone. A candidate counts as a leftover if it has no records beyond those of `chosen`, or if it lists old segments
- * that `chosen` has dropped.
+ * Whether `candidate` is a manifest left over from a failed attempt, so that its missing objects do not indicate
+ * damage. That is assumed if it ends no later than the `chosen` manifest, or still lists old segments that `chosen` has
+ * dropped.
  */
 function isSuperseded(candidate: Candidate, chosen: Candidate): boolean {
   if (candidate === chosen || candidate.manifest === null || chosen.manifest === null) return false
@@ -230,7 +231,9 @@ function candidateEnd({ manifest }: Candidate): number {
   return manifest?.endOffset ?? 0
 }
 
-/** Returns the highest version whose unadopted segments are certainly garbage. */
+/**
+ * Returns a tier head version. Any segment up to this version is certainly garbage unless the chosen manifest lists it.
+ */
 function settledVersion({ head }: KnownPartition, chosen: Candidate | null): number {
   if (chosen === null) return head?.manifest === null ? head.version : 0
   // The chosen manifest's version qualifies only if the tier head names that manifest. Otherwise, a different manifest
@@ -242,7 +245,8 @@ function missingManifest(known: KnownPartition, chosen: Candidate | null, unlist
   const { manifest, version } = known.head ?? NO_TIER_HEAD
   if (chosen === null && manifest !== null)
     return [`${manifest} is missing; it was lost, or the topic's remote data was deleted after the snapshot`]
-  // An upload in progress is at most one version ahead of the head, so later segments imply a lost manifest.
+  // An upload in progress is at most one version ahead of the tier head. A segment with an even higher version means
+  // that a manifest was lost.
   const inProgress = Math.max(chosen?.version ?? 0, version) + 1
   const hasLater = unlisted.some((segment) => segment.version > inProgress && isNewer(segment, known))
   return hasLater ? [`the manifest of its newest ${pluralize(unlisted.length, 'segment')} is missing`] : []

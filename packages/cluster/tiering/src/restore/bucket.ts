@@ -31,7 +31,7 @@ const PART_BYTES = 4 * 2 ** 20
 /** The newest snapshot that is intact. */
 export interface FoundSnapshot {
   readonly snapshot: ClusterSnapshot | null
-  /** The problems of any newer, damaged snapshots. */
+  /** The errors of the damaged snapshots that were skipped to find this one. */
   readonly damage: readonly string[]
 }
 

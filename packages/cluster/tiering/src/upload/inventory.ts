@@ -16,8 +16,8 @@ export interface PrefixCount {
 }
 
 /**
- * Counts the objects of all partitions with one listing, so that the sweeps of a broker's idle partitions need no
- * requests of their own.
+ * Counts the objects of all partitions with a single bucket listing. Idle partitions use these counts to check for
+ * garbage, instead of each listing the bucket.
  */
 export class Inventory implements Job {
   readonly action = 'count the objects in remote storage'

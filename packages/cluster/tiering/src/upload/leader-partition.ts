@@ -46,15 +46,18 @@ export interface LeaderPartition {
   expiredEnd(limits: TotalRetention): number
   /** Returns the age of a timestamp, by the clock that retention uses. */
   ageMs(timestamp: number): number
-  /** Whether the broker recently started with empty disks, so that only the bucket can reveal a wrong clock. */
+  /**
+   * Whether the broker recently started with empty disks. It then has no local history to check its wall clock against,
+   * and must rely on the upload times in the bucket.
+   */
   isClockNew(): boolean
   /** The current time on a monotonic clock. */
   nowUs(): number
 }
 
 /**
- * Returns the offset below which retention may delete local records. They are either in a committed manifest, or
- * deleted in both tiers.
+ * Returns the offset below which retention may delete local records. Every record below it is either in a committed
+ * manifest, or deleted in both tiers.
  *
  * A completed upload is not enough:
  * 1. The leader uploads offsets 100 to 199, and deletes its local segment. Followers adopt its log start.

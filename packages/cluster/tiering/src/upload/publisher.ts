@@ -94,8 +94,8 @@ export class Publisher implements Job {
   private *upload(): Task<Draft> {
     const { led } = this
     const draft: Draft = { base: led.head(), segments: [], proposal: null }
-    // If the manifest lists expired segments, save the draft before uploading. Should the upload fail on a full store,
-    // the retry finds the draft and skips ahead to writing the manifest, which frees the expired segments.
+    // If the manifest lists expired segments, set `this.draft` before uploading, in case the store is full. After a
+    // failed upload, the retry then goes straight to writing a new manifest, which frees the expired segments.
     if (this.retention.isManifestBehind) this.draft = draft
     const untilUs = led.nowUs() + LINGER_US
     for (let range = this.nextRange(); range !== null; range = this.nextRange()) {

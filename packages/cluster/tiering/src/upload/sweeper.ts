@@ -10,7 +10,10 @@ import { perform, type Job, type Task } from './task.ts'
 const MAX_QUEUED = 512
 /** A task ends after this many removals, so that other partitions get their turn. */
 const REMOVALS_PER_TASK = 64
-/** A new leader first sweeps at a random time within this period, so that frequent restarts cannot postpone sweeps. */
+/**
+ * A new leader runs its first sweep at a random time within this period. If it waited a full sweep interval, a broker
+ * that restarts often might never sweep.
+ */
 const FIRST_SWEEP_US = 900_000_000
 /** Unfinished uploads are aborted only after this long, to allow for clock skew with the bucket. */
 const UNFINISHED_US = 3_600_000_000
@@ -62,8 +65,8 @@ export class Sweeper implements Job {
   private requests = 0
   private writingSinceUs: number | null = null
   /**
-   * The time at which the last write to the bucket ended. Any write can leave an unfinished upload behind, so this
-   * stays set until a sweep has been able to abort such uploads.
+   * When the last write to the bucket ended. Any write can leave an unfinished upload behind. Null before the first
+   * write, and once a sweep has aborted all such uploads.
    */
   private writtenUs: number | null = null
   /** The manifest's page count at the last sweep. It is kept here because a head records only the segment count. */
@@ -216,9 +219,9 @@ export class Sweeper implements Job {
   }
 
   /**
-   * Returns a predicate that tells whether restore points still need an object. Only the oldest retained tier heads
-   * have to be read. A newer head refers only to objects inherited from them, or to newer objects, which are recognized
-   * by the version in their name.
+   * Returns a predicate that tells whether restore points still need an object. An object is needed if one of the
+   * oldest retained tier heads refers to it, or if it was written for a later head. The later heads do not have to be
+   * read, because an object's name includes its head version.
    */
   private *keptByPoints(head: TierHead): Task<(name: string) => boolean> {
     let { keptVersion } = this

@@ -87,7 +87,8 @@ export class TierRetention {
         bytes -= span.bytes
         continue
       }
-      // Apply what has expired so far before reading the next page, in case that page is lost.
+      // Commit the new start offset before reading the next manifest page, because that read can fail if the page is
+      // lost.
       if ('segments' in span) yield* this.raiseStart(start)
       for (const segment of 'segments' in span ? yield* this.readSegments(span, head, bytes + localBytes) : [span]) {
         if (segment.endOffset > start && !this.isExpired(segment, bytes + localBytes))
@@ -170,9 +171,9 @@ function retentionTimestamp({ maxTimestamp, uploadedMs, modifiedMs = uploadedMs 
 }
 
 /**
- * Returns the newest timestamp in a manifest, for retention. A page whose records have no timestamps is dated by upload
- * time. Pages do not store that time, so the upload time of the first segment after the pages is used as an upper
- * bound.
+ * Returns the newest timestamp in a manifest, for retention. If a page's records have no timestamps, their upload time
+ * counts instead. Pages do not store upload times, so the upload time of the first segment after the pages serves as an
+ * upper bound.
  */
 function newestTimestamp({ pages, segments }: Listed): number {
   const pagedMs = segments[0]?.uploadedMs ?? Infinity

@@ -11,8 +11,8 @@ interface TimedDecision {
 }
 
 /**
- * Removes the transactional ids that have expired. A check of many ids takes several ticks, and stays due until it is
- * finished.
+ * Removes expired transactional IDs. With many IDs, a check is spread over several ticks, and `dueMs` advances only
+ * when the check is finished.
  */
 export class IdExpiry {
   dueMs = 0

@@ -30,7 +30,7 @@ const { Empty, Ongoing, PrepareCommit, PrepareAbort, CompleteCommit, CompleteAbo
 /** The maximum length of a transactional ID in characters. It must fit into a record key of 32,767 bytes. */
 const MAX_ID_LENGTH = 10_000
 
-/** Collects the result of one call. `dateMs` is the time for timestamps in the log. */
+/** Collects the output of one call to the state machine. `dateMs` is the wall-clock time for timestamps in the log. */
 class TransactionDecisionBuilder extends DecisionBuilder<TransactionRecord> {
   readonly nowMs: number
   readonly dateMs: number
@@ -72,8 +72,9 @@ export function createTransactionShard(config: TransactionsConfig, host: Transac
  * | PrepareAbort   | CompleteAbort                 | the same, for an abort by the client or by a timeout   |
  * | Complete…      | Ongoing, Empty                | all markers are committed                              |
  *
- * A transaction that is aborted without its producer (timeout, or another instance with the same id) always bumps the
- * epoch, so that the old producer can write nothing more. After a timeout it gets the new epoch when it asks.
+ * The coordinator aborts a transaction after a timeout, or when another instance takes over the transactional ID. Such
+ * an abort always bumps the epoch, so that the old producer can write nothing more. After a timeout, the producer can
+ * recover by requesting the new epoch.
  */
 class Shard implements TransactionShard {
   private readonly config: TransactionsConfig
@@ -210,8 +211,8 @@ class Shard implements TransactionShard {
     if (isKnown && !isRetry && !transaction.matchesProducer(request)) return errorResult(ErrorCode.PRODUCER_FENCED)
     if (!transaction.isOpen) return this.bumpEpoch(transaction, request, out)
     if (!transaction.isEnding) {
-      // A retry during an open transaction is a delayed duplicate, and can safely be rejected. The producer must have
-      // received the original response, because it has begun a transaction in the new epoch.
+      // This InitProducerId retry is a delayed duplicate, and can safely be rejected. The producer has already begun a
+      // transaction in the new epoch, so it must have received the original response.
       if (isRetry) return errorResult(ErrorCode.PRODUCER_FENCED)
       this.prepare(transaction, isKnown ? ABORT : ABORT_AND_FENCE, out)
     } else if (!isKnown && transaction.isAbortingWithoutFence) this.fence(transaction, out)

@@ -68,8 +68,8 @@ class VerifiedTable implements OpenSourceTable {
   static async open(name: string, database: VerifiedDatabase): Promise<VerifiedTable> {
     const described = await whenUnlocked(database, (chunks) => chunks.describe(name))
     const table = new VerifiedTable(name, database, described)
-    // Skip the sample row if the table has no primary key, because it cannot be read in chunks. Do not fail yet: the
-    // table may still write keyed records to the topic of another table that is being verified.
+    // A table without a primary key cannot be read in chunks, so skip the sample row. This is not an error yet: the
+    // table's records may still have keys, and may share a topic with another table that is being verified.
     if (described.table.key.length === 0) return table
     const first = await table.chunk({ after: null, until: null, size: 1 })
     table.row = first?.rows[0]?.row ?? table.row

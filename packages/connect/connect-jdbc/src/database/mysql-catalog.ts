@@ -18,7 +18,10 @@ export function referencingTablesSql({ schema, name }: TableName): string {
     WHERE constraint_schema = ${schemaSql(schema)} AND referenced_table_name = ${mysql.escape(name)}`
 }
 
-/** Selects a `Reference` for the foreign keys from and to a table, and a row of nulls for each of its triggers. */
+/**
+ * Selects a table's incoming and outgoing foreign keys as `Reference` rows. Each trigger on the table adds a row of
+ * nulls.
+ */
 export function dependenciesSql(table: TableName): string {
   const references =
     'SELECT table_name, referenced_table_name, referenced_column_name FROM information_schema.key_column_usage'

@@ -61,7 +61,7 @@ class MysqlDatabase implements Database {
   private readonly connection: mysql.Connection
   private readonly promised: ReturnType<mysql.Connection['promise']>
   private readonly capabilities: Capabilities
-  /** The tables and keys for which this transaction has found a unique index. */
+  /** The table keys that this transaction has already confirmed to have a unique index. */
   private readonly checkedKeys = new Set<string>()
   /** The result of the last `target` call for each table: the columns, and which of them an insert requires. */
   private readonly targets = new Map<

@@ -42,9 +42,9 @@ export function writeSql(database: Database, { action, table, columns, keyLength
 }
 
 /**
- * Builds the action of `ON CONFLICT`. Under some collations, a row with a different key can cause the conflict. The
- * WHERE clause skips such a row, and the caller notices the lower row count. That needs an UPDATE, so if there are no
- * other columns to set, a key column is set instead.
+ * Builds the action of `ON CONFLICT`. Under some collations, different keys such as "a" and "A" conflict. A WHERE
+ * clause then skips the update, and the caller notices the lower row count. `DO NOTHING` cannot have a WHERE clause, so
+ * if there are no other columns to update, a key column is updated instead.
  */
 function conflictSql(key: readonly WrittenColumn[], others: readonly WrittenColumn[]): string {
   const loose = key.filter(({ column }) => column.isLoose)
@@ -71,9 +71,9 @@ export function toColumnArrays({ columns, rows }: Pick<Write, 'columns' | 'rows'
 }
 
 /**
- * Selects a table's `Constraints` as JSON, including those of its partitions. The sink cannot interpret a partition's
- * foreign keys, because it does not know the partition's table name. The internal triggers of those keys therefore set
- * `hasUnknownEffects`.
+ * Selects a table's `Constraints` as JSON, including those of its partitions. A foreign key on a partition sets
+ * `hasUnknownEffects`, because the sink does not know partitions by name. The query detects such keys by the internal
+ * triggers that enforce them.
  */
 export const CONSTRAINTS = `
   SELECT json_build_object(

@@ -143,8 +143,8 @@ export class ChangeWriter {
     if (operation !== 'truncate' && (row.keyLength === 0 || this.options.mode === 'insert')) return false
     if (this.database.isRowConflict(error)) return true
     if (!isPartial(row)) return false
-    // A change that omits an unchanged large value fails if its row does not exist. Defer that change too. It may be a
-    // redelivery of a change whose row has since been deleted, and the redelivered delete will supersede it.
+    // Also defer a change that omits an unchanged large value, if its row does not exist. The change may be a
+    // redelivery from before the row was deleted. The delete will then be redelivered too, and will supersede it.
     return (await this.hasAny(table, [row, ...oldKeys])) === false
   }
 
@@ -168,8 +168,8 @@ export class ChangeWriter {
       this.waiting.delete(name)
       const error = await this.tryWrite([earlier])
       if (error === null || given.operation === 'truncate') continue
-      // Merge only if the earlier change cannot pass an invalid value on to the later one. That is the case if it
-      // failed only on a row conflict, or if the later change deletes or fully overwrites the row.
+      // Merging must not carry an invalid value into the later change. It is safe if the earlier change only violated a
+      // foreign key or unique index, or if the later change deletes or fully overwrites the row.
       const canReplace =
         this.database.isRowConflict(error) || given.operation === 'delete' || overwrites(given.row, earlier.row)
       if (names.includes(name) && canReplace) change = supersede(earlier, change)

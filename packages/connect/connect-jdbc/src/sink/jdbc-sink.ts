@@ -123,8 +123,8 @@ class JdbcSinkTask implements SinkTask<SinkConfig> {
   }
 
   /**
-   * Returns the partitions that contain primary key changes and are their topic's only partition. Only there is the
-   * delete of a key change certain to be followed by its create in the same partition.
+   * Returns the partitions that contain primary key changes, for single-partition topics only. In other topics, the
+   * delete and the create of a key change may go to different partitions.
    */
   private async wholeTopics(records: readonly SinkRecord[]): Promise<ReadonlySet<TopicPartition>> {
     const sources = new Set(this.settings.deletes ? records.filter(isOldKeyHalf).map(({ source }) => source) : [])

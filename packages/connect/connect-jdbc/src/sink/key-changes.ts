@@ -110,9 +110,9 @@ export function incompleteKeyChanges(
     const halves = own.slice(own.findLastIndex((record) => !isOldKeyHalf(record)) + 1)
     const key = halves.at(-1)?.key.value
     const start = halves.findLastIndex((half) => !isDeepStrictEqual(half.key.value, key)) + 1
-    // If the source restarts in the middle of key change B, it may resume at an earlier key change A. Hold back the
-    // deletes of both, so that they end up in the same batch. Seeing A after B is the only sign that B's delete was
-    // abandoned and must not be applied.
+    // A source that restarts in the middle of a key change may resume at an earlier key change. The delete of the
+    // interrupted change must then not be applied. The sink can tell only because the next delete has an earlier log
+    // position, so hold back both deletes to keep them in one batch.
     const positions = halves.map(tryParsePosition)
     const last = positions.findLast((position) => position !== null) ?? null
     return halves.slice(positions.findIndex((position, at) => at === start || isBefore(last, position)))

@@ -25,7 +25,9 @@ interface Applied {
   readonly next: number
   /** The highest record timestamp so far. A record with an old offset but a later timestamp is new, not a duplicate. */
   readonly timestamp: number
-  /** The source log position of the last applied change, combined with the highest change time so far. */
+  /**
+   * The source log position of the last applied change. Its `ms` field is the highest timestamp of any change so far.
+   */
   readonly position: LogPosition | null
   /** Digests of the most recent changes. Absent if the partition's earlier changes are unknown. */
   readonly recent?: RecentChanges | undefined
@@ -207,7 +209,7 @@ export class Progress {
     }
   }
 
-  /** Whether the record may have been sent back from this sink's dead letter queue. */
+  /** Whether the record may have been resubmitted to its topic from this sink's dead letter queue. */
   private isDeadLetter({ headers }: SinkRecord): boolean {
     const queue = this.context.properties['errors.deadletterqueue.topic.name'] ?? ''
     return queue !== '' && headers.some(({ key }) => key === 'millrace-sent-back')
@@ -317,8 +319,8 @@ function after(
   const found = parseLogPosition(event)
   if (found !== null && isBefore(found, last.position) && !wasOvertaken(last.recent, step, found))
     return { applied: { ...read, skipsTombstone: event.operation === 'delete' }, isDuplicate: true }
-  // Let the position move backwards if this change is older than the checkpoint. It may overwrite newer data, so the
-  // later changes must be applied again, not skipped as duplicates.
+  // A change that is older than the checkpoint may overwrite newer data. Move the position back in that case, so that
+  // the newer changes are applied again instead of being skipped as duplicates.
   const position = advancePosition(found, last.position)
   const recent = found === null ? last.recent : withChange(last.recent, step, found)
   return { applied: { ...read, position, recent, skipsTombstone: false }, isDuplicate: false }

@@ -6,7 +6,10 @@ import type { SinkRecord } from '@millrace/connect'
 import type { ParsedRecord } from './key-changes.ts'
 import { isBefore, type LogPosition } from './source-position.ts'
 
-/** The digests of the last changes that the sink has received, in two generations. */
+/**
+ * The digests of the last changes that the sink has received. Digests are added to `newer`, which replaces `older` when
+ * it is full.
+ */
 export interface RecentChanges {
   /** The position after which every change has a digest. Null if the digests go back to the start of the partition. */
   readonly since: LogPosition | null

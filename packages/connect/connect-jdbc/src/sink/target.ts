@@ -134,8 +134,8 @@ export class Target {
   private widenOrRound({ field, column, isKey }: BoundField, { wider, isSilent, isRounding = false }: Overflow): void {
     const { table } = this
     const { settings, rounded, wasTried } = this.deps
-    // A rounded key could match the wrong row, or no row. So keys are rounded only if the sink does nothing but insert,
-    // because the database then rejects a duplicate key.
+    // Round a key only if the sink does nothing but insert. In an update or delete, a rounded key could match the wrong
+    // row, or no row. An insert is safe, because the database rejects duplicate keys.
     const canRound = isRounding && (!isKey || (settings.mode === 'insert' && !settings.deletes))
     const rounds = canRound && settings.rounds
     if (rounds && rounded.has(table, column)) return

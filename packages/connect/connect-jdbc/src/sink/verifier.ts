@@ -51,8 +51,8 @@ export class JdbcVerifier implements SinkVerifier {
   private readonly layouts: Layouts
   private readonly targets = new Map<string, Target>()
   /**
-   * The state of each partition. `position` is the highest position in the source database's log that its records have
-   * reached. If the latest record replayed a change from before that position, `repeated` is the table of that change.
+   * The state of each partition. `position` is the highest source log position seen so far. `repeated` names the latest
+   * record's table if that record replayed an older change, and is null otherwise.
    */
   private readonly partitions = new Map<string, { position: LogPosition | null; repeated: string | null }>()
 
@@ -214,8 +214,8 @@ export class JdbcVerifier implements SinkVerifier {
 }
 
 /**
- * Returns as many rows as fit in one range, and at least one. The remaining rows are still read, because stopping early
- * would close a MySQL connection.
+ * Returns the first rows, up to about `RANGE_BYTES` but at least one row. The rest are read and discarded, because
+ * stopping early would close a MySQL connection.
  */
 async function firstRows(
   pages: ReturnType<Database['read']>,

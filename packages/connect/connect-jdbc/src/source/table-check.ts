@@ -27,12 +27,14 @@ export interface CheckContext {
 }
 
 /**
- * How many rows before the last row each additional landmark is. The landmarks are spread out because the newest rows
- * are the most likely to change.
+ * The positions of the additional landmarks, counted in rows back from the last row read. They are spread out because
+ * the newest rows are the most likely to change.
  */
 const DISTANCES = [1, 16, 256]
 
-/** Looks up fresh landmarks among the rows already read, because those rows may have been updated since. */
+/**
+ * Looks up fresh landmarks among the rows already read. The old landmarks may be stale, because rows can be updated.
+ */
 export async function currentLandmarks(rows: RowFinder): Promise<Landmarks> {
   const last = await rows.edge('last', 'read')
   if (last === null) return NO_LANDMARKS

@@ -320,8 +320,8 @@ export class TableReader {
   }
 
   /**
-   * Returns the condition that excludes rows that are too recent. For example, if the column stores whole seconds, more
-   * rows with the same timestamp can appear until the current second ends.
+   * Returns the condition that excludes recent timestamps, at which more rows may still appear. For example, if the
+   * column stores whole seconds, the current second is excluded.
    */
   private async lateRows(
     database: Database,

@@ -91,9 +91,9 @@ export class Categories {
   }
 
   /**
-   * Detaches a row that has children from its parent, then deletes that parent. A sink that applies the two changes in
-   * the wrong order silently loses the children. Most other ordering mistakes only cause an error, which the sink
-   * recovers from.
+   * Picks a row with both a parent and children, detaches it from the parent, and deletes the parent. A sink that
+   * applies the two changes in the wrong order silently loses the children. Most other ordering mistakes only cause an
+   * error, which the sink recovers from.
    */
   private rescue(): boolean {
     const row = [...this.rows.values()].find(({ id, parent }) => parent !== null && this.subtree(id).length > 1)

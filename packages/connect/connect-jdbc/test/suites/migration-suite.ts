@@ -240,7 +240,7 @@ export function describeMigrations(open: () => Promise<TestDatabase>): void {
         expect(await readAfter(table, mode, () => query(change).then(() => rebuild(table)))).toEqual(['other', 'row9'])
       })
 
-      // This test uses exactly the offsets that the releases in its title stored after reading the second row.
+      // The offsets below are exactly what these two releases stored after reading the second row.
       it('resumes at an offset of the releases bfbfe45b and 3521d7e3, and notices another table from then on', async () => {
         const table = named('released')
         await create(table, 'row', [1, 2, 3])

@@ -41,8 +41,8 @@ const OPTIONS = [
 export class Migrations {
   private readonly draw: Draw
   /**
-   * If true, the migrations may use `CONVERT TO CHARACTER SET`. If false, they may use non-ASCII ENUM or SET labels.
-   * They never use both, because the conversion garbles such labels.
+   * Whether the migrations may use `CONVERT TO CHARACTER SET`. If so, they avoid non-ASCII ENUM and SET labels, which
+   * the conversion would garble.
    */
   private readonly converts: boolean
   private columns: readonly string[] = []

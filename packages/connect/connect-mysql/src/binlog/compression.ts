@@ -54,8 +54,8 @@ export async function* payloadEvents(payload: Buffer): AsyncGenerator<Buffer, vo
 const ZLIB = 8
 
 /**
- * Decompresses a value of a MariaDB compressed column. The high bits of the first byte give the compression method (0
- * for none). The low bits give the size of the length field that follows, and whether the stream omits its header.
+ * Decompresses a value of a MariaDB compressed column. In the first byte, bits 4 to 7 are the compression method (0 for
+ * none). Bit 3 is set if the zlib header is omitted. Bits 0 to 2 are the size of the length field that follows.
  */
 export function decompressColumn(value: Buffer): Buffer {
   const [head] = value

@@ -41,8 +41,8 @@ export type EventData =
       readonly committedUs: number
       readonly isStandalone: boolean
       /**
-       * MariaDB only: whether the next statement left its table unchanged. This is the case if the statement only logs
-       * that a two-phase `ALTER TABLE` has started or failed.
+       * MariaDB only: whether the statement after this event changes nothing, because it only marks the start or
+       * failure of a two-phase `ALTER TABLE`.
        */
       readonly isWithoutEffect?: boolean
     }

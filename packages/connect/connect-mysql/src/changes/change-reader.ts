@@ -82,7 +82,7 @@ export class ChangeReader {
   /** Whether the next statement in the binlog had no effect. */
   private isWithoutEffect = false
   private offset: SourceMap
-  /** The binlog position of the last emitted item, and the origin of its change. */
+  /** The binlog position of the last emitted item. `origin` has the server ID and commit time of its change. */
   private noted: BinlogPosition
   private origin: Origin
   private items: SourceItem[] = []
@@ -282,8 +282,8 @@ export class ChangeReader {
     const source = (path: Path, snapshot: string): Row => this.buildSource(header, { path, snapshot, row: 0 })
     for (const table of tables)
       for await (const records of deps.replaced.resync(table, { coordinates, position, source })) {
-        // Do not repeat the truncate event when resuming within `CREATE TABLE … SELECT`. The event precedes the rows,
-        // so it was delivered before the restart.
+        // A `CREATE TABLE … SELECT` that replaces a table emits a truncate event before its rows. When resuming among
+        // those rows, skip the event, because it was delivered before the restart.
         if (cursor.isResumed) continue
         this.items.push(...(cursor.isWithinTransaction ? records : asTransaction(records)))
         if (this.items.length > 0) yield this.take()

@@ -2,8 +2,9 @@ import type { GtidSet } from '../binlog/gtid-set.ts'
 import { type BinlogPosition, gtidSet, startPosition } from '../binlog/position.ts'
 
 /**
- * How much of a transaction was already delivered. Either `event` counts the complete events and `row` the rows of the
- * next event, or `rows` counts all delivered rows.
+ * How much of a transaction was already delivered, in one of two forms:
+ * - `event` complete events, plus the first `row` rows of the next event.
+ * - A total of `rows` rows, across all events.
  */
 interface Skipped {
   readonly event: number
@@ -26,8 +27,8 @@ export class LogCursor {
   private readonly isMariaDb: boolean
   private done: GtidSet | null
   /**
-   * The position to resume from, if it is inside a partially delivered transaction. It is used only once, for the
-   * transaction that has its GTID. If it has no GTID, it is used for the next transaction.
+   * The resume position, if it lies inside a partially delivered transaction. It is used once, when the transaction
+   * with the same GTID begins. A position without a GTID applies to the next transaction.
    */
   private partial: BinlogPosition | null
   private skipped: Skipped = NOTHING
@@ -108,9 +109,9 @@ export class LogCursor {
   }
 
   /**
-   * Computes how much of a replayed transaction to skip. This is normally a number of events. After a failover or
-   * restore, the same rows may be split into events differently, so a number of rows is skipped instead. If the offset
-   * then has no row count, nothing is skipped.
+   * Computes how much of a replayed transaction to skip, normally as a number of events. After a failover or restore,
+   * the same rows may be split into events differently. In that case this uses the offset's row count instead, and
+   * skips nothing if that count is missing.
    */
   private computeSkipped({ file, pos, gtid, event, row, rows = 0 }: BinlogPosition, end: number | null): Skipped {
     const isHere = end === null || (file === this.base.file && this.base.pos <= pos && pos <= end)
@@ -133,8 +134,8 @@ export class LogCursor {
   /** Completes a transaction or a standalone statement. */
   commit(pos: number): void {
     if (this.gtid !== null) this.done?.add(this.gtid)
-    // On MariaDB, Debezium's offsets keep counting events after a standalone statement. Discard that count, because it
-    // does not apply to the next transaction.
+    // On MariaDB, a Debezium offset can have an event count that started at a standalone statement. Discard that count,
+    // because it does not apply to the next transaction.
     if (this.partial?.gtid === null) this.partial = null
     this.base = startPosition(this.base.file, pos, this.done?.toString() ?? null)
     this.position = this.base

@@ -73,8 +73,8 @@ export class LoggedTables {
   }
 
   /**
-   * Applies a DDL statement, and returns its effects on captured tables. Tables that were already reread after the
-   * statement are omitted.
+   * Applies a DDL statement, and returns its effects on captured tables. A table is omitted if it was reread at a later
+   * binlog position, because the reread rows already reflect the statement.
    */
   applyDdl(statement: Statement, coordinates: BinlogCoordinates): readonly TableChange[] {
     const { versions } = this.deps

@@ -33,7 +33,8 @@ export async function lookAhead(path: Path, range: Range, deps: LookAheadDeps): 
 }
 
 /**
- * Finds the tables that are replaced by other tables within a binlog range, each with the position after the statement.
+ * Finds the statements in a binlog range that replace a table, or add rows to it without logging them. Yields the table
+ * and the position after the statement.
  */
 export async function* findSwaps(
   range: Range,

@@ -125,11 +125,12 @@ export class ReplacedTables {
   }
 
   /**
-   * Stores the table's columns as the snapshot view sees them. Returns whether streaming should skip the table's
-   * changes between the statement and the view. The rows in the view already include these changes.
+   * Stores the table's columns as `view` sees them. Returns true if streaming should skip the table's changes from
+   * `coordinates` up to `view.position`. The rows in the view already reflect those changes.
    *
-   * The changes are skipped if they cannot be decoded because their columns are unknown, or if the table has no key by
-   * which consumers could detect duplicates.
+   * They are skipped in two cases:
+   * - Their columns are unknown, so they cannot be decoded.
+   * - The table has no key, so consumers could not detect duplicates.
    */
   private async storeColumns(
     { path, shape: known }: TableChange,

@@ -49,8 +49,8 @@ export class Rereads {
   private readonly deps: RereadsDeps
   private reader: { readonly database: Database; readonly chunks: MySqlChunks } | null = null
   /**
-   * The position that streaming must reach before the next step. If null, the next step uses the current end of the
-   * binlog.
+   * The binlog position that streaming must reach before `step` can proceed. If null, `step` sets it to the current end
+   * of the binlog.
    */
   private awaited: BinlogCoordinates | null = null
   /**

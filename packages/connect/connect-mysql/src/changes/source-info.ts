@@ -34,7 +34,10 @@ export interface CommitInfo {
 
 interface RowOrigin {
   readonly path: Path
-  /** The `source.snapshot` marker: `false` for a streamed change, otherwise the row's position in the snapshot. */
+  /**
+   * The value of `source.snapshot`: `false` for a streamed change, or a marker such as `first`, `true` or `last` for a
+   * snapshot row.
+   */
   readonly snapshot: string
   readonly serverId: number
   readonly file: string

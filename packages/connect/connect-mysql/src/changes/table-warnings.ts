@@ -15,8 +15,8 @@ const WARNINGS = {
 const MAX_NAMES = 10
 
 /**
- * Warns when a topic no longer matches its table's history. Warnings are logged, and stay in the task status until the
- * task stops.
+ * Warns when a topic does not reflect everything that happened to its table. Warnings are logged, and stay in the task
+ * status until the task stops.
  */
 export class TableWarnings {
   private readonly log: Logger

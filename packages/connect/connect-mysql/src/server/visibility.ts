@@ -30,7 +30,7 @@ export async function beginView(
     await database.run('SET TRANSACTION ISOLATION LEVEL REPEATABLE READ')
     await database.run('START TRANSACTION WITH CONSISTENT SNAPSHOT')
   }
-  // MariaDB reports the position up to which a transaction sees the changes.
+  // MariaDB reports the exact binlog position of a transaction's consistent snapshot.
   if (database.isMariaDb) {
     await begin()
     const [file, position] = [await status(database, 'file'), Number(await status(database, 'position'))]

@@ -23,12 +23,13 @@ const BATCH = 1_000
 const BATCH_BYTES = 1 << 20
 
 /**
- * Reads a table's rows in batches, as the snapshot transaction sees them. If the table has changed since that
- * transaction began:
- * - A rebuilt table cannot be read in the transaction, so its current rows are read. Streaming replays the changes in
- *   between anyway.
- * - A dropped table yields no rows.
- * - A replaced table may lack rows here. They are read when the replacement appears in the binlog.
+ * Reads a table's rows in batches, as the snapshot transaction sees them. DDL may have run since that transaction
+ * began:
+ * - If the server rebuilt the table, the transaction cannot read it, so the current rows are read instead.
+ * - If the table was dropped, there are no rows.
+ * - If another table took its name, rows may be missing. They are read when streaming reaches that statement.
+ *
+ * Reading the current rows is safe, because streaming replays all changes since the transaction began.
  */
 export async function* tableRows(
   database: Database,

@@ -29,8 +29,8 @@ interface Draft {
   /** The table's default character set, or null if it is unknown. */
   charset: string | null
   /**
-   * Deferred steps that reposition columns and then set keys. They run after all renames, because they use the new
-   * column names.
+   * Deferred steps: first `moves` repositions columns, then `keys` sets the keys. Both run after all renames, because
+   * they use the new column names.
    */
   readonly moves: (() => void)[]
   readonly keys: (() => void)[]

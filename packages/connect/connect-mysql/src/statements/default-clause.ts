@@ -23,7 +23,7 @@ export function readDefault(from: Tokens, type: SqlType): string | null {
   const word = hasString && /^[bx]$/i.test(token.text) ? `0${token.text}${readStrings(from)}` : token.text
   if (/^0(?:b[01]*|x[\da-f]*)$/i.test(word)) return sign + fromBytes(literalBytes(word), type)
   if (/^[\d.]/.test(word)) return fromNumber(sign + word, type)
-  // If a literal follows, the word names that literal's character set or type. If not, the word is a function or column
+  // Before a literal, `word` is a character set or type, as in `_utf8mb4 'a'`. Otherwise it is a function or column
   // name, which MariaDB accepts as a default without parentheses.
   return hasString || (word.startsWith('_') && /^(?:0[bx]|[bx]$)/i.test(from.next?.text ?? ''))
     ? readDefault(from, type)

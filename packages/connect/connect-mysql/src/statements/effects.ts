@@ -18,14 +18,17 @@ import { Tokens } from './tokens.ts'
 export interface Effect {
   readonly kind: 'altered' | 'created' | 'moved' | 'refilled' | 'reduced' | 'gone'
   readonly path: Path
-  /** The table that supplies the columns, under the name that it had before the statement. */
+  /** The table that the new structure is derived from. If the statement renames that table, this is its old name. */
   readonly from: Path | null
   /**
    * Derives the table's new structure from the structure of the `from` table. Returns null if the new columns are
    * unknown.
    */
   readonly shape: (before: TableShape | null) => TableShape | null
-  /** Set if the same statement renamed or dropped the table that had this name. */
+  /**
+   * Set if the statement frees this name and gives it to another table, as in `RENAME TABLE a TO old, new TO a` or
+   * `CREATE OR REPLACE`.
+   */
   readonly isSwap?: true
 }
 

@@ -6,8 +6,8 @@ import type { TableShape } from './shape.ts'
 export type BinlogCoordinates = Pick<BinlogPosition, 'file' | 'pos' | 'gtids'>
 
 /**
- * The state of the table with a given name, from a binlog position onward. Versions are stored with the offsets, so new
- * fields must be optional for old offsets to stay readable.
+ * One entry in a table's history, valid from the binlog position `since`. Versions are stored with the offsets, so any
+ * new field must be optional, or old offsets become unreadable.
  */
 export interface Version extends TableShape {
   readonly since: BinlogCoordinates
@@ -24,8 +24,8 @@ export interface Version extends TableShape {
    */
   readonly isAssumed?: true
   /**
-   * Set if the table was reread at `since`. The changes between `covers` and `since` are then skipped, because the
-   * reread rows reflect them.
+   * Set if the table was reread at the position `since`. This is the start of a binlog range that ends at `since`. The
+   * table's changes in that range are skipped, because the reread rows already reflect them.
    */
   readonly covers?: BinlogCoordinates
 }

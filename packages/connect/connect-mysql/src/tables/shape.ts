@@ -68,8 +68,8 @@ function decodeLabels({ labels, collation }: MappedColumn, charsets: Charsets): 
 
 /**
  * Builds a table version from a table map that was logged with `binlog_row_metadata=FULL`. The map lacks defaults and
- * unique keys, so these come from the `others` versions. A default is copied only if its column still has the same
- * type.
+ * unique keys, so these are copied from the table's other known versions (`others`). A default is copied only if its
+ * column still has the same type.
  */
 export function shapeFromTableMap(map: TableMap, others: readonly TableShape[], charsets: Charsets): TableShape | null {
   if (map.key === null) return null
@@ -130,9 +130,9 @@ export function resolveShape(
 }
 
 /**
- * Converts a `TIMESTAMP` default to UTC. The DDL gives the default in the session's time zone, but the binlog may name
- * that zone only as `SYSTEM`. So this takes the UTC value from the catalog instead, unless the default has changed
- * since the DDL ran.
+ * Replaces a `TIMESTAMP` default with its UTC value from the catalog, unless the default has changed since the DDL ran.
+ * The value in the DDL cannot be converted directly: it is in the session's time zone, which the binlog may just call
+ * `SYSTEM`.
  */
 function withUtcDefault(column: ColumnShape, current: TableShape | null): ColumnShape {
   if (parseType(column.type).name !== 'timestamp') return column

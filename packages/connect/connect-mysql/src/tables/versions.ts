@@ -134,14 +134,15 @@ export class TableVersions {
   }
 
   /**
-   * Returns a table's version at a position, without using a table map. If the history does not know the columns at
-   * that position, this falls back to the current table, never to an earlier table with the same name.
+   * Returns a table's version at a position, without using a table map. If that version's columns are unknown, this
+   * reads the current structure from the catalog. Older versions are no fallback, because they may describe a different
+   * table with the same name.
    */
   async last(path: Path, coordinates: BinlogCoordinates): Promise<TableShape | null> {
     return withColumns(this.history.until(path, coordinates).at(-1)) ?? (await this.deps.current(path))
   }
 
-  /** Returns the latest version of a table whose columns are known. */
+  /** Returns a table's latest version, ignoring versions with unknown columns. */
   known(path: Path): TableShape | null {
     return this.history.of(path).findLast(withColumns) ?? null
   }
@@ -233,9 +234,9 @@ function candidates(
   // primary key, take the key from the current table, because only the server knows which unique index it uses.
   if (hasSameColumns(current, expected))
     return [expected.hasPrimaryKey ? expected : { ...toShape(expected), key: current.key }, current]
-  // Prefer the version derived from DDL, because the current table may be a later version that also fits the table map.
-  // The exception is a table without a primary key when the binlog has column names: only the current table shows which
-  // unique key applies.
+  // Normally try `expected` first, because `current` may be a later version that happens to fit the table map too. But
+  // try `current` first if the binlog has column names and the table has no primary key. Only `current` shows which
+  // unique index serves as the key.
   return map.key === null || expected.hasPrimaryKey ? [expected, current] : [current, expected]
 }
 

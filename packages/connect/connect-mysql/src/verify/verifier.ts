@@ -38,7 +38,8 @@ export class MySqlVerifier implements SourceVerifier {
   static async open(connector: ConnectorName, context: Context): Promise<MySqlVerifier> {
     const database = await Database.connect(context.config, context.properties)
     try {
-      // Each range must see the latest committed rows, regardless of server defaults and initial statements.
+      // Each query must see the latest committed rows, whatever the server's defaults or the connection's initial
+      // statements have set.
       await database.run(`SET lock_wait_timeout = ${LOCK_SECONDS}, autocommit = 1`)
       await database.run('SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED')
       return new MySqlVerifier(connector, context, database)

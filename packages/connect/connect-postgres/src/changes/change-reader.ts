@@ -67,7 +67,7 @@ export class ChangeReader {
   /** The transaction's BEGIN record. It has no position of its own, so it is held back until the next record. */
   private beginning: readonly SourceRecord[] = []
   private commitLsn = 0
-  /** Transactions that committed at or after this LSN are held back. */
+  /** The LSN set by `stopAt`. Transactions that committed at or after it are not processed yet. */
   private limit = Infinity
   private isHalted = false
   /** Messages received from the server and held back by the limit. */
@@ -77,8 +77,8 @@ export class ChangeReader {
     const { config, position } = deps
     this.deps = deps
     this.cursor = new LogCursor(position)
-    // A value of -1 makes the reader report an offset at the start. This stores the table list even if no snapshot
-    // record has carried it.
+    // Use -1 to force an offset to be reported right away. This ensures that `position.tables` is stored, even if the
+    // snapshot had no records to store it with.
     this.reportedLsn = position.tables === undefined ? position.committed : -1
     this.tables = new LoggedTables(deps, position)
     this.snapshot = new IncrementalSnapshot(position.progress, deps.log)

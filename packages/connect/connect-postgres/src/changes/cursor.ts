@@ -13,7 +13,10 @@ export class LogCursor {
   position: Position
   /** The offset of the last change. */
   offset: SourceMap
-  /** The part of the transaction that was delivered before this connection. */
+  /**
+   * The position up to which an earlier connection delivered the current transaction, or null if it delivered none of
+   * it.
+   */
   private delivered: Position | null = null
   /** The LSN of the last change in the transaction, and the number of changes at that LSN. */
   private lastLsn = 0
@@ -45,8 +48,8 @@ export class LogCursor {
 
   /**
    * Whether an earlier connection already delivered the change that ends at this position. Several changes can share an
-   * LSN. Offsets from older Debezium versions do not count them, so all changes at the LSN of such an offset are
-   * replayed.
+   * LSN, so `done` counts them. Offsets from older Debezium versions lack that count, in which case all changes at the
+   * offset's LSN are replayed.
    */
   isDelivered({ change, done }: Pick<Position, 'change' | 'done'>): boolean {
     const { delivered } = this

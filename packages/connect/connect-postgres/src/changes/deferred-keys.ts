@@ -23,8 +23,8 @@ interface WrittenKey {
   /** The rows written by this transaction that currently have this key, in the order of their changes. */
   readonly rows: Row[]
   /**
-   * Whether `rows` lists every row with this key. This becomes true once the transaction changes the row that had the
-   * key before the transaction began.
+   * Whether `rows` lists every row with this key. Initially, a row from before the transaction may have the key too.
+   * The list is known to be complete once the transaction changes that row.
    */
   isComplete: boolean
 }

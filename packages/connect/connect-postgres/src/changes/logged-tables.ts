@@ -27,11 +27,17 @@ export interface LoggedTablesDeps {
   readonly overlap: Overlap
 }
 
-/** Describes the overlap when streaming starts at a position before the most recent snapshot. */
+/**
+ * Streaming can start at a position before the most recent snapshot. This describes the changes that are then in both
+ * the stream and the snapshot.
+ */
 export interface Overlap {
   /** The snapshot contains what was committed before this LSN. */
   readonly lsn: number
-  /** The OIDs of the tables for which the stream has only some of the changes before the snapshot. */
+  /**
+   * The OIDs of the tables that were published just before the snapshot. The stream lacks some of their earlier
+   * changes, so all their changes before `lsn` are skipped.
+   */
   readonly newTables: readonly number[]
 }
 
@@ -83,15 +89,15 @@ export class LoggedTables {
     const { table, name } = description
     const { overlap } = this.deps
     const isRepeated = commitLsn < overlap.lsn
-    // Changes from before the snapshot may be replayed after it. The topic ends up with the correct rows only if it
-    // receives all of those changes. A change made under another table name does not reach the topic, so `leave` marks
-    // the topic as out of date.
+    // Replaying changes on top of a newer snapshot gives the correct rows only if every change reaches the topic. If
+    // the table had a different name at the time of this change, the topic misses it. `leave` detects that case, and
+    // marks the topic as out of date.
     if (isRepeated) this.topics.leave(id, name)
     else this.topics.observeChange(id, name, description)
     if (name === null) return table
     if (isRepeated && overlap.newTables.includes(id)) return null
-    // If this table has replaced the one that filled the topic, skip its changes, because its upcoming snapshot
-    // includes them. The exception is when truncate events are disabled: the topic is then never cleared, so it needs
+    // Skip the change if the topic still has the rows of an earlier table with this name. The new table will get a
+    // snapshot, which includes the change. But if truncate events are disabled, the topic is never cleared, so it needs
     // every delete.
     return this.topics.hasOther(name, id) && (isRepeated || this.hasTruncations) ? null : table
   }
@@ -129,7 +135,7 @@ export class LoggedTables {
     return this.withNewSchemas(tables).length > 0
   }
 
-  /** Moves tables to the schemas that they are in at the current WAL position. */
+  /** Updates the known tables after a schema rename. `tables` has their names at the current WAL position. */
   async renameSchemas(tables: readonly NamedTable[]): Promise<void> {
     for (const { logged, transaction } of this.withNewSchemas(tables)) await this.describe(logged, transaction)
   }
@@ -166,8 +172,8 @@ export class LoggedTables {
 }
 
 /**
- * The enum labels that a table's schemas allow. Adding a label sends no new Relation message, so new labels must be
- * detected in row values.
+ * The known labels of a table's enum columns. PostgreSQL sends no Relation message when a label is added, so new labels
+ * must be detected in row values.
  */
 class EnumLabels {
   private readonly columns: readonly (readonly [string, Set<unknown>])[]

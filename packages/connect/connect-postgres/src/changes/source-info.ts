@@ -33,7 +33,10 @@ interface RowOrigin {
   /** The end LSN of the previous transaction. */
   readonly committed: number | null
   readonly lsn: number
-  /** The `source.snapshot` marker: `false` for a streamed change, otherwise the row's position in the snapshot. */
+  /**
+   * The value of `source.snapshot`: `false` for a streamed change, or a marker such as `first`, `true` or `last` for a
+   * snapshot row.
+   */
   readonly snapshot: string
 }
 

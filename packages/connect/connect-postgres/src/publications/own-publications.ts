@@ -115,8 +115,8 @@ export class OwnPublications {
    * Moves every table into the right publication, before streaming or a snapshot starts. Locked tables are left for
    * later. Returns the newly published tables.
    *
-   * With `marksUnread`, the newly published tables are marked as still to be read, because an earlier snapshot may have
-   * read different tables under the same names.
+   * `marksUnread` records that those tables still need to be read. Set it when repeating a snapshot, because their
+   * topics may have rows of earlier tables with the same names.
    */
   async assignAll(sql: Client, marksUnread: boolean): Promise<readonly Placement[]> {
     const all = await this.misplaced(sql)

@@ -12,7 +12,10 @@ const KEPT = `
     pg_size_bytes(current_setting('max_slot_wal_keep_size', true))::text AS limit
   FROM pg_replication_slots WHERE slot_name = $1`
 
-/** Monitors the slot while the connector runs: a lagging slot fills the database's disk, or is invalidated. */
+/**
+ * Monitors the slot while the connector runs. A lagging slot retains WAL until the disk is full or the server
+ * invalidates the slot.
+ */
 export class SlotMonitor {
   private readonly context: SourceContext<PostgresConfig>
   private lastMs = 0

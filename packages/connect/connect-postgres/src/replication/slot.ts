@@ -16,7 +16,7 @@ export interface Slot {
   readonly isPending: boolean
   /** Whether the server has removed WAL that the slot needs. */
   readonly isLost: boolean
-  /** The server setting that caused the slot to be lost. */
+  /** For a lost slot, the name of the server setting whose limit it exceeded. */
   readonly limit: string
   /** How many more bytes of WAL can be written before the slot is lost, or null if there is no limit. */
   readonly safeBytes: number | null

@@ -136,7 +136,7 @@ export class CopyReader implements Submittable {
     this.end = 0
   }
 
-  /** Completes the current chunk. Later messages use the rest of the same page. */
+  /** Completes the current chunk. The next chunk continues in the same buffer (`page`). */
   private closeChunk(): void {
     if (this.ends.length === 0) return
     this.full.push({ bytes: this.page, start: this.start, ends: this.ends })

@@ -76,11 +76,11 @@ const REJECTED = /^(42|3F|53[34]|25006|55000)/
 
 /**
  * Snapshots tables that were created, gained a key or replaced another table after the connector started. It also
- * rereads the suspect keys of `DeferredKeys`. The rows are emitted at their exact WAL position:
+ * rereads the rows that `DeferredKeys` reports as possibly missing. The rows are emitted at their exact WAL position:
  *
- * 1. A search finds the tables in the catalog. Streaming then catches up with the time of the search, because the WAL
- *    may still have changes to earlier tables with the same names.
- * 2. For each table in turn, a snapshot is taken, streaming catches up with that snapshot, and the rows are emitted.
+ * 1. Search the catalog for such tables, and note the WAL position.
+ * 2. Stream up to that position, because the WAL may still have changes to earlier tables with the same names.
+ * 3. For each table in turn, take a snapshot, stream up to the snapshot's LSN, and emit the rows.
  *
  * Unread tables are recorded in the offset or in the publication's comment, so they are read again after a crash.
  */
@@ -215,8 +215,8 @@ export class AddedTables {
     if (wanted === null || (present === whole && !isUnread)) return false
     if (this.isForSignals(table)) return isUnread || present === null
     if (!this.isOld(table) || log.tables.topics.has(tableKey(path))) return true
-    // The table already existed at startup, so it may only be new to the include list. Its rows count as initial data,
-    // which the snapshot modes `no_data` and `never` do not read.
+    // The table already existed at startup, and perhaps was just added to the include list. Its rows count as initial
+    // data, which the snapshot modes `no_data` and `never` do not read.
     return context.config['snapshot.mode'] !== 'no_data' && context.config['snapshot.mode'] !== 'never'
   }
 

@@ -52,8 +52,8 @@ interface Shape {
 
 interface ChunkDeps extends Pick<StartDeps, 'context' | 'events' | 'publications' | 'sql'> {
   /**
-   * Transactions that the change reader may never see, because they may have committed before the WAL position at which
-   * the reader started.
+   * The IDs of transactions that may have committed before the stream's start position, and so may never appear in the
+   * stream.
    */
   readonly earlier?: readonly number[]
 }

@@ -298,9 +298,9 @@ export function beginWith(snapshot: string): string {
 }
 
 /**
- * Opens a second connection, which sees a table's current state. Returns null if a migration is waiting for the
- * snapshot to unlock the table. The new connection would wait for that migration, and the snapshot for the new
- * connection, forever.
+ * Opens a second connection, which sees a table's current state. Returns null if a migration is queued behind the
+ * snapshot's lock on the table. Waiting would deadlock: the new connection would queue behind the migration, and the
+ * snapshot would keep its lock meanwhile.
  */
 async function currentReader(owner: ConnectContext, table: PublishedTable): Promise<Client | null> {
   const reader = await connect(owner, 'sql')

@@ -35,13 +35,13 @@ export interface CatalogState {
 
 /** A table whose rows are to be read. */
 export interface UnreadTable extends Pick<TableRequest, 'table' | 'publish'> {
-  /** Whether to read only the rows with suspect keys. */
+  /** Whether to read only the rows that `DeferredKeys` reports as possibly missing from the topic. */
   readonly isPartial?: boolean
 }
 
 /**
- * Finds tables whose rows are missing from their topics, by comparing the catalog with the tables that the topics were
- * filled from.
+ * Finds tables whose rows are missing from their topics. It compares the catalog with `TopicTables`, which records each
+ * topic's source table.
  */
 export class TableSearch {
   private readonly deps: SearchDeps

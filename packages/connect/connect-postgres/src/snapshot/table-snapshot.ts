@@ -43,7 +43,8 @@ export async function snapshotTable(
 ): Promise<TableSnapshot | null> {
   const reader = await connect(owner, 'sql')
   const begin = async (snapshot: string): Promise<boolean> => {
-    // Lock the table now. If another session locked it before the rows are read, streaming would be blocked.
+    // Lock the table now, although its rows are read later. Otherwise another session could lock it in between, and
+    // waiting for that session would block streaming.
     await reader.query(`${beginWith(snapshot)}; ${SHORT_LOCKS}`)
     await reader.query(`LOCK TABLE ${fromClause(request.table)} IN ACCESS SHARE MODE`)
     // Check the SELECT privilege now, before the topic gets a truncate event.
@@ -73,8 +74,8 @@ type Begin = (snapshot: string) => Promise<boolean>
  */
 function underLock(sql: Client, { table, lockMs, publish }: TableRequest, begin: Begin): Promise<number | null> {
   return unlessLocked(sql, async () => {
-    // Allow a long wait only for an unpartitioned table. This transaction then holds no locks while it waits, so it
-    // cannot deadlock with an application. For a partitioned table, it holds some locks while it waits for the rest.
+    // Allow a long wait only for an unpartitioned table, which needs just one lock. A partitioned table needs several,
+    // and holding some while waiting for the rest could deadlock with an application.
     if (!table.isPartitioned) await sql.query(queryWithTimeout(`SET LOCAL lock_timeout = ${lockMs}`))
     await sql.query(
       queryWithTimeout(`${IDLE_TIMEOUT}; LOCK TABLE ${fromClause(table)} IN SHARE ROW EXCLUSIVE MODE; ${SHORT_LOCKS}`),

@@ -190,8 +190,8 @@ function resolveKey(table: LoggedTable, present: Present, earlier: EarlierKey | 
 }
 
 /**
- * Whether a change must use the previously stored key rather than the key in the catalog. This is the case if the
- * change was made before the stored key was replaced or dropped. Transaction IDs are compared with 32-bit wraparound.
+ * Whether the key stored in the offset still applied when this transaction ran. If so, it takes precedence over the
+ * current key in the catalog. Transaction IDs are compared with 32-bit wraparound.
  */
 function isValid({ transaction, isFirst }: EarlierKey, { key, isGone }: Present): boolean {
   if (isGone || key === undefined) return isGone || isFirst

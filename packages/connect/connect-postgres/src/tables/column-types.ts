@@ -12,7 +12,7 @@ export interface PostgresType {
   readonly labels?: readonly string[]
   /** The type of the elements of an array. */
   readonly element?: PostgresType
-  /** The element delimiter: a comma, but a semicolon between boxes. */
+  /** The delimiter between array elements: a semicolon for the `box` type, otherwise a comma. */
   readonly delimiter?: string
 }
 

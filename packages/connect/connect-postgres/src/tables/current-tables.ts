@@ -33,7 +33,10 @@ const PARTITIONS = (id: string): string => `WITH RECURSIVE tree (id, attached) A
   SELECT id || '.' || attached AS partition FROM tree JOIN pg_class leaf ON leaf.oid = id
   WHERE leaf.relispartition AND leaf.relkind = 'r' ORDER BY id`
 
-/** The SQL condition that a catalog row may be newer than the position of the slot `$1`. */
+/**
+ * An SQL condition that is true if a catalog row may have been written after the slot's position. `$1` is the slot
+ * name.
+ */
 const IS_RECENT = (row: string): string =>
   `age(${row}.xmin) BETWEEN 0 AND (SELECT age(catalog_xmin) FROM pg_replication_slots WHERE slot_name = $1)`
 

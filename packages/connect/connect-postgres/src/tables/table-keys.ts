@@ -34,9 +34,8 @@ export async function readKeys(sql: Client, tables: readonly number[]): Promise<
 type Keys = Readonly<Record<string, readonly string[]>>
 
 /**
- * Remembers the key columns of tables whose key cannot be derived from their Relation messages, as with
- * `REPLICA IDENTITY FULL`. The keys are stored in offsets, because the catalog knows only a table's current key, and
- * nothing about a dropped table.
+ * Remembers a table's key columns when Relation messages do not identify them, as with `REPLICA IDENTITY FULL`. The
+ * keys are stored in offsets, because the catalog forgets a key once it is changed or its table is dropped.
  */
 export class StoredKeys {
   /** The serialized keys for the offset, or null if there are none. */

@@ -21,7 +21,7 @@ type Entry = readonly [number, ...Partition[]]
 
 type SuspectKeys = 'listed' | 'all'
 
-/** The maximum number of tracked names that no longer have a table. */
+/** The maximum number of entries kept for table names that no longer exist. */
 const MAX_GONE = 1_000
 /** The serialized state is compressed above this length, because every offset commit writes it. */
 const MAX_PLAIN = 2_000
@@ -184,8 +184,8 @@ export class TopicTables {
   }
 
   /**
-   * Handles attached and detached partitions, whose rows produce no events in the stream. Returns whether detached rows
-   * remain in the topic.
+   * Handles attached and detached partitions, whose rows produce no events in the stream. Returns true if a partition
+   * was detached but its rows will stay in the topic.
    */
   private comparePartitions(table: CurrentTable, [id, ...known]: Entry, options: PartitionOptions): boolean {
     const name = tableKey(table.path)

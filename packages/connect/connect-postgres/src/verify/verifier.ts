@@ -15,8 +15,8 @@ import { publishedTables } from '../tables/published-tables.ts'
 import { tableKey, TopicTables } from '../tables/topic-tables.ts'
 
 /**
- * Selects the transactions that hold write locks on the tables. This includes every transaction whose commit is in the
- * WAL but not yet visible, because locks are released only after that.
+ * Selects the transactions that hold write locks on the tables. A transaction keeps its locks until its changes are
+ * visible, so the result includes commits that are in the WAL but not visible yet.
  */
 const WRITERS = `
   SELECT DISTINCT virtualtransaction AS id, pid FROM pg_locks JOIN pg_stat_activity USING (pid)

@@ -3,8 +3,8 @@ import type { Data, Schema } from '@millrace/connect'
 const OPTIONAL_BYTES: Schema = Object.freeze({ type: 'bytes', optional: true })
 
 /**
- * Returns the data to store for a null key or value. If the format needs a schema and the record has none, the schema
- * is optional `bytes`.
+ * Returns the data to store for a null key or value. If the format needs a schema and the record has none, this uses a
+ * nullable `bytes` schema.
  */
 export function storedNull({ hasSchema }: Format, schema: Schema | null): Data {
   return { schema: schema ?? (hasSchema ? OPTIONAL_BYTES : null), value: null }

@@ -71,9 +71,8 @@ async function findMark(
     if (found.some(({ mark }) => mark === own)) return own
     const [first] = found
     if (first === undefined) continue
-    // Prefer an object without a suffix when checking the topic ID. If this topic was deleted and then undeleted, the
-    // listing may start with suffixed objects of another topic that had the name in the meantime, while the unsuffixed
-    // objects are this topic's.
+    // Read the topic ID from an object without a suffix, if there is one. This matters for an undeleted topic: another
+    // topic may have used the name in the meantime, and its suffixed objects may be listed before this topic's own.
     const { Key } = found.find(({ mark }) => mark === '') ?? first
     const { Metadata = {} } = await client.send(new HeadObjectCommand({ Bucket, Key }))
     const known = Metadata[TOPIC_ID]

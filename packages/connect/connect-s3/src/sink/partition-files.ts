@@ -50,10 +50,10 @@ interface Rotated {
  * Writes the objects of one topic partition. All open objects are rotated together, as one generation. Every record up
  * to the end of that generation is then stored, so its end offset can be committed.
  *
- * After a crash, the records since the committed offset are redelivered. An object is named after its first record, so
- * a rewritten object overwrites its earlier copy, even if the two end at different offsets. But the following
- * generation could start at a different record than before, and so duplicate records under a new name. Therefore a
- * generation is published only after the previous generation's offset is committed.
+ * A generation becomes visible in S3 only after the previous generation's offset is committed. This prevents duplicates
+ * after a crash. Objects are named after their first record, so the generation that starts at the committed offset
+ * overwrites its earlier copy. It may end at a different offset, though. Later generations then get different names,
+ * and would not overwrite their earlier copies.
  */
 export class PartitionFiles {
   /** The offset after the last accepted record. */
@@ -249,7 +249,7 @@ export class PartitionFiles {
   ): RecordObjects {
     const { config, uploads, objects: settings } = this.deps
     const { 'topics.dir': root, 'directory.delim': slash, 'file.delim': plus } = config
-    // Name the file after the original topic, because transformations may route several topics to one directory.
+    // Use the topic name from before the transformations, because they may route several topics to one directory.
     const { topicId, mark } = this.archive ?? { topicId: '', mark: '' }
     const width = config['filename.offset.zero.pad.width']
     const name = objectName({ ...this.source, offset, mark }, { plus, width })

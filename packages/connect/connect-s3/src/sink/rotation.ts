@@ -32,7 +32,7 @@ export class Rotation {
 
   /**
    * Whether to rotate the open objects before adding a record with this timestamp and time-based directory. A late
-   * record never triggers a rotation. Otherwise records that alternate between two hourly directories would each get
+   * record never triggers a rotation. If it did, records that alternate between two hourly directories would each get
    * their own object.
    */
   rotatesBefore({ firstMs, latestDirMs }: Progress, timeMs: number, dirMs: number): boolean {

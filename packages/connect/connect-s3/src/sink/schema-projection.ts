@@ -23,14 +23,13 @@ export class KnownSchemas {
 }
 
 /**
- * Whether a record with the schema `own` should be converted to `current`, the schema that the record's directory is
- * being written with.
+ * Whether a record should be converted from its schema (`own`) to the schema now in use in its directory (`current`).
  */
 export function canProject(own: Schema, current: Schema, compatibility: Compatibility): boolean {
   if (own === current) return true
   if (compatibility === 'NONE' || own.version === undefined || current.version === undefined) return false
-  // Project only between different versions of the same schema. Two schemas with the same version number may still
-  // differ, because change events keep their version when a column is added.
+  // Require the same schema name and different version numbers. Equal numbers do not prove that the schemas match,
+  // because change events keep their version when a column is added.
   if (own.name !== current.name) return false
   return compatibility === 'FORWARD' ? own.version > current.version : own.version < current.version
 }

@@ -80,8 +80,8 @@ function* decodeBlock({ block, count, schema, type, limits }: Block) {
   for (let at = 0; at < count; at++) {
     const { value, offset } = type.decode(block, position) as { readonly value: unknown; readonly offset: number }
     if (offset < 0) throw new Error('a block ends in the middle of a record')
-    // Limit the count if records take no bytes, as with the type `null`. A tiny block could otherwise claim to hold any
-    // number of records.
+    // Limit the number of zero-byte records, such as those of the type `null`. A tiny block could otherwise claim to
+    // hold any number of them.
     if (offset === position)
       checkLimit(limits, 'record.max.elements', count, 'a block has more records without any bytes than')
     position = offset

@@ -8,16 +8,18 @@ interface Columns {
   readonly schema: Schema
 }
 
-/** The maximum number of cached column sets. Real files have only one or two unnamed columns. */
+/**
+ * The maximum number of cached column sets. Each unnamed column needs one, and real files have only one or two such
+ * columns.
+ */
 const MAX_KNOWN = 16
 
 /** Converts the rows of a CSV file to structs of strings. */
 export class CsvTable {
   private readonly names: readonly string[]
   /**
-   * Caches the columns of the row structs. Rows can differ, because a column without a header, such as a row index, is
-   * included only in rows where it has a value. The cache key is the position of that unnamed column, or undefined for
-   * rows without one.
+   * Caches the column sets that rows use. A column without a header, such as a row index, is included only in rows
+   * where it has a value. The cache key is that column's position, or undefined for the set of named columns alone.
    */
   private readonly columns = new Map<number | undefined, Columns>()
 

@@ -41,7 +41,10 @@ interface Source {
 /** An object that is being read. */
 export class OpenObject {
   readonly found: FoundObject
-  /** The URL of the object's directory, in the form that sinks use to recognize their own records. */
+  /**
+   * The URL of the object's directory. An S3 sink compares it with its own directory, to avoid storing restored records
+   * again.
+   */
   readonly location: string
   /** How many of the object's records have been returned. */
   record: number

@@ -21,7 +21,9 @@ import type { ObjectOffset, OpenObject } from './open-object.ts'
 import type { StoredRecord } from './record-reader.ts'
 import { RemovedObjects } from './removed-objects.ts'
 
-/** The task setting that assigns its share of the objects, as NUMBER/COUNT. */
+/**
+ * The setting that tells each task which share of the objects to read. For example, `0/3` is the first of three tasks.
+ */
 const SHARE = 'task.share'
 
 /** Reads S3 objects into topics: backups written by the S3 sink, or arbitrary files. */
@@ -70,7 +72,7 @@ class S3SourceTask implements SourceTask<SourceConfig> {
   /** The object that is being read, for error handling. */
   private reading: FoundObject | undefined
   private removals: readonly SourceRemoval[] = []
-  /** The offsets that were returned and are not committed yet. */
+  /** The offsets that `poll` has returned but the worker has not committed yet, by object key. */
   private readonly read = new Map<string, ObjectOffset>()
   private nextSearchMs = 0
   private hasWarnedOfTombstones = false
@@ -154,8 +156,8 @@ class S3SourceTask implements SourceTask<SourceConfig> {
   }
 
   /**
-   * Warns that tombstones that the sink stored in a separate directory are not restored. Their offsets are unknown, and
-   * a tombstone that is restored out of order could delete a newer value.
+   * Warns if the sink stored tombstones in a separate directory. These are not restored, because their offsets are
+   * unknown, and a tombstone that is restored out of order could delete a newer value.
    */
   private warnOfTombstones(keys: ReadonlySet<string>): void {
     const { mode, 'directory.delim': slash } = this.context.config

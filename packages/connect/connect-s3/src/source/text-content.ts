@@ -50,8 +50,8 @@ export async function* rejoin({ start, rest }: Peeked): AsyncGenerator<Buffer> {
 
 /**
  * Returns the decompressed content, detecting compression by magic number. Up to two layers are removed, because some
- * applications compress files again on upload. Objects that the sink wrote are decompressed only once, because their
- * first record could look like a magic number.
+ * applications compress files again on upload. The limit is one layer for the sink's objects, whose first record could
+ * be mistaken for a second layer.
  */
 export async function readContent(file: ObjectFile): Promise<Chunks> {
   let content: Chunks = await file.stream()

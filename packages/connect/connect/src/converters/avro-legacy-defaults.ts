@@ -1,8 +1,8 @@
-// Earlier releases wrote struct, array and map defaults in JsonConverter's format, with bytes and decimals in Base64.
-// Such a default is valid Avro, but an Avro reader decodes it to a different value.
+// Reads struct, array and map defaults in the legacy format of earlier releases. That is JsonConverter's format, with
+// bytes and decimals in Base64. Such a default is valid Avro, but an Avro reader decodes it to a different value.
 //
-// Wherever the two formats differ, the converter now adds a marker to the field. In a schema that a converter wrote, a
-// default without the marker is therefore read in the legacy format.
+// The Avro converter marks each field whose default would look different in the legacy format. So in a
+// converter-generated schema, an unmarked default can be read in the legacy format.
 import { isDeepStrictEqual } from 'node:util'
 import type { Schema } from '../schema.ts'
 import { DataError } from './data-error.ts'
@@ -43,8 +43,8 @@ function isLegacyForm(schema: Schema, value: unknown, json: unknown): boolean {
 }
 
 /**
- * Parses JSON, and drops the fields that are null. The names of those fields may not match the schema, because the
- * legacy format kept names that Avro does not allow.
+ * Parses JSON for comparison, dropping null fields. Such a field may be named differently in the two formats, because
+ * the legacy format kept names that Avro does not allow.
  */
 function parseWithoutNulls(text: string): unknown {
   return JSON.parse(text, (_, item: unknown) => item ?? undefined)

@@ -107,8 +107,9 @@ function optionalAvro(schema: Schema, names: NamingContext): AvroSchema {
 
 function plainAvro(schema: Schema, names: NamingContext): AvroSchema {
   if (isUnionSchema(schema)) {
-    // Write a struct that represents a union as an anonymous record. All such structs have the same name, but different
-    // Avro records cannot share a name. Readers would also mistake a record with that name for a real Avro union.
+    // This struct represents a union. Drop its name, so that it is written as an anonymous record. All union structs
+    // have the same name, which different Avro records cannot share. Readers would also mistake a record with that name
+    // for a real Avro union.
     const { name: _, ...struct } = schema
     return plainAvro(struct, names)
   }
@@ -200,8 +201,8 @@ function isFreeName(name: string | undefined, of: string): boolean {
 
 function fieldType(schema: Schema, names: NamingContext): { readonly type: AvroSchema; readonly default?: unknown } {
   const { default: given, optional } = schema
-  // Omit the default of a struct that represents a union. Such a default sets one of the struct's optional fields, but
-  // an Avro default allows only null for those fields.
+  // Omit the default of a struct that represents a union. Each of its fields has the Avro type `["null", …]`, for which
+  // null is the only valid default.
   if (given === undefined || given === null || isUnionSchema(schema))
     return { type: optionalAvro(schema, names), ...(optional === true && { default: null }) }
   // Put null last, because Avro requires the default to match a union's first type.
@@ -271,8 +272,8 @@ export function fromAvroSchema(avro: AvroSchema, known = new Map<string, Schema>
   try {
     parseType(parseToWrite(text), parsed)
   } catch (error) {
-    // Tolerate an invalid schema, because schemas stored in Parquet files can have names that Avro forbids. The parsed
-    // types are needed only to validate defaults, and the defaults of such schemas are safe because they came from a
+    // Tolerate an invalid schema, because schemas stored in Parquet files can have names that Avro forbids. Parsing
+    // serves only to validate defaults. The defaults in those files need no validation, because they came from a
     // Connect schema.
     if (!(error instanceof InvalidSchema)) throw error
   }

@@ -30,9 +30,8 @@ export function isUnionSchema({ type, name }: Schema): boolean {
 }
 
 /**
- * Finds the field of a union struct that a value decoded by avsc belongs in, and returns the field's name and the
- * value. If the union's types are ambiguous, avsc has wrapped the value in an object keyed by the type name, and this
- * function unwraps it.
+ * Takes a union value that avsc has decoded, and returns it with the name of the matching struct field. If the union's
+ * types are ambiguous, avsc wraps the value as `{ [typeName]: value }`, and this function unwraps it.
  */
 export function findUnionMember(
   { fields = [] }: Schema,

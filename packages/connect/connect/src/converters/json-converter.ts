@@ -38,8 +38,8 @@ const MIDDLE = ',"payload":'
 const MAX_PREFIXES = 32
 
 /**
- * The JSON text that precedes a record's payload. It is identical for all records with the same schema, so caching it
- * avoids parsing the schema again.
+ * The start of a JSON record, `{"schema":…,"payload":`, with its parsed schema. All records with the same schema start
+ * alike, so caching this avoids parsing the schema again.
  */
 interface KnownPrefix {
   readonly text: string

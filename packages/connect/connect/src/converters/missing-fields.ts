@@ -1,7 +1,7 @@
 import type { Schema } from '../schema.ts'
 import { DataError } from './data-error.ts'
 
-/** The names that the fields of a struct have in a registered schema. */
+/** Maps a struct's fields to their names in a registered schema. */
 type FieldNamer = (fields: NonNullable<Schema['fields']>) => readonly string[]
 
 /**

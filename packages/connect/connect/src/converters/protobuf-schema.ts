@@ -249,8 +249,9 @@ function upperCamel(name: string): string {
 }
 
 /**
- * Assigns Protobuf field numbers. Fields that exist in `known` keep their numbers, so that old records stay readable.
- * Other fields get their original number if the schema was converted from Protobuf, and are numbered in order if not.
+ * Assigns Protobuf field numbers. Fields that exist in `known` keep their numbers, so that old records stay readable. A
+ * new field that was converted from Protobuf gets its original number, if that is free. The remaining fields are
+ * numbered in order.
  */
 function assignFieldNumbers(members: readonly Member[], known: Type | null): readonly number[] {
   const reserved = new Set(known === null ? [] : reservedNumbers(known))

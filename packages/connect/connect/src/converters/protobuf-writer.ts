@@ -15,8 +15,8 @@ export interface WriteOptions extends NullOptions {
 type Write = (value: unknown) => unknown
 
 /**
- * Creates a writer that converts structs to a message type. If the message lacks a field of the struct, that field must
- * be null.
+ * Creates a writer that converts structs to a message type. The writer throws if a struct has a non-null value in a
+ * field that the message type lacks.
  */
 export function messageWriter(schema: Schema, type: Type, nullOptions: WriteOptions): (value: unknown) => object {
   const members = messageMembers(schema).map((member) => ({

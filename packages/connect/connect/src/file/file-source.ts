@@ -23,7 +23,10 @@ const POLL_MS = 250
 const CHUNK_BYTES = 64 * 1024
 /** The maximum line length. No broker accepts a larger record. */
 const MAX_LINE_BYTES = 100 * 2 ** 20
-/** How many bytes of the previous line stay in the buffer, because the LF of a CRLF may be written later. */
+/**
+ * How many bytes of the previous line stay in the buffer. If that line ended in CR, an LF that arrives later must be
+ * recognized as part of the same line ending.
+ */
 const LOOKBEHIND_BYTES = 2
 const NOT_UTF_8 = 'lines that are not in UTF-8 are read as Windows-1252'
 

@@ -61,9 +61,9 @@ export class LineDecoder {
 }
 
 /**
- * Whether a line that is not valid UTF-8 is damaged UTF-8 rather than Windows-1252. A logger can cause such damage by
- * truncating a line in mid-character, but most of the line's non-ASCII characters then still decode. In Windows-1252
- * text, hardly any of them decode as UTF-8.
+ * Guesses why a line is not valid UTF-8. If most of its non-ASCII characters still decode, it is damaged UTF-8, as when
+ * a logger truncates a line in mid-character. Otherwise it is taken to be Windows-1252, whose non-ASCII characters
+ * rarely decode as UTF-8.
  */
 function isDamagedUtf8(line: Buffer): boolean {
   const beyondAscii = line.toString().replaceAll(/\p{ASCII}+/gu, '')

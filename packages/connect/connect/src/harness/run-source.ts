@@ -17,7 +17,7 @@ export interface SourceRun extends AsyncDisposable {
   readonly reports: TaskReports
   /** @deprecated Use `reports`. */
   readonly told: TaskReports
-  /** The input that the tasks rejected and the error settings allowed to be skipped. */
+  /** The input that was skipped after a task passed it to `context.reject`. */
   readonly rejected: readonly { readonly position: SourcePosition; readonly error: unknown }[]
   /**
    * The committed offsets. They cover the records that `take` has returned, and any offset-only items directly after

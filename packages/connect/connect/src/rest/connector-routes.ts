@@ -209,8 +209,8 @@ function taskParam(request: FastifyRequest): number {
 }
 
 /**
- * Returns the requested connector, or throws a 404. `unknown` is the error message prefix, which varies by endpoint in
- * Kafka Connect.
+ * Returns the requested connector, or throws a 404. Kafka Connect words that error differently for different endpoints,
+ * so callers can pass the start of the message as `unknown`.
  */
 export function requireConnector(worker: RestWorker, request: FastifyRequest, unknown?: string): StoredConnector {
   const name = nameParam(request)

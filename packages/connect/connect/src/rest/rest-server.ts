@@ -108,7 +108,8 @@ export class RestServer {
   requestPlan(connector: string): void {
     const { assignments, configs, log } = this.worker
     if (assignments.isLeader) return this.worker.plan(connector)
-    // Send the request through the config topic, because this worker has no credentials for the leader's REST API.
+    // Reach the leader by writing a restart request to the config topic. Calling its REST API is not an option, because
+    // workers have no REST credentials of their own.
     configs
       .requestRestart({ connector, includeTasks: false, onlyFailed: false })
       .catch((error: unknown) =>

@@ -76,8 +76,8 @@ export async function overriddenLogin(base: Login, properties: Properties, prefi
 }
 
 /**
- * Rejects a `bootstrap.servers` override that names another cluster. Connectors always use the worker's cluster, which
- * would then receive the credentials meant for the other cluster.
+ * Rejects a `bootstrap.servers` override that names another cluster. Connectors always connect to the worker's cluster,
+ * so accepting the override would send the other cluster's credentials to the wrong brokers.
  */
 function checkSameCluster({ bootstrap }: ConnectionOptions, properties: Properties, prefix: string): void {
   const key = `${prefix}bootstrap.servers`
@@ -89,9 +89,9 @@ function checkSameCluster({ bootstrap }: ConnectionOptions, properties: Properti
 }
 
 /**
- * Finds a security setting with the wrong prefix, and describes the problem. The prefix may be misspelled, or have a
- * worker's form in a connector's settings, or the reverse. `infix` is what must follow `producer.`, `consumer.` or
- * `admin.`: `override.` for a connector, and nothing for a worker.
+ * Finds a security setting with a wrong or misspelled prefix, and describes the problem. For example, a worker needs
+ * `producer.sasl.…`, whereas a connector needs `producer.override.sasl.…`. Accordingly, `infix` is empty for a worker's
+ * keys, and `override.` for a connector's.
  */
 export function misplacedSecurity(
   keys: readonly string[],

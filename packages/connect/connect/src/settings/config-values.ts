@@ -53,8 +53,8 @@ function parseTyped(name: string, { type }: ConfigKey, text: string): unknown {
     case 'SHORT':
     case 'INT':
     case 'LONG': {
-      // Compare as bigint. Users write Java's Long.MAX_VALUE for "no limit", which a JavaScript number would round out
-      // of range.
+      // Compare as bigint, because users write Java's Long.MAX_VALUE for "no limit". As a JavaScript number, that value
+      // would be rounded up and fail the range check.
       const limit = RANGES[type] as bigint
       const isInRange = /^[+-]?\d+$/.test(text) && BigInt(text) >= -limit && BigInt(text) < limit
       if (!isInRange) throw invalid(`Not a number of type ${type}`)

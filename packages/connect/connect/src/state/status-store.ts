@@ -37,8 +37,8 @@ export class StatusStore {
   private readonly log: Logger
   private readonly statuses = new Map<string, Status>()
   /**
-   * The statuses that were written before this worker started, or before the group's generation was reset to 1. Their
-   * generation numbers cannot be used to decide whether they are newer than a current status.
+   * The statuses that were written before this worker started, or before the group's generation was reset to 1. They
+   * may have a higher generation number than a current status, despite being older.
    */
   private earlier: ReadonlySet<Status> = new Set()
   private generation = 0

@@ -41,8 +41,8 @@ async function findHidden({ admin, pattern, used }: HiddenTopicsDeps): Promise<s
     if (denial !== null) return denial.needing('read').message
   }
   if (visible.size > 0) return null
-  // Test the ACLs by describing a topic named after the pattern's literal prefix. That topic need not exist, because
-  // brokers check the ACLs for any name.
+  // Probe the ACLs by describing a topic named after the start of the pattern, such as `orders-` for `orders-.*`. That
+  // topic need not exist, because brokers check the ACLs for any name.
   const start = /^(?:\^|\(\?:)*((?:[\w-]|\\\.)*)/.exec(pattern.source)?.[1]?.replaceAll('\\', '')
   const denial = await denialFor(admin, start || 'any-topic')
   if (denial === null) return null

@@ -10,7 +10,10 @@ export interface RetryOptions {
   readonly signal: AbortSignal
   /** Called before each backoff. */
   readonly failed: (error: Error, backoffMs: number) => void
-  /** Called before each attempt. Aborting the returned signal triggers an immediate retry and resets the backoff. */
+  /**
+   * Provides a signal for each attempt. If that signal is aborted, the next retry starts at once and the backoff is
+   * reset.
+   */
   readonly change?: () => AbortSignal
 }
 

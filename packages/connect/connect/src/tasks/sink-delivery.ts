@@ -13,7 +13,7 @@ export interface SinkItem {
 
 interface Progress {
   readonly source: TopicPartition
-  /** The offset after the last record that `put` has taken. */
+  /** The offset after the last record that the task's `put` has accepted. */
   given: number
   /** The offset after the last item, including skipped ones. */
   next: number
@@ -50,7 +50,7 @@ export class SinkDelivery<Config> {
    * Whether a call to the task has exceeded its grace period. From then on, no task method other than `stop` is called.
    */
   private isStuck = false
-  /** The number of removals from the group that have not been reported to the task yet. */
+  /** How many times the task was removed from the consumer group and has not been told yet. */
   private unreportedLosses = 0
   private last: Promise<unknown> = Promise.resolve()
   private readonly partitions = new Map<string, Progress>()
@@ -192,8 +192,8 @@ export class SinkDelivery<Config> {
   private taken({ record, source, next }: SinkItem): void {
     const progress = this.partitions.get(partitionKey(source))
     if (progress?.source !== source) return
-    // If the offset did not advance, the partition was truncated, so reset its progress. Committing an offset beyond
-    // the truncation point would make the next task skip records.
+    // An offset that repeats or goes backwards means that the log was truncated. Reset the partition's progress,
+    // because committing an offset beyond the truncation point would make the next task skip records.
     if (next <= progress.next) Object.assign(progress, { given: 0, stored: 0, committed: 0 })
     progress.next = next
     if (record !== null) progress.given = next

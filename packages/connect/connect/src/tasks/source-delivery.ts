@@ -100,8 +100,8 @@ export class AtLeastOnceDelivery implements Delivery {
     const written = new AbortController()
     void Promise.all(this.sending).then(() => written.abort())
     await pause(this.deps.flushTimeoutMs, { signal: written.signal, ref: false })
-    // Set the flag so that a write that completes late does not trigger `commitFirst`. The commit below must be the
-    // last one, because the next task may start after it.
+    // Keep a late write from triggering `commitFirst`. Nothing may be committed after the commit below, because the
+    // next task may be running by then.
     this.hasCommitted = true
     await this.commit()
     if (this.failure !== null) throw this.failure.error
@@ -161,8 +161,8 @@ export class AtLeastOnceDelivery implements Delivery {
   }
 
   /**
-   * Commits the first offset without waiting for the interval, so that a source knows where it started even after an
-   * early crash.
+   * Runs the task's first offset commit without waiting for the commit interval. The source then knows where it
+   * started, even after an early crash.
    */
   private commitFirst(): void {
     if (this.hasCommitted) return

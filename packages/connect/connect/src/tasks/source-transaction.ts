@@ -20,15 +20,15 @@ import type { SourceItem } from './source-loop.ts'
 /**
  * The records and offsets that a source task commits together.
  *
- * A rejected record aborts the producer's transaction. To skip that record, all the other records must be sent again in
- * a new transaction. So with `errors.tolerance=all`, the records stay in memory until the commit: always those of one
- * poll, and more if the task's memory allows.
+ * A rejected record aborts the producer's transaction. To skip that record, all the other records must be resent in a
+ * new transaction. So with `errors.tolerance=all`, the records are kept in memory until the commit. The records of a
+ * single poll are always kept. Those of several polls are kept only if the task has enough memory.
  */
 export class SourceTransaction {
   readonly positions = new Positions()
   private readonly deps: DeliveryDeps
   private attempt: Attempt
-  /** The records written so far, kept for a rewrite. Null if skipping a record is not possible. */
+  /** The records written so far, kept in case they must be resent. Null if rejected records cannot be skipped. */
   private retained: (readonly ProducerRecord[])[] | null
   private retainedBytes = 0
   private wasRewritten = false
@@ -57,7 +57,8 @@ export class SourceTransaction {
       await waitForCapacity(part.bytes, this.deps)
       this.positions.addAll(part.positions.all)
       const sending = this.send(part)
-      // If a rewrite is possible, wait for each batch, so that the next one cannot overtake rewritten records.
+      // If records may have to be resent, send one batch at a time. Otherwise a later batch could overtake the resent
+      // records.
       if (this.retained !== null) await sending
       else sending.catch(() => undefined)
     }

@@ -68,8 +68,9 @@ export function comparableType(schema: Schema | null): string | null {
 }
 
 /**
- * Creates a check for differences that may be harmless. A schemaless record may predate a change to the column's type,
- * or a converter may have replaced a null with the default.
+ * Creates a function that detects possibly harmless differences between a record's value and the table's value. There
+ * are two causes: the column's type changed after a schemaless record was written, or a converter replaced a null with
+ * the column's default.
  *
  * `schema` is the column's current schema, and `decoded` is that schema after a round trip through the converter.
  */
@@ -115,7 +116,10 @@ function isSameDecimal(old: string, now: string): boolean {
   return /^-?\d+\.\d+$/.test(now) && trimTrailingZeros(old) === trimTrailingZeros(now)
 }
 
-/** Returns the possible unscaled values of an old cell, which may be an integer or a Base64 decimal. */
+/**
+ * Parses a value both as an integer and as a Base64-encoded decimal. Returns the unscaled number for each format that
+ * fits.
+ */
 function unscaled(text: string): readonly bigint[] {
   return [...(WHOLE.test(text) ? [BigInt(text)] : []), ...(BASE64.test(text) ? [unscaledBytes(text)] : [])]
 }

@@ -19,7 +19,10 @@ export type Verdict =
   | { readonly kind: 'changed'; readonly columns: readonly string[] }
   | { readonly kind: 'doubtful'; readonly reason: string }
 
-/** A table's last truncate event in each partition, both before (`early`) and after (`late`) the table was read. */
+/**
+ * The position of a table's last truncate event in each partition. `early` covers the records from before the table was
+ * read, and `late` covers the records since then.
+ */
 export interface Truncations {
   readonly early: readonly RecordPosition[]
   readonly late: readonly RecordPosition[]

@@ -77,9 +77,11 @@ export class Repair {
   }
 
   /**
-   * Deletes the surplus keys from a topic: those that had no row in the table. A key that was inserted since the
-   * comparison must survive, so the task first starts to watch the table's keys, and detects inserts from then on.
-   * Earlier inserts are found by reading the topic once the task has caught up.
+   * Deletes the surplus keys from a topic: those that had no row in the table.
+   *
+   * A key must not be deleted if its row was inserted after the comparison. To detect such inserts, this method first
+   * tells the task to watch for changed keys. It then waits for the task to catch up, and reads the topic to find the
+   * inserts from before the watch began.
    *
    * A key stays in `surplus` if the request to delete it is lost, for example in a task restart.
    */

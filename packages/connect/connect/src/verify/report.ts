@@ -36,8 +36,7 @@ export interface TableReport {
   readonly beforeRepair?: Differences
   readonly unverified: readonly Unverified[]
   /**
-   * For each column, the number of rows in which it was not compared, because the row's latest record lacks that
-   * column.
+   * For each column, the number of values that could not be compared because the row's latest record lacks the column.
    */
   readonly newColumns: Readonly<Record<string, number>>
 }

@@ -20,7 +20,7 @@ export interface KeyVerdict {
 /** Values longer than this are replaced by their SHA-256 digest, which has 44 characters. */
 const MAX_CELL_LENGTH = 43
 
-/** Assigns numbers to values that many spilled lines share. */
+/** Assigns numbers to repeated values such as table names, so that only the numbers need to be written to disk. */
 class Interner<Thing> {
   readonly all: Thing[] = []
   private readonly numbers = new Map<Thing, number>()

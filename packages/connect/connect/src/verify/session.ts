@@ -16,7 +16,7 @@ export interface SessionDeps {
 }
 
 const POLL_INTERVAL_MS = 100
-/** The longest wait, as a multiple of the timeout, for a connector that makes progress but never catches up. */
+/** If a connector keeps making progress but never catches up, the wait for it ends after this many timeout periods. */
 const MAX_TIMEOUTS = 30
 
 /**

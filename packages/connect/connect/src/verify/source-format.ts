@@ -94,7 +94,10 @@ export class SourceFormat {
     return { key, row: this.toRowImage(row, this.isEnvelope ? afterSchema(made.value.schema) : made.value.schema) }
   }
 
-  /** Finds the source key that produces a given topic key, or null if none is found. */
+  /**
+   * Given a key as it appears in the topic, finds the original key from before the transformations and the converter.
+   * Returns null if none is found.
+   */
   async toSourceKey(key: string, open: OpenSourceTable): Promise<Data | null> {
     const schema = this.example.key?.schema ?? null
     const values = parseExactly(key) as readonly unknown[]

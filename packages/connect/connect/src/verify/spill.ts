@@ -22,8 +22,8 @@ export const ON_DISK: SpillOptions = { scratch: temporaryFile, bufferSize: 2 << 
 
 const BITS = 6
 /**
- * How many times a bucket can be split. Each level uses further bits of the key hash. A bucket that is still too large
- * at the last level has many lines for only a few keys, so splitting it again would not help.
+ * How many times a bucket can be split. Each split uses more bits of the key hash. If a bucket is still too large after
+ * that, most of its data belongs to a few keys, so another split would not help.
  */
 const LEVELS = 4
 

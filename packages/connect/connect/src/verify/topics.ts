@@ -23,8 +23,8 @@ export class Topics {
   private readonly streams = new Map<string, Stream>()
 
   /**
-   * `named` returns the topics whose names are known in advance. If one of them is missing from the topic list, the
-   * reader checks whether an ACL hides it.
+   * The `named` callback lists the topics that are expected to exist. If the brokers do not list one of them, this
+   * class checks whether an ACL hides it.
    */
   constructor(session: Session, isWanted: (topic: string) => boolean, named: () => Iterable<string>) {
     this.named = named

@@ -56,9 +56,9 @@ export class SourceRun<Keys extends ConfigKeys> {
     const close = (timeoutMs: number): Promise<unknown> =>
       Promise.all([producer, offsetProducer].map((writer) => writer.close({ timeoutMs })))
     const { signal } = stopController
-    // When the task is stopped, check whether it was reassigned, and if so close its producers without flushing. The
-    // check runs in a microtask because `mayWrite` can remove tasks from this worker, which must not happen in the
-    // middle of a restart.
+    // If the task has been reassigned by the time it is stopped, close its producers without flushing. Defer this check
+    // to a microtask: the signal may fire in the middle of a task restart, and calling `mayWrite` at that point is
+    // unsafe because it can remove tasks from this worker.
     const lost = (): void => queueMicrotask(() => void (mayWrite() || close(0)))
     signal.addEventListener('abort', lost, { once: true })
     try {
@@ -89,8 +89,9 @@ export class SourceRun<Keys extends ConfigKeys> {
   }
 
   /**
-   * Rejects if the schema registry still denies access for the record on which the last run failed. Without this check,
-   * each restart would write the uncommitted records before that record again, only to fail at the same point.
+   * Rechecks the record on which the last run failed, and rejects if the schema registry still denies access. Without
+   * this check, each restart would write duplicates of the earlier, uncommitted records and then fail on the same
+   * record.
    */
   private async checkSchema(lastError: Error): Promise<void> {
     const conversion = new SourceConversion(this.createConversionDeps())
@@ -98,7 +99,8 @@ export class SourceRun<Keys extends ConfigKeys> {
       signal: this.deps.stopController.signal,
       graceMs: 0,
     })
-    // Rethrow the same error object, which tells the caller that the task did not run.
+    // If the error is unchanged, throw `lastError` itself. The caller recognizes that object, and so knows that the
+    // task did not run.
     if (denial !== null) throw denial.message === lastError.message ? lastError : denial
   }
 

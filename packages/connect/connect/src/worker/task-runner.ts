@@ -122,8 +122,9 @@ export class TaskRunner {
     let last: { readonly error: unknown; readonly atMs: number } | null = null
     for (let failures = 0; !signal.aborted;) {
       const startedMs = Date.now()
-      // While the last authorization error still applies, a restart fails early without running the task. Forget that
-      // error once it is older than the maximum backoff, because the task may no longer need the permission.
+      // Pass the last error to the next run. If it is an authorization error and the permission is still missing, that
+      // run fails without starting the task. Stop passing the error once it is older than the maximum backoff, because
+      // the task may no longer need the permission.
       const lastError: unknown = last !== null && startedMs - last.atMs < RESTART_MS.max ? last.error : null
       const error = await this.runOnce(stored, { signal, isStable: failures === 0, lastError })
       if (signal.aborted) return
@@ -229,8 +230,8 @@ async function runTask(run: TaskRunDeps, resources: TaskResources, lastError: un
 }
 
 /**
- * Whether the last run failed because it may not write to a topic, and that is still the case. Without this check, each
- * restart would write the uncommitted records of the other topics again, only to fail at the same point.
+ * Whether the last run was denied write access to a topic, and that access is still denied. Without this check, each
+ * restart would write duplicates of its uncommitted records to other topics, and then fail on the same topic.
  */
 async function isStillDenied(error: unknown, resources: RunResources, signal: AbortSignal): Promise<boolean> {
   const denial = findAuthorizationError(error)

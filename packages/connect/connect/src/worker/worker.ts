@@ -290,8 +290,8 @@ export class Worker implements AsyncDisposable {
 
 async function loadState({ configs, statuses, offsets }: WorkerState): Promise<void> {
   await Promise.all([configs, statuses, offsets].map(({ topic }) => topic.start()))
-  // Do not wait to read the offsets topic to its end, because a killed worker may have left a transaction open there.
-  // Code that needs an offset waits for that topic itself.
+  // Do not wait for the offsets topic here: an open transaction from a killed worker could block the read. Code that
+  // needs an offset reads that topic to its end first.
   await Promise.all([configs.topic.readToEnd(), statuses.load()])
 }
 

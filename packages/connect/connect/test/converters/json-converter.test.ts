@@ -65,8 +65,9 @@ describe('JsonConverter', () => {
 })
 
 /**
- * Header values that Millrace parses differently from Kafka Connect. Kafka Connect truncates `1,2` to 1. The lists and
- * maps have no common element type, so they get an incomplete schema in Kafka Connect, and no schema in Millrace.
+ * Header values that Millrace parses differently from Kafka Connect. Kafka Connect truncates `1,2` to 1. The other
+ * values are lists and maps without a common element type. Kafka Connect gives them an incomplete schema, and Millrace
+ * gives them none.
  */
 const DIFFERENT = new Set(['[1,"a"]', '[]', '{}', '{"a":1,"b":"x"}', '1,2'])
 

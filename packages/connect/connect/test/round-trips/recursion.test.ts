@@ -24,8 +24,8 @@ interface Link {
 }
 
 /**
- * Describes a recursive schema by listing, for each type, the fields that refer to a type of the schema. The first type
- * is the root, and every type also has a `leaf` field.
+ * A recursive schema as an adjacency list: element `n` has the links from type `n`. Type 0 is the root, and every type
+ * also has a `leaf` field.
  */
 type Graph = readonly (readonly Link[])[]
 

@@ -1,8 +1,8 @@
 import type { IoError } from '../errors/errors.ts'
 
 /**
- * Why a log directory cannot be used, and what the operator can do. The text follows a message that names the
- * directory.
+ * Explains why a log directory cannot be used, and what the operator can do. The text calls the directory "it", so the
+ * caller must name the directory first.
  */
 export function diskErrorAdvice({ code }: IoError): string {
   switch (code) {

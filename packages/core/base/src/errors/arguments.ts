@@ -11,7 +11,7 @@ export interface Validator {
   readonly parts?: (value: object, context: ArgumentContext) => void
   /** Whether `undefined` is allowed. */
   readonly optional?: boolean
-  /** Whether messages may reveal only the type of a wrong value. */
+  /** If true, error messages show only the type of an invalid value, never the value itself. */
   readonly secret?: boolean
 }
 

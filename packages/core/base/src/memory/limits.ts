@@ -42,8 +42,8 @@ export const LIMIT_TABLE = {
    */
   offsetScanBytes: limit(MIB, 64),
   /**
-   * If a log read would include at least this many bytes that cannot be returned, the index is used to shorten the
-   * read.
+   * A log read may end in a partial batch, which is discarded. If that would waste at least this many bytes, the index
+   * is used to shorten the read.
    */
   wastedReadBytes: limit(64 * KIB, 1),
   /** The read size for checking, copying or salvaging a segment. */
@@ -97,7 +97,10 @@ export const LIMIT_TABLE = {
    * third more CPU time and is no faster.
    */
   largeAppendBytes: limit(96 * KIB, 1),
-  /** The minimum size of a disk's window of in-flight bytes. The window can grow to 64 times this size. */
+  /**
+   * The lowest limit on a disk's in-flight bytes. The limit adapts to the disk's latency, and can grow to 64 times this
+   * value.
+   */
   ioWindowBytes: limit(512 * KIB, 4 * KIB),
   /**
    * A journal checkpoint begins once this many bytes have bypassed the journal (see `largeAppendBytes`). This limits
@@ -107,8 +110,8 @@ export const LIMIT_TABLE = {
   /** The maximum time from a change to the next journal checkpoint, which keeps the replay at startup short. */
   journalCheckpointUs: limit(60 * SECOND_US, SECOND_US),
   /**
-   * The journal takes a checkpoint after one or two of these intervals without changes, so that an idle node restarts
-   * with nothing to replay.
+   * How often the journal checks whether it is idle. After a whole interval without changes it takes a checkpoint, so
+   * that an idle node restarts with nothing to replay.
    */
   journalQuietUs: limit(5 * SECOND_US, SECOND_US / 4),
   /**
@@ -212,7 +215,7 @@ export const LIMIT_TABLE = {
   producerExpiryIntervalUs: limit(600 * SECOND_US, SECOND_US),
   /** How many appends a truncation can undo in the producer state without rereading the log. */
   undoAppends: limit(1024, 1),
-  /** Finished entries are removed from the front of a queue in groups of this size. */
+  /** How many finished entries may accumulate at the front of an array-backed queue before the array is compacted. */
   queueCompactionEntries: limit(1024, 1),
   /** How many record bytes the coordinators load or write per event loop turn. This takes a few milliseconds. */
   coordinatorTurnBytes: limit(256 * KIB, 256),
@@ -234,7 +237,10 @@ export const LIMIT_TABLE = {
   lagSearchReads: limit(1000, 1),
   /** The maximum size of a disk read for the lag computation. The first batch may exceed it. */
   lagSearchBytes: limit(256 * KIB, 1),
-  /** The capacity of the cache of the first record at each committed offset. */
+  /**
+   * How many search results the lag computation caches. Each search finds the first record at or after a committed
+   * offset.
+   */
   lagSearches: limit(100_000, 1),
   /**
    * How long the lag computation caches the first record that it found at or after a committed offset. Entries expire
@@ -243,7 +249,10 @@ export const LIMIT_TABLE = {
   lagSearchAgainUs: limit(600 * SECOND_US, SECOND_US),
 
   // Share groups.
-  /** The read size for records that have not been delivered yet. One read serves many fetches. */
+  /**
+   * How many bytes a share partition reads at once when it delivers records for the first time. One read serves many
+   * fetches.
+   */
   shareReadBytes: limit(MIB, 1),
   /** The read size for redelivered records, of which there are usually few. */
   shareRereadBytes: limit(64 * KIB, 1),
@@ -254,13 +263,16 @@ export const LIMIT_TABLE = {
    * of 20 bytes each, and the request must fit in one frame.
    */
   shareStatesPerRequest: limit(16, 1),
-  /** How many runs of records a share partition writes to the dead letter topic concurrently. */
+  /** How many ranges of consecutive records a share partition writes to the dead letter topic concurrently. */
   deadLetterRuns: limit(32, 1),
   /** The maximum size of a batch of dead letters, unless a single dead letter is larger. */
   deadLetterBatchBytes: limit(MIB, 1),
 
   // Uploads to tiered storage.
-  /** The number of segments per manifest page, and the maximum that a manifest lists inline. */
+  /**
+   * The maximum number of segments listed directly in a tiered storage manifest. Beyond that, the oldest entries move
+   * to separate pages, each with this many segments.
+   */
   manifestSegments: limit(256, 1),
   /** The number of parallel segment uploads. Half as many retries may run in addition. */
   uploads: limit(4, 1),
@@ -268,7 +280,10 @@ export const LIMIT_TABLE = {
   uploadPieceBytes: limit(MIB, 1),
   /** The size at which a pack (an object that holds log data for restore points) is full. */
   packBytes: limit(16 * MIB, 8 * KIB),
-  /** Restore points above this size are stored as differences from a base. */
+  /**
+   * Once a restore point exceeds this size, a full copy is stored as a base, and later restore points store only their
+   * differences from that base.
+   */
   unbasedPointBytes: limit(64 * KIB, 0),
 
   // Reads from tiered storage.
@@ -313,7 +328,10 @@ export const LIMIT_TABLE = {
   raftStoreBufferBytes: limit(8 * MIB, 64 * KIB),
   /** The size of a snapshot chunk that is sent to a controller. */
   snapshotChunkBytes: limit(256 * KIB, 256),
-  /** The decisions of one turn are split into several Raft entries above this size. */
+  /**
+   * The controller combines the metadata changes of one event loop turn into one Raft entry. It starts another entry if
+   * this size would be exceeded.
+   */
   metadataEntryBytes: limit(MIB, 1),
   /**
    * How many bytes of committed metadata entries a controller keeps in memory, so that brokers can catch up. A broker
@@ -321,9 +339,8 @@ export const LIMIT_TABLE = {
    */
   metadataHistoryBytes: limit(16 * MIB, 1),
   /**
-   * In a large cluster, a controller keeps this many bytes of metadata history per partition, if the total exceeds
-   * `metadataHistoryBytes`. That total is about the size of a snapshot. A longer history would be useless, because
-   * sending a snapshot is then cheaper.
+   * Raises `metadataHistoryBytes` in large clusters, to this many bytes per partition. That is about the size of a
+   * snapshot. A longer history would be useless, because sending a snapshot is then cheaper.
    */
   metadataHistoryPartitionBytes: limit(128, 0),
   /**
@@ -358,7 +375,10 @@ export const LIMIT_TABLE = {
    * partitions is split into parts of this size.
    */
   decisionPartitions: limit(1000, 1),
-  /** The number of uncommitted entries at which the next part of a split decision has to wait. */
+  /**
+   * While this many Raft entries are uncommitted, the controller delays the next part of a large metadata change (see
+   * `decisionPartitions`).
+   */
   uncommittedParts: limit(16, 1),
   /**
    * The controller splits large metadata changes into parts (see `decisionPartitions`) only if the cluster has more

@@ -54,8 +54,8 @@ const UPLOAD_BYTES = 48 * MIB
 const PARSED_CHARACTER_BYTES = 16
 const QUERY = { count: 4, bytes: 500e6, minBytes: 250e6 }
 /**
- * The size of the Node executable. It is counted in the memory use of each query process, although those processes
- * share it with the console's process.
+ * The size of the Node executable. It shows up in each query process's memory use, but takes no extra memory because it
+ * is shared with the console's process. Each query's memory limit is therefore raised by this amount.
  */
 const SHARED_PROGRAM_BYTES = 40e6
 const RESULT = { count: 100, bytes: 5e6, minBytes: 2.5e6 }
@@ -68,7 +68,7 @@ const POOLS = {
   indexCache: pool('logDirectories', LIMIT_TABLE.indexCacheBytes.value, 2),
   journalBacklog: pool('logDirectories', LIMIT_TABLE.journalBacklogBytes.value, 4),
   compactionKeys: pool('logDirectories', 128 * MIB, 5),
-  /** Half of this pool is reserved for waiting requests. */
+  /** Half of this pool is reserved for requests that are waiting for records, followers or group members. */
   requests: pool('listeners', 512 * MIB, 12),
   responses: pool('listeners', LIMIT_TABLE.responseBudgetBytes.value, 10),
   decisions: pool('listeners', 32 * MIB, 1),
@@ -97,7 +97,10 @@ export type MemoryPools = Readonly<Record<keyof typeof POOLS, number>>
  * setting overrides the corresponding budget.
  */
 export interface Budgets {
-  /** The memory for a listener's requests. Waiting requests have a second budget of the same size. */
+  /**
+   * The memory for a listener's requests. Requests that are waiting for records, followers or group members have a
+   * second budget of the same size.
+   */
   readonly requestBytes: number
   /** The memory for the keys of the log that a log directory is compacting. */
   readonly compactionKeyBytes: number
@@ -106,8 +109,8 @@ export interface Budgets {
   /** The memory for the subscriptions and assignments of all group members. */
   readonly groupMemberBytes: number
   /**
-   * The memory for requests that have timed out but may still take effect. Each request is kept until the broker can
-   * determine what it changed.
+   * The memory for requests that timed out, but that the controller may still have applied. The broker keeps each
+   * request until it knows which of the requested changes took effect.
    */
   readonly lateChangeBytes: number
   /** The maximum total length of a registry's schemas. */

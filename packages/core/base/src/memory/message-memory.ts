@@ -7,9 +7,8 @@ const MAX_POOLED_BYTES = 2 * 1024 * 1024
 const MAX_FREE_BYTES = 12 * 1024 * 1024
 
 /**
- * For each message, the callback that recycles its memory. The key is the message's exact view rather than the
- * underlying buffer. So passing a slice of the message, or an earlier message from the same buffer, to `recycle` has no
- * effect.
+ * For each message, the callback that recycles its memory. The key is the message object itself, not its underlying
+ * buffer. As a result, `recycle` ignores slices of a message, and old messages whose buffer has been reused.
  */
 const recyclers = new WeakMap<Uint8Array, () => void>()
 /** The free buffers, most recently used last. */

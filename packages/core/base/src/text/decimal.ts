@@ -1,9 +1,6 @@
 /** The maximum number of digits after the decimal point. This is PostgreSQL's limit, the highest of the databases. */
 export const MAX_SCALE = 16_383
-/**
- * The maximum number of padding zeros that the scale may add to a decimal's text. Kept low, because a record can
- * contain many decimals.
- */
+/** The maximum number of padding zeros in a formatted decimal. Kept low, because a record can contain many decimals. */
 const MAX_ZEROS = 2_000
 
 /**

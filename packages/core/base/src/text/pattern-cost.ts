@@ -8,7 +8,7 @@ const ASCII_CLASS = 3
 /** One level of parentheses. */
 interface Group {
   cost: number
-  /** The cost of the last part, to which a repetition applies. */
+  /** The cost of the most recent token or nested group. A repetition such as `{100}` would apply to that element. */
   last: number
 }
 

@@ -6,7 +6,10 @@ export interface Property {
   readonly value: string
   /** The line number, starting at 1. */
   readonly line: number
-  /** Where the setting is, as shown to users: `server.properties:3`, a variable or a flag. */
+  /**
+   * The setting's source, as shown to users: a file and line such as `server.properties:3`, an environment variable or
+   * a command-line flag.
+   */
   readonly origin?: string
 }
 

@@ -20,8 +20,8 @@ export interface CoordinatorHeader {
 /**
  * A response to send once all earlier records of its group or transactional ID (`id`) are committed.
  *
- * A coordinator can also pass its own function as `reply` to act after the commit, for example to send transaction
- * markers. That function is not called if the commit times out, so `tick` must retry the action.
+ * `reply` need not respond to a client. A coordinator can use it for any action that must follow the commit, such as
+ * sending transaction markers. Such an action is skipped if the commit times out, so `tick` must retry it.
  */
 export interface CoordinatorResponse<R = never> {
   /** The group id or transactional id that the request was about. */
@@ -81,8 +81,8 @@ export interface CoordinatorMachine<Request> {
   /** Whether the request can be handled while the log accepts no records. */
   isReadOnly(request: Request): boolean
   /**
-   * Runs the work that is due. `earliestMs` is a lower bound on the true time. State with a timestamp expires only when
-   * that bound has passed its deadline, so that a fast clock cannot expire it early.
+   * Runs the work that is due. `earliestMs` is the earliest that the current time can be, allowing for clock error. Use
+   * it to decide whether timestamped state has expired, so that a clock that runs ahead cannot expire anything early.
    */
   tick(nowMs: number, wallMs?: number, earliestMs?: number): Decision
   /** When `tick` must be called next; Infinity when nothing is planned. */

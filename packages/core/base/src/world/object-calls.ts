@@ -10,12 +10,12 @@ import type {
 } from './object-store.ts'
 import type { Timer, Timers } from './world.ts'
 
-/** Wraps an upload's source, so that the deadline is suspended while the store waits for data from it. */
+/** Wraps an upload's data source, so that time spent waiting for data does not count toward the timeout. */
 type Untimed = (source: ObjectSource) => ObjectSource
 
 /**
- * An upload gets extra time after its last piece, because the store still has to send its buffer and join the parts. It
- * gets one more timeout period for every `bytes` of the object's size, up to `maxTimeouts`.
+ * After an upload's last piece, the store needs extra time to send its buffer and join the parts. The timeout is
+ * therefore multiplied by 1 + floor(object size / `bytes`), but by at most `maxTimeouts`.
  */
 const COMPLETION = { bytes: 8 * 2 ** 20, maxTimeouts: 10 }
 

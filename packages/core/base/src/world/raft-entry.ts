@@ -1,7 +1,7 @@
 /** The kind of a Raft log entry. */
 export type EntryKind = 'data' | 'noop' | 'voters'
 
-/** An entry of the metadata log. Raft does not read the payload, except that of `voters`. */
+/** An entry of the metadata log. The payload is opaque to Raft, unless the entry's kind is `voters`. */
 export interface Entry {
   readonly index: number
   readonly term: number

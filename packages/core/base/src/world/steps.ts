@@ -75,9 +75,9 @@ export class TimeSlicer {
 }
 
 /**
- * Limits how much work runs without a break, so that timers and I/O are not starved. When the budget is used up, a
- * timer refills it in the next event loop turn and calls `renewed`. No timer is set while the work stays below the
- * limit.
+ * Limits how much work runs without a break, so that timers and I/O are not starved. Once the budget is used up, it is
+ * refilled in the next event loop turn, and the `renewed` callback is called. Work that stays within the budget needs
+ * no timer.
  */
 export class TurnBudget {
   readonly #timers: Timers

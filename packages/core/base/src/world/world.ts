@@ -44,8 +44,8 @@ export interface Clock {
   /** Milliseconds since 1970, by the clock of the node. */
   wallMs(): number
   /**
-   * Returns a lower bound on the true time, for deciding whether something has expired. Only a clock that knows how far
-   * off it may be, such as a broker's clock, has this method.
+   * Returns the earliest that the current time can be, allowing for clock error. Use it to decide whether something has
+   * expired. Only clocks that can estimate their error, such as a broker's clock, have this method.
    */
   earliestMs?(): number
   /** Whether the wall clock is correct by definition, as in a test cluster, and is therefore always trusted. */
@@ -182,7 +182,9 @@ export interface Listener {
 /** The kinds of streams between nodes. They are separate, so that large amounts of data do not delay heartbeats. */
 export type Lane = 'control' | 'replication' | 'bulk'
 
-/** Rejects a stream. The opener receives the text as `closed('refused', text)`. */
+/**
+ * The rejection of an incoming stream, with the reason. The connecting node receives it as `closed('refused', reason)`.
+ */
 export interface Refusal {
   readonly refused: string
 }
@@ -307,7 +309,7 @@ export interface RaftStoreFactory {
 }
 
 /**
- * Damage to the Raft log that `open` found, at this or an earlier startup. The damaged log was replaced with an empty
+ * Reports that the Raft log was found damaged, during this startup or an earlier one. `open` replaced it with an empty
  * log, so the node must copy the entries from its peers before it can vote.
  */
 export interface Damage {
@@ -352,8 +354,8 @@ export interface RaftStore {
 /** An atomic change. Its parts are applied in this order: hard state, truncate, trim, restart, append. */
 export interface RaftWrite {
   /**
-   * The write's sequence number within this process. Once the write is on disk, Raft receives this number in a
-   * `persisted` input.
+   * The write's sequence number within this process. A `persisted` event with this number tells Raft that the write is
+   * on disk.
    */
   readonly token: number
   readonly hardState?: HardState
@@ -365,9 +367,9 @@ export interface RaftWrite {
   /** Removes all entries; the next one has this index. Used when a snapshot replaces the log. */
   readonly restartAt?: number
   /**
-   * Marks a damaged log as complete again. Set it once the node has either copied back every entry that it may have
-   * acknowledged, or taken a new voter identity. Until then `load` keeps reporting the damage, because a partly copied
-   * log cannot be told from a complete log.
+   * Marks a damaged log as repaired. Set it once the node has fetched from its peers every entry that it may have
+   * acknowledged, or once it has a new voter identity. Until then `load` keeps reporting the damage, because the store
+   * cannot tell whether entries are still missing.
    */
   readonly healed?: boolean
 }

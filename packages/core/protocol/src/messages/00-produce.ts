@@ -84,7 +84,7 @@ export const ProduceResponse = message({
 export type ProduceResponse = TypeOf<typeof ProduceResponse>
 
 /**
- * The Produce API. Versions 0 to 2 are advertised although requests in those versions are rejected. librdkafka up to
- * 2.11.0 disables compression unless the broker advertises version 0 (KAFKA-18659).
+ * The Produce API. Requests in versions 0 to 2 are rejected. Those versions are still advertised, because librdkafka up
+ * to 2.11.0 disables compression unless the broker advertises version 0 (KAFKA-18659).
  */
 export const ProduceApi = api(ProduceRequest, ProduceResponse, [0, 13])

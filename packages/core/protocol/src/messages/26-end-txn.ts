@@ -17,7 +17,10 @@ export const EndTxnRequest = message({
 })
 export type EndTxnRequest = TypeOf<typeof EndTxnRequest>
 
-/** The response to {@link EndTxnRequest}, in the same version: the id and epoch for the next transaction. */
+/**
+ * The response to {@link EndTxnRequest}, in the same version. From version 5, it has the producer ID and epoch for the
+ * next transaction.
+ */
 export const EndTxnResponse = message({
   key: 26,
   name: 'EndTxnResponse',

@@ -2,7 +2,7 @@ import { array, int16, int32, message, nullableArray, nullableString, string, st
 import type { TypeOf } from '@millrace/codec'
 import { api } from '../api.ts'
 
-/** Lists the reassignments in progress (KIP-455). Null topics means all. */
+/** Lists the reassignments in progress (KIP-455). A null topic list means all topics. */
 export const ListPartitionReassignmentsRequest = message({
   key: 46,
   name: 'ListPartitionReassignmentsRequest',

@@ -16,9 +16,9 @@ import type { TypeOf } from '@millrace/codec'
 import { api } from '../api.ts'
 
 /**
- * Sets the finalized levels of the cluster's features (KIP-584). A level below 1 removes a feature. From version 1 on,
- * the upgrade type limits the change: upgrades only (1), downgrades without loss of data (2), all downgrades (3).
- * Version 2 has one result for all features.
+ * Sets the finalized levels of the cluster's features (KIP-584). A level below 1 removes a feature. Version 1 adds
+ * `upgradeType`, which allows only upgrades (1), lossless downgrades (2) or any downgrade (3). Version 2 returns a
+ * single result instead of one per feature.
  */
 export const UpdateFeaturesRequest = message({
   key: 57,

@@ -15,8 +15,8 @@ import type { TypeOf } from '@millrace/codec'
 import { api } from '../api.ts'
 
 /**
- * Describes partitions in pages, with their eligible leader replicas (KIP-966). The cursor is the start of the next
- * page.
+ * Describes partitions, including their eligible leader replicas (KIP-966). The results are paginated, and the cursor
+ * says where the next page starts.
  */
 export const DescribeTopicPartitionsRequest = message({
   key: 75,

@@ -1,8 +1,9 @@
 // A recording proxy: `node record.ts LISTEN_PORT BROKER_PORT OUT.jsonl CLIENT [LOWER_BY [KEY]]`. It listens at a Kafka
 // broker's advertised address, and writes every frame as a line of JSON for `collect.ts`.
 //
-// The proxy caps the API versions that the broker advertises at Millrace's maximum minus LOWER_BY. Runs with different
-// values thus make one client use every version. If KEY is given, only the API with that key is lowered.
+// The proxy limits each advertised API version to Millrace's maximum minus LOWER_BY. To record every version, run the
+// same client repeatedly with different LOWER_BY values. If KEY is given, LOWER_BY applies only to the API with that
+// key.
 import { appendFileSync } from 'node:fs'
 import { connect, createServer } from 'node:net'
 import type { Socket } from 'node:net'

@@ -22,8 +22,8 @@ export function inflate(codec: Codec, bytes: Uint8Array, limit: number): Uint8Ar
 }
 
 /**
- * A lenient {@link inflate} for batches that are already in a log. Earlier releases stored anything that Node's decoder
- * accepts, such as padding after a zstd frame, so such input is passed to that decoder unchanged.
+ * Like {@link inflate}, but without the strict check of zstd framing. Use it for batches that are already in a log.
+ * Batches stored by earlier releases may fail that check, for example because of padding after a zstd frame.
  */
 export function inflateStored(codec: Codec, bytes: Uint8Array, limit: number): Uint8Array {
   switch (codec) {

@@ -53,8 +53,8 @@ function isIntact(bytes: Uint8Array, { flags, blocks, end }: Frame, content: Uin
 }
 
 /**
- * Where an LZ4 block is decoded in the output. The block's bytes go between `start` and `limit`, and its matches must
- * not copy from before the position `window`.
+ * The output range for decoding an LZ4 block, from `start` to `limit`. `window` is the lowest output position that a
+ * match may copy from.
  */
 interface Target {
   readonly window: number

@@ -15,8 +15,8 @@ interface Handle {
 }
 
 /**
- * A native decompression context that is reused across inputs. If the context fails to consume a whole input, a new
- * context is created for the next input.
+ * A native decompression context that is reused across inputs. It is replaced whenever decompression stops before the
+ * end of an input.
  */
 class ZlibContext<Stream extends Transform> {
   stream: Stream | null = null

@@ -18,9 +18,9 @@ export interface ClientLimit {
 /**
  * The limits of one quota type. The most specific entry applies, in Kafka's order:
  *
- * 1. The user: with the client ID, with the default client ID, then alone.
- * 2. The default user, in the same three forms.
- * 3. The client ID, then the default client ID, shared by all users.
+ * 1. (user, client ID), (user, default client ID), (user)
+ * 2. (default user, client ID), (default user, default client ID), (default user)
+ * 3. (client ID), (default client ID). All users share these two limits.
  */
 export class ClientLimits {
   private readonly byUser = new Map<Part, Map<Part, number>>()

@@ -1,9 +1,9 @@
 import type { QuotaWindows } from './usage-rate.ts'
 
 /**
- * A token bucket for topic and partition mutations, as in Kafka (KIP-599). It refills at `limit` tokens per second, and
- * its capacity is the quota for all sample windows together. A client can thus make a burst of changes, and then has to
- * wait.
+ * A token bucket for topic and partition mutations, as in Kafka (KIP-599). It refills at `limit` tokens per second. Its
+ * capacity is `limit` times the total length of the sample windows, in seconds. A client can thus make a burst of
+ * changes, and then has to wait.
  */
 export class TokenBucket {
   private readonly burstSeconds: number

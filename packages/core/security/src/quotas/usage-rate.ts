@@ -12,8 +12,8 @@ interface Window {
 
 /**
  * Measures a client's usage per second. It uses the same sample windows as Kafka, so that it computes the same throttle
- * times. When a window has ended, the next recorded usage starts a new window. A window expires when the time since its
- * last use reaches the combined length of all windows.
+ * times. A new window starts when usage is recorded after the current window has ended. An old window keeps counting
+ * toward the rate until `count * lengthMs` has passed since its last recorded usage.
  */
 export class UsageRate {
   private readonly windows: QuotaWindows

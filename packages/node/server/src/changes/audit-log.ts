@@ -105,7 +105,7 @@ export class AuditLog {
     // The first few failures are not logged, because a topic briefly has no leader after its creation or a failover.
     if (this.failures >= USUAL_FAILURES)
       this.log.warn('failed', { topic: CHANGES_TOPIC, error }, 'cannot write the audit log; retrying')
-    // If the client could not be opened, nothing was sent. Then retry all records instead of treating them as rejected.
+    // If the client could not be opened, no record was sent or rejected, so all of them are retried.
     const isSent = this.client !== null
     if (!isSent) this.producer = null
     const isRefused = (failure: Error | null | undefined): boolean => isSent && !isRetriable(failure)

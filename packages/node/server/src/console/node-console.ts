@@ -10,11 +10,14 @@ import { openSchemas } from './own-schemas.ts'
 
 /** The console's HTTP limits. Each browser opens up to six connections. */
 const LIMITS: HttpLimits = { connections: 600, answers: 100 }
-/** How long to wait for the node that holds a browser's session, before the browser starts a new session. */
+/**
+ * How long to wait for a response from the node that stores a browser's session. After that, the browser starts a new
+ * session.
+ */
 const PEER_TIMEOUT_MS = 3_000
 
 /**
- * Starts the console of a node. It uses the cluster over the connections between nodes, with the permissions of the
+ * Starts a node's console. The console sends its requests over inter-node connections, with the permissions of the
  * authenticated user.
  */
 export async function startNodeConsole(context: ServiceContext, settings: NodeSettings): Promise<RunningService> {

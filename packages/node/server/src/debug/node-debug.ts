@@ -29,7 +29,7 @@ export interface NodeDebugDeps {
   readonly readOther: (node: number, path: string) => Promise<string>
 }
 
-/** Serves the requests of `millrace log` and `millrace debug bundle`, which a broker has authorized. */
+/** Serves requests from `millrace log` and `millrace debug bundle`. A broker has already authorized each request. */
 export class NodeDebug implements Debug {
   readonly log: NodeLog
   readonly requestLog: RequestLog

@@ -167,8 +167,8 @@ interface MissingReplicas {
 const NONE_MISSING: MissingReplicas = { copied: 0, onOfflineDisks: 0 }
 
 /**
- * Returns a key for a broker's machine (its rack and host), or null if the broker has no rack. Free space is judged per
- * machine, because nodes started together with `--nodes` share their disks and their readiness.
+ * Identifies a broker's machine by rack and host, or returns null if the broker has no rack. Free space is checked per
+ * machine, because nodes started together with `--nodes` use the same disks and report readiness as a group.
  */
 function machineKey({ rack, endpoints }: BrokerImage): string | null {
   return typeof rack === 'string' ? `${rack} ${endpoints[0]?.host}` : null

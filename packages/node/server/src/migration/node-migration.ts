@@ -17,7 +17,8 @@ export interface NodeMigrationDeps {
   /** Opens a client for the source cluster. Null if no source is configured. */
   readonly openSource: (() => Promise<Client>) | null
   /**
-   * A function whose result changes whenever the settings for `openSource` change, or null if those settings are fixed.
+   * Returns a fingerprint of the settings for `openSource`, to detect changes. This field is null if those settings
+   * cannot change.
    */
   readonly sourceVersion: (() => Promise<string>) | null
 }
@@ -175,8 +176,8 @@ export class NodeMigration {
   }
 
   /**
-   * Whether this node is responsible for the cluster-wide mirroring work. That work falls to the leader of the first
-   * mirrored partition that is online.
+   * Whether this node does the cluster-wide mirroring work. The node that leads the first online mirror partition does
+   * it, with topics sorted by name.
    */
   private get follows(): boolean {
     const { image, config } = this.deps.broker

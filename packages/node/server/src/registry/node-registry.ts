@@ -34,7 +34,9 @@ const RETRY_MS = 4_000
 const SHUTDOWN_GRACE_MS = 1_000
 const REPORT_INTERVAL_MS = 500
 
-/** Starts the schema registry of a node. It uses the cluster as a client, over the connections between nodes. */
+/**
+ * Starts a node's schema registry. The registry is a Kafka client that reaches the brokers over inter-node connections.
+ */
 export async function startNodeRegistry(context: ServiceContext, settings: NodeSettings): Promise<RunningService> {
   const { world, node } = context
   const cluster = new ServiceCluster(context, settings)

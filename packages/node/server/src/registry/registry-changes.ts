@@ -28,7 +28,7 @@ export class RegistryChanges {
     this.deps = deps
   }
 
-  /** Attributes the rest of the current async context to a request from this sender. */
+  /** Call this at the start of a request. Later changes in the same async context are attributed to this sender. */
   begin(host: string, program: string | null): void {
     this.senders.enterWith({ host, program, user: null })
   }

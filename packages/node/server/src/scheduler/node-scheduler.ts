@@ -114,7 +114,7 @@ export class NodeScheduler {
   private update({ hasNewConfigs }: { readonly hasNewConfigs: boolean }): void {
     if (this.isStopped) return
     const { image } = this.deps.broker.context
-    // Every schedule topic has config overrides, so the list changes only when configs do.
+    // Creating or deleting a schedule topic always changes the topic configs, because every such topic has overrides.
     if (hasNewConfigs)
       this.targets = [...image.configured('topic').keys()].flatMap((name) => scheduleTarget(name) ?? [])
     const hosted = new Map(this.hosted())
@@ -129,7 +129,7 @@ export class NodeScheduler {
 
   private *hosted(): Generator<readonly [id: string, HostedSchedule], void> {
     const { image, config } = this.deps.broker.context
-    // Run no scheduler during a restore, because logs load at different speeds.
+    // Run no scheduler during a restore, because some logs are restored sooner than others.
     if (restoreAttempt(image) !== null) return
     for (const target of this.targets) {
       const { id = '', partitions: [partition] = [] } = image.topicByName(scheduleTopic(target)) ?? {}

@@ -167,8 +167,8 @@ function readNodes(settings: ListenerSettings, report: Report): NodeCertificates
 }
 
 /**
- * Settings that restrict clients, each with the protocols that it applies to. If such a setting is configured but no
- * listener uses a matching protocol, the node is less secure than its configuration suggests.
+ * Settings that require clients to authenticate, each with the protocols that it applies to. If one is set but no
+ * listener uses such a protocol, the node is less secure than its configuration suggests.
  */
 const RESTRICTIVE: readonly (readonly [
   key: string,
@@ -202,9 +202,11 @@ function checkUnused({ settings, protocols }: SecurityInput, report: Report): vo
 }
 
 /**
- * Returns an error message for a per-listener setting that names a listener which this node does not have. Returns null
- * if the setting may be meant for other nodes that share the configuration file. A connection limit is reported only if
- * the name looks like a typo: a similarly named listener exists, and has no limit.
+ * Checks a per-listener setting whose listener does not exist on this node. Returns an error message for:
+ * - a security setting, unless all listeners are PLAINTEXT
+ * - a connection limit with a likely typo: a listener with a similar name exists and lacks that limit
+ *
+ * Otherwise returns null, because the setting may be meant for other nodes that share the configuration file.
  */
 function noListenerProblem(
   key: string,

@@ -119,8 +119,8 @@ export class HttpServiceHost {
       { url: `${settings.hasTls ? 'https' : 'http'}://${formatAddress(bound)}` },
       `${name} ready`,
     )
-    // Start the service before its first connection if it has background work. The console always does, because it
-    // records history. The registry does if the schemas topic exists, because it checks that topic's records.
+    // A service with background work must start without waiting for its first connection. The console records history,
+    // and the registry checks the records of the schemas topic, if that exists.
     if (kind === 'console' || broker.context.image.topicByName(SCHEMAS_TOPIC) !== null) supervisor.start(service)
   }
 

@@ -108,7 +108,7 @@ export class NodeTiering implements Restores {
           'Wait until it has ended.',
         )
       this.restores.set(request.restoreId, (followed ??= this.begin(request, onChanged)))
-      // Forget old requests, except for the original ID of a restore that is still running.
+      // Forget old request IDs, but keep the ID that started a restore for as long as that restore runs.
       for (const [id, one] of alike.slice(0, -KEPT_RESTORES))
         if (one.result !== null || id !== one.request.restoreId) this.restores.delete(id)
     }

@@ -27,8 +27,8 @@ export type ReadLogs = (
 ) => AsyncIterable<{ readonly log: SavedLog; readonly batches: Uint8Array }>
 
 /**
- * Returns a function that converts saved batches for the restored topic. Markers and aborted records become gap
- * batches, which preserves offsets.
+ * Returns a function that converts saved batches for the restored topic. It replaces transaction markers and aborted
+ * batches with gap batches, which occupy the same offsets but hold no data.
  */
 export function committedOnly(aborted: readonly AbortedRange[]): (batch: Uint8Array) => Uint8Array {
   const byProducer = Map.groupBy(aborted, (range) => range.producerId)

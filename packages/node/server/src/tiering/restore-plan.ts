@@ -25,7 +25,7 @@ import { topicDefault } from './saved-state.ts'
 
 /** The cluster to restore into. */
 export interface RestoreTarget {
-  /** The target cluster's owner token for the bucket, or null if the cluster is not running yet. */
+  /** The token that identifies the target cluster as the bucket's owner, or null if the cluster is not running yet. */
   readonly token: Uuid | null
   /** The target's broker settings, including its cluster-wide dynamic settings. */
   readonly properties: Properties
@@ -89,8 +89,8 @@ const BATCH_OVERHEAD_BYTES = 128
 export async function planFromSnapshot(bucket: Bucket, target: RestoreTarget): Promise<RestorePlan> {
   target.progress('reading the snapshot')
   const { token } = target
-  // Ignore snapshots that this cluster wrote itself, during an interrupted restore. Unlike the lost cluster's
-  // snapshots, they no longer show which data was damaged or which offsets the restore had to lower.
+  // Ignore snapshots that this cluster wrote during an interrupted restore. Only the lost cluster's snapshots reveal
+  // which data is damaged and which offsets must be lowered.
   const snapshots = (await bucket.snapshots()).filter(({ owner }) => owner.token !== token)
   const prefixes = (await bucket.list({ prefix: TOPICS_PREFIX, delimited: true })).commonPrefixes.flatMap(
     (prefix) => parseTopicPrefix(prefix) ?? [],
@@ -306,7 +306,7 @@ function restoredSettings(
   notes.push(
     `${topic} began to use tiered storage after the snapshot, so its settings are unknown. Its retention is now unlimited: set it again.`,
   )
-  // Drop any mirror settings. A mirror topic cannot be tiered until it is promoted, so this topic is no longer a
-  // mirror.
+  // The topic has tiered data, which a mirror topic cannot have before promotion. Any mirror settings in the snapshot
+  // are therefore outdated.
   return new Map([...withoutMirroring(own), ...Object.entries(KEEP_EVERYTHING)])
 }

@@ -38,8 +38,8 @@ import { hasOlderBrokers, pinnedSettings } from './restore-settings.ts'
 import { groupInSteps } from './saved-state.ts'
 
 /**
- * A restore point is stale if the cluster was still uploading segments this long after the point was taken. In that
- * case, the cluster had stopped taking restore points.
+ * A restore point is stale if segments were uploaded this long after it. Such uploads show that the cluster kept
+ * running but stopped taking restore points.
  */
 const STALE_POINT_MS = 15 * 60_000
 const PARTITIONS_PER_TURN = 2000
@@ -81,7 +81,7 @@ export async function planRestore(bucket: Bucket, target: RestoreTarget, choice:
     url: bucket.url,
     point,
     laterOwners,
-    // The snapshot's other fields are used only to report what was written after the restore point.
+    // The fields from `newest` are used only to report what was written after the restore point.
     snapshot: { ...(newest ?? NOTHING_SAVED), image, retention, takenMs, groupsMs: takenMs, schemasMs: takenMs },
     lastSeenMs: await bucket.lastSeenMs(point.owner.token),
     topics,
@@ -91,8 +91,8 @@ export async function planRestore(bucket: Bucket, target: RestoreTarget, choice:
 }
 
 /**
- * Returns notes about records that are missing from tiered storage, for a topic that is not part of the restore point.
- * The missing records do not make the restore point damaged, because it never protected that topic's tiered data.
+ * Returns notes about records missing from tiered storage, for a topic that the restore point does not cover. Such
+ * losses do not count as damage to the restore point.
  */
 function uncoveredLosses({ topic, partitions }: PlannedTopic): string[] {
   return partitions.flatMap(({ damage }, at) =>
@@ -154,7 +154,7 @@ function checkNotStale({ takenMs, logs, image: saved }: RestorePoint, snapshot: 
 
 interface Planning {
   readonly point: RestorePoint
-  /** The amount added to the restore point's tier head versions. */
+  /** The amount to add to the version of each saved tier head (the metadata about a partition's tiered data). */
   readonly gap: number
   /** The topic defaults at the restore point that the current brokers no longer apply. */
   readonly defaults: Properties
@@ -212,8 +212,8 @@ export async function planTopics(
 }
 
 /**
- * Plans the restore of one partition. Each cluster that takes over the bucket uses its own range of leader epochs and
- * tier head versions. These numbers are therefore never reused, even when an old restore point is restored.
+ * Plans the restore of one partition. Leader epochs and tier head versions are never reused, even if the restore point
+ * is old, because each cluster that takes over the bucket gets its own range of them.
  */
 async function planPartition(
   bucket: Bucket,
@@ -224,14 +224,13 @@ async function planPartition(
   { point, gap, uploadedTopics }: Planning & { readonly uploadedTopics: ReadonlySet<Uuid> },
 ): Promise<PlannedPartition> {
   const known = { topic, topicId, partition, leaderEpoch, head: point.image.tierHead(topicId, partition) }
-  // A topic that is excluded from backups has no saved log. If the topic is tiered, read its state from the bucket
-  // instead. The chosen restore point may know none of the topic's segments, because uploading them does not trigger a
-  // new restore point.
+  // A topic that is excluded from backups has no saved log. If it is tiered, look for its segments in the bucket. The
+  // restore point may not list them, because this topic's uploads do not trigger new restore points.
   if (log === undefined)
     return known.head === null && !isTiered(point.image, topic) ? withoutObjects(known) : adopt(bucket, known)
-  // The partition may have no tier head in this restore point, but have one in later points. Give it an empty head in
-  // that case. A sweep (the cleanup of failed uploads) keeps the objects of those later points only if the partition
-  // has a head with a higher version than theirs.
+  // If the restore point has no tier head for the partition, use an empty one. Later restore points may need objects
+  // that the partition uploaded afterwards. The bucket cleanup deletes those objects as failed uploads, unless the
+  // partition has a tier head with a higher version.
   const saved = log.head ?? (isTiered(point.image, topic) || uploadedTopics.has(topicId) ? NO_TIER_HEAD : null)
   const head = saved && {
     ...saved,

@@ -54,8 +54,8 @@ export async function listRestorePoints(bucket: Bucket): Promise<readonly PointL
 }
 
 /**
- * Returns the newest restore point taken at or before `atMs` (-1 for no limit). A point taken exactly at `atMs` is
- * preferred, because a newer point can have an earlier timestamp if a clock was set back.
+ * Returns the restore point taken exactly at `atMs`, or else the newest one before that time (-1 for no limit). The
+ * exact match is tried first, because timestamps can be out of order if a clock was set back.
  */
 export function choosePoint({ url }: Bucket, points: readonly ListedPoint[], atMs: number): ListedPoint {
   const chosen =

@@ -38,8 +38,8 @@ async function salvage(
   if (log === undefined || head === null || (await checkTier(bucket, partition, head)) === null) return planned
   const { version, startOffset } = head
   const segments = await intactSegments(bucket, partition, head)
-  // Record how many segments the new manifest omits, so that they are not deleted from the bucket. They may hold the
-  // only copy of their records.
+  // Count the segments that the new manifest omits. A nonzero count protects them from the bucket cleanup, because they
+  // may hold the only copy of their records.
   const unlisted = { segments: Math.max(0, head.segments - segments.length), version: 0 }
   const last = segments.at(-1)
   if (last === undefined) return { ...planned, unlisted, head: { ...NO_TIER_HEAD, version, startOffset } }

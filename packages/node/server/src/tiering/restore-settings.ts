@@ -41,8 +41,8 @@ export function changedDefaults(saved: Saved, properties: Properties, overrides:
 }
 
 /**
- * Converts a retention setting to a number that is higher the more data the setting keeps. If the brokers had different
- * values, the restore picks the value with the highest number.
+ * Ranks a retention setting: a higher number means that more data is kept. If the brokers had different values, the
+ * restore picks the highest-ranked one.
  */
 function keptAmount(value: string): number {
   if (value === 'compact' || Number(value) < 0) return Number.MAX_VALUE

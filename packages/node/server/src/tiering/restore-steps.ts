@@ -73,7 +73,7 @@ export function* topicSteps(plan: RestorePlan): Iterable<readonly RestoredTopic[
   }
 }
 
-/** Builds the metadata of a restored topic. Its leader epochs start `gap` above those in the `lost` metadata. */
+/** Builds the metadata of a restored topic. All partitions start at the topic's highest old leader epoch plus `gap`. */
 export function restoredTopic(
   { topic: name, topicId, replicationFactor, settings, partitions, abandonedPartitions = [] }: PlannedTopic,
   lost: ClusterImage,
@@ -91,12 +91,12 @@ export function restoredTopic(
     if (unlisted.segments > 0) holds.push({ belowEpoch: leaderEpoch, aboveVersion: unlisted.version })
     if (holds.length > 0) records.push(holdsRecord(topicId, partition, holds))
   }
-  // An abandoned partition is one that has objects in the bucket but is not restored. Give it an empty tier head whose
-  // version is higher than the versions of those objects. The new leader epoch serves as that version. If the partition
-  // is added again, its versions continue from there.
+  // An abandoned partition has objects in the bucket but is not restored. It still needs an empty tier head. Otherwise
+  // the bucket cleanup would delete objects that later restore points need, and a second restore would bring the
+  // abandoned records back.
   //
-  // Without this head, the bucket cleanup would delete objects that later restore points need, and a second restore
-  // would bring the abandoned records back.
+  // The head's version must exceed the versions of those objects, so use the new leader epoch. If the partition is
+  // added again, its versions continue from that number.
   for (const partition of abandonedPartitions)
     records.push({ name: 'tierHead', value: { ...NO_TIER_HEAD, topicId, partition, version: leaderEpoch } })
   return { topicId, name, partitions: partitions.length, replicationFactor, leaderEpoch, records }

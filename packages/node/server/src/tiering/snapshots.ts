@@ -106,7 +106,7 @@ export class Snapshots {
     while (!this.isStopping) {
       const startedUs = clock.monotonicUs()
       await (this.polling = this.poll())
-      // Check again soon while bucket ownership is unconfirmed, since that usually takes only a moment.
+      // If bucket ownership is not confirmed yet, check again soon. The confirmation usually takes only a moment.
       const pauseMs = this.node.tiering.ownership.owner === null ? CHECK_MS / 20 : CHECK_MS
       // Pause for three times as long as the snapshot took, so that a large, busy cluster spends at most a quarter of
       // its time on snapshots.

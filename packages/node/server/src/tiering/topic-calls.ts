@@ -90,9 +90,8 @@ export async function repeat<T>(
 function drain(broker: BrokerContext, { topicId, attempt }: { topicId: Uuid; attempt: Uuid }): Drained {
   const { image, groups, sharePartitions } = broker
   const { name, partitions = [] } = image.topics.get(topicId) ?? {}
-  // Report partitions as drained only if this broker's metadata includes the current deletion attempt. On a lagging
-  // broker, the topic may be closed because of an earlier attempt, and would briefly accept writes again while the
-  // broker catches up.
+  // Report nothing as drained until this broker knows of the current deletion attempt. A lagging broker may still be
+  // blocking writes for an earlier attempt. It would briefly accept writes again as its metadata catches up.
   const isCurrent = [...image.table('topicDeletion').values()].some((row) => row.attempt === attempt)
   const led = partitions.flatMap(({ partition }) => findLeader(broker, topicId, partition) ?? [])
   const isDrained = ({ copied, produced }: Replica): boolean =>
@@ -144,8 +143,8 @@ function restoreGroup(
   { incarnation, ...positions }: Omit<RestorePositions, 'kind' | 'reply'> & { readonly incarnation: number },
 ): Promise<ErrorCode> {
   return new Promise((resolve) => {
-    // Refuse the request until this broker's metadata includes the undelete. A lagging broker may not even have applied
-    // the topic's deletion yet, and applying it would remove the positions that are restored here.
+    // Refuse the request until this broker's metadata includes the undelete. Otherwise a lagging broker could restore
+    // the group's offsets, then apply the topic's earlier deletion and remove them again.
     if (topicIncarnation(image, positions.topicId) !== incarnation) return resolve(ErrorCode.UNKNOWN_TOPIC_ID)
     groups.submit<{ readonly error: ErrorCode }>({
       groupId: positions.groupId,

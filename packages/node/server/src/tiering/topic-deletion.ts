@@ -34,9 +34,12 @@ type Target = Pick<TopicImage, 'id' | 'name'> & { readonly incarnation: number }
 /**
  * Takes a final restore point, and deletes the topic.
  *
- * If no restore point can be taken, the topic is left unchanged, and the call resolves with a report of the problem. A
- * script may then fall back to deleting the topic by name. That fallback is unsafe if the name now refers to another
- * topic, or if the failure came after the restore point was taken. In these two cases, the call rejects instead.
+ * If no restore point can be taken, leaves the topic unchanged and resolves with a report of the problem. The caller
+ * may then fall back to an ordinary deletion by name.
+ *
+ * Rejects in the two cases where that fallback would be unsafe:
+ * - The name now refers to another topic.
+ * - The failure came after the restore point was taken.
  */
 export async function backUpAndDelete(
   context: RestoreContext,

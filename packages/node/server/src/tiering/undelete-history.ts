@@ -36,9 +36,9 @@ interface Cursor<R extends Replay = Replay> {
 }
 
 /**
- * Replays the coordinators' logs from three sources, in order: the restore point, the next restore point, and the
- * current leaders. The next restore point is needed for the records from around the time of the deletion, because
- * compaction may have removed those from the leaders' logs.
+ * Replays the coordinators' logs from `point`, then from `successor` (the following restore point), then from the
+ * current leaders. `successor` supplies the records from around the time of the deletion, which the leaders may have
+ * compacted away.
  */
 export async function readHistory(
   context: UndeleteContext,

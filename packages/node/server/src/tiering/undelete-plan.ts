@@ -94,9 +94,9 @@ async function findSource(context: RestoreContext, { topic: name, atMs }: Restor
     if (id === present?.id || topicSource(point.image, id) !== null) return false
     return chosen === null || id === chosen.image.topicByName(name)?.id
   }
-  // The loop goes from the newest restore point to the oldest. `successor` is the point visited last, or an error
-  // message if that point is damaged. A damaged point blocks the undelete only if it directly follows the point in
-  // which the topic is found, because it might hold a newer copy of the topic.
+  // Search from the newest restore point to the oldest. `successor` is the next newer point, or an error message if
+  // that point is damaged. If the topic is found but `successor` is damaged, the undelete fails: the damaged point
+  // might hold a newer copy of the topic. Other damaged points do not matter.
   let successor: RestorePoint | string | null = null
   for (const listed of points.toReversed()) {
     context.progress(`reading the restore point of ${isoTime(listed.takenMs)}`)
@@ -172,8 +172,8 @@ function nameTaken(name: string, { takenMs }: RestorePoint): MillraceError {
 }
 
 /**
- * Throws if a companion topic, such as the topic's schedule topic, has been recreated under the same name. The deleted
- * companion could not be restored, so the topic would come back without its scheduled records.
+ * Throws if a companion topic, such as the topic's schedule topic, has been recreated. The name clash would prevent
+ * restoring the old companion, so the topic would come back without its scheduled records.
  */
 function checkCompanionsFree(image: ClusterImage, name: string, point: RestorePoint): void {
   for (const companion of deletedWith(name)) {

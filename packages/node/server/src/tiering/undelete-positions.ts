@@ -27,7 +27,7 @@ export type DeletedTopics = ReadonlyMap<string, Uuid>
 /** Replays one partition of an internal topic. */
 export interface Replay {
   add(batch: Uint8Array, when: { readonly isAfterPoint: boolean }): void
-  /** Whether the result depends on a transaction that is still open in a log with this last stable offset. */
+  /** Whether the result of the replay depends on an open transaction. `stableEnd` is the log's last stable offset. */
   isPending?(stableEnd: number): boolean
 }
 
@@ -117,7 +117,8 @@ export class QueueReplay implements Replay {
       if (record === null || !this.topicIds.has(record.key.topicId)) continue
       const { snapshot } = record
       const name = `${record.key.topicId}/${record.key.partition}/${record.key.groupId}`
-      // Keep the old state. An active group writes an empty state as soon as the topic is undeleted.
+      // After the restore point, do not let a tombstone or an initial state (epoch 0) replace a known state. An active
+      // group writes an empty initial state as soon as the topic is undeleted.
       if (isAfterPoint && this.byKey.has(name) && (snapshot?.snapshotEpoch ?? 0) === 0) continue
       if (snapshot === null) this.byKey.delete(name)
       else this.byKey.set(name, { ...record.key, ...snapshot })

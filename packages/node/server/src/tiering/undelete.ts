@@ -99,8 +99,8 @@ class Undeletion {
   }
 
   /**
-   * Restores a topic's group positions, and then its logs. The positions come first because a consumer that is waiting
-   * for its committed offsets in this topic cannot consume its other topics either.
+   * Restores a topic's group positions, and then its logs. The positions come first because a consumer is blocked on
+   * all of its topics until it gets its committed offsets for this one.
    */
   async fill(topic: RestoredTopic): Promise<void> {
     const { context } = this

@@ -14,7 +14,10 @@ import { compare, conclude, type Expectation, suggestIgnore } from './verdict.ts
  * are close to the current time. Backdating avoids this, so that every run gets the same timestamps.
  */
 const INPUT_AGE_MS = 121_000
-/** The maximum time for which output is held. Longer holds would hit clients' request timeouts. */
+/**
+ * The longest time that a scenario may hold back the service's output. Any longer, and the service's requests would
+ * time out.
+ */
 const MAX_COMMIT_WINDOW_MS = 20_000
 const NO_FAULTS = 'The service runs without faults.'
 
@@ -189,7 +192,10 @@ class ServiceCheck {
     return result
   }
 
-  /** Validates a run's effects. Leftovers from an earlier run would hide every loss. */
+  /**
+   * Throws if a run left the service's side effects (the `effects` option) unchanged. They may be leftovers from an
+   * earlier run, which would hide lost records.
+   */
   private requireEffects({ initialEffects, results }: Recording): void {
     const { effects, guarantee, ignore } = this.settings
     const final = results.filter(({ topic }) => topic === null)
@@ -217,7 +223,7 @@ class ServiceCheck {
     )
     const hasOneSource = (result: Recording['results'][number]): boolean => {
       const key = JSON.stringify(result.fields['key'])
-      // Require that no part of the key is ignored, since that could merge distinct keys.
+      // The `ignore` option must not remove part of the key, or different keys could compare as equal.
       return this.normalize(result).key?.length === key.length && sources.get(key) === 1
     }
     return this.settings.outputs.filter((topic) =>

@@ -45,7 +45,10 @@ export class Deployment {
   /** The instances that should be running, excluding those that are paused or stopping. */
   private readonly active = new Map<number, ProcessGroup>()
   private isPaused = false
-  /** How many more restarts are allowed. Null before the fault, when the service has no reason to exit. */
+  /**
+   * How many more restarts are allowed. Null until the fault is injected, because the service should not exit before
+   * then.
+   */
   private restartsLeft: number | null = null
 
   constructor(deps: DeploymentDeps) {

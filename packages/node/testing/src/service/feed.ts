@@ -76,8 +76,8 @@ export class Feed {
     const unknown = this.partitions.filter(
       (partition) => !all.some((progress) => partitionName(progress) === partition),
     )
-    // The groups' offsets are not read atomically. While they were being read, one group may have written new records
-    // for another group that already looked caught up, so check for such records.
+    // The groups' offsets are not read atomically, so check for records that the service wrote in the meantime. They
+    // may be new input for a group that looked caught up.
     const hasNewWork = traffic.events
       .slice(seenEvents)
       .some(({ records = [] }) => records.some(({ topic }) => all.some((progress) => progress.topic === topic)))

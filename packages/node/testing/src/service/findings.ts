@@ -108,8 +108,8 @@ const SHOWN_EVENTS = 14
  * Selects the events to show for a finding: faults, instance starts, failed requests, and requests that carry the
  * affected record.
  *
- * Faults and instance starts divide the run into periods. For context, the first fetch and the first commit of each
- * period are also shown. So is the last commit of every period but the final one.
+ * For context, it adds the first fetch and commit of the run. Around each fault or instance start, it also adds the
+ * preceding commit and the next fetch and commit.
  */
 function selectEvents(
   events: readonly RecordedEvent[],

@@ -29,7 +29,10 @@ export interface ServiceCheckOptions {
   readonly reset?: string | ((runDirectory: string) => unknown)
   /** What is not compared: fields such as `createdAt`, `value.meta.id` or `headers`, or text as `/PATTERN/`. */
   readonly ignore?: readonly string[]
-  /** The scenarios to run, each of which must then be exercised. Default: all except `reject-output`. */
+  /**
+   * The scenarios to run. If you list them, the check passes only if each one manages to inject its fault. Default: all
+   * except `reject-output`.
+   */
   readonly scenarios?: readonly string[]
   /**
    * The path of a file or directory for `millrace apply`. If an input topic has a schema, its records are encoded with

@@ -30,9 +30,9 @@ export class ProcessGroup {
     this.watchdog.on('error', () => this.kill())
     for (const stream of ['stdout', 'stderr'] as const)
       child[stream].setEncoding('utf8').on('data', (text: string) => onOutput(text, stream))
-    // If the command crashes, kill its children, as a container would. After SIGTERM, leave them running, because a
-    // wrapper may exit long before the service has shut down. The `close` event fires only when every process that
-    // shares the command's pipes has exited.
+    // If the command crashes, kill its children, as a container would. After SIGTERM, leave them running: a wrapper
+    // such as `npm start` may exit long before the service does. The later `close` event waits for every process that
+    // shares the command's pipes.
     child.on('exit', (code) => {
       if (code !== 0 && !this.isTerminating) this.signal('SIGKILL')
     })

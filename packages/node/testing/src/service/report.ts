@@ -1,6 +1,6 @@
 import { pluralize, terminalText } from '@millrace/base'
 
-/** A request of the service, or something that happened to it. */
+/** An event in a run, such as a request from the service or an injected fault. */
 export interface ServiceEvent {
   /** Milliseconds since the start of the run. */
   readonly atMs: number
@@ -46,7 +46,7 @@ export interface ServiceRunResult {
   /** The fault, as a sentence. */
   readonly description: string
   readonly outcome: 'passed' | 'failed' | 'not exercised'
-  /** Why the scenario was not exercised, or what was unusual about a run that passed. */
+  /** Why the scenario could not inject its fault, or what was unusual about a run that passed. */
   readonly reason: string | null
   readonly finding: ServiceFinding | null
   readonly durationMs: number

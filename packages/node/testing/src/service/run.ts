@@ -1,5 +1,5 @@
-// Performs one run: starts a new cluster and the service, executes a script, writes the remaining input, stops the
-// service, and collects the results.
+// Performs one run: starts a new cluster and the service, executes the run's script (warm-up and fault), writes the
+// remaining input, stops the service, and collects the results.
 import { isDeepStrictEqual } from 'node:util'
 import { MillraceError } from '@millrace/base'
 import { startCluster } from '../in-process-cluster.ts'
@@ -152,9 +152,8 @@ async function finish(context: RunContext, { fault, isComplete }: RunPlan): Prom
 }
 
 /**
- * Waits until the service has committed its input and written its results. Most services write their results first, but
- * some commit first. If results are still missing after the commit, the wait therefore continues until nothing has
- * changed for two `settleMs` periods.
+ * Waits until the service has committed its input and written its results. Some services commit before they write. If
+ * results are missing after the commit, this gives up only when nothing has changed for two `settleMs` periods.
  */
 async function settle(context: RunContext, isComplete: RunPlan['isComplete']): Promise<void> {
   const { settings, topics, commands, deployment, feed } = context

@@ -149,7 +149,7 @@ async function provoke({ feed, deployment, settings }: RunContext, hasCome: () =
 
 /**
  * Runs a step that must succeed before the fault can be injected. If the service stalls here, the check is inconclusive
- * rather than failed, because the cause could be the test setup as well as a bug in the service.
+ * rather than failed, because the test setup may be to blame.
  */
 async function asPrecondition<T>(step: Promise<T>, hint = ''): Promise<T> {
   try {

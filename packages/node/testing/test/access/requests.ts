@@ -324,7 +324,7 @@ ask(protocol.ListConfigResourcesApi, 1, { resourceTypes: [2] })
 const page = { responsePartitionLimit: 1000, cursor: null }
 ask(protocol.DescribeTopicPartitionsApi, 0, { ...page, topics: TOPICS.map((name) => ({ name })) }, 'of two topics')
 ask(protocol.DescribeTopicPartitionsApi, 0, { ...page, topics: [] }, 'of all topics')
-// The group is a consumer group, so the allowed requests fail without creating a share group.
+// `GROUP` is a consumer group, so these requests fail even if they are authorized, and create no share group.
 const shareMember = { groupId: GROUP, memberId: 'AAAAAAAAAAAAAAAAAAAAZA' }
 for (const subscribedTopicNames of [null, TOPICS])
   ask(

@@ -24,7 +24,7 @@ const FEW_INTERNAL_PARTITIONS = {
 export interface DistantCluster extends AsyncDisposable {
   /** The bootstrap addresses without added latency. */
   readonly near: readonly string[]
-  /** The bootstrap addresses that add the simulated round-trip time to every node. */
+  /** The bootstrap addresses of the proxies that add the simulated round-trip time. */
   readonly far: readonly string[]
 }
 

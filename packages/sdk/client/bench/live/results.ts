@@ -29,8 +29,8 @@ export interface LiveResults {
 
 export interface Verdict {
   /**
-   * Whether every Millrace consumption mode keeps up at all rates at which kafkajs keeps up. Null if a result needed
-   * for the comparison is missing.
+   * True if all Millrace consumption modes keep up whenever kafkajs does. Null if a result needed for the comparison is
+   * missing.
    */
   readonly passed: boolean | null
   readonly text: string

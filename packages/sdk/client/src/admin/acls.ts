@@ -231,8 +231,8 @@ const narrowFilter: argument.Validator = {
   ...filter,
   expected: "a filter with at least one value; { resourceType: 'any' } selects all ACLs",
   fits: (value) => filter.fits(value) && Object.values(value as object).some((field) => field !== undefined),
-  // Reject unknown properties unless the filter has all of its fields. An unknown property may be a misspelled field,
-  // and ignoring it would delete more ACLs than intended.
+  // Reject unknown properties, because ignoring a misspelled field would delete more ACLs than intended. If the filter
+  // already has every field, extra properties are harmless and are allowed.
   parts: (value, at) => (Object.keys(fields).every((name) => name in value) ? filter : strictFilter).parts?.(value, at),
 }
 

@@ -59,7 +59,7 @@ export class AdminCalls {
   }
 }
 
-/** How much later than the controller's own timeout the response may arrive. */
+/** The extra time to wait for a response after the controller's own timeout has expired. */
 const RESPONSE_SLACK_MS = 5_000
 
 /** One call: sends its requests, and retries them until it succeeds, times out or is aborted. */

@@ -52,8 +52,8 @@ export interface ConfigEntry {
   readonly sensitive?: true
   readonly documentation: string | null
   /**
-   * The settings from which this setting can take its value, such as the broker's default, in order of precedence.
-   * Present only if the `synonyms` option is set.
+   * The possible sources of the value, such as the broker's default, in order of precedence. Present only if the
+   * `synonyms` option is set.
    */
   readonly synonyms?: readonly ConfigSynonym[]
 }
@@ -310,8 +310,8 @@ function toAlterOp(change: ConfigChange): { readonly configOperation: number; re
 }
 
 /**
- * Sends the resources that belong to a specific broker to that broker, and all other resources in one further request.
- * Returns the outcomes in the order of `resources`.
+ * Sends one request to each broker that `resources` names, and one more request for all other resources. Returns the
+ * outcomes in the order of `resources`.
  */
 async function byBroker<I extends ConfigResource, R>(
   resources: readonly I[],

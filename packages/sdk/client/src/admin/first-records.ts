@@ -43,8 +43,8 @@ interface Search extends TopicPartition {
   /** Whether the search can make no further progress in this call. */
   isDone: boolean
   /**
-   * How many empty fetch responses this search has received. Of several searches in one partition, the one with the
-   * lowest count is fetched next, so that a search that waits for remote storage does not delay the others.
+   * How many empty fetch responses this search has received. Within a partition, the search with the lowest count goes
+   * next. A search waiting for remote storage therefore does not delay the others.
    */
   emptyResponses: number
 }

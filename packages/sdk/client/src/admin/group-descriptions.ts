@@ -41,7 +41,7 @@ export interface GroupListOptions extends CallOptions {
 
 /** Options of `groups.describe`. */
 export interface DescribeGroupsOptions extends CallOptions {
-  /** Also returns the bytes that the members of classic groups have exchanged. Default false. */
+  /** Also returns each member's encoded metadata and assignment, for classic groups. Default false. */
   readonly raw?: boolean
   /** Also returns the topics that each member subscribes to, whether or not they exist. Default false. */
   readonly subscriptions?: boolean

@@ -173,9 +173,9 @@ export class GroupAdmin {
   }
 
   /**
-   * Like `alterOffsets`, but for offsets mirrored from another cluster. If another client has committed an offset since
-   * the previous copy, that commit is kept and the mirrored offset is silently skipped. Rejects with
-   * GROUP_SUBSCRIBED_TO_TOPIC if a member is subscribed to the topic. Only Millrace brokers support this call.
+   * Like `alterOffsets`, but for offsets mirrored from another cluster. An offset is silently skipped if another client
+   * has committed for that partition since the offset was last mirrored. Rejects with GROUP_SUBSCRIBED_TO_TOPIC if a
+   * member is subscribed to the topic. Only Millrace brokers support this call.
    */
   async copyOffsets(groupId: string, offsets: readonly OffsetCopy[], options: CallOptions = {}): Promise<void> {
     check('admin.groups.copyOffsets', GROUPS.copyOffsets, { groupId, offsets, options })

@@ -32,9 +32,8 @@ export interface QuotaChange<Value extends number | string = number> {
 }
 
 /**
- * A filter for quota entities. The value `any` matches every name, and also the default entity. Unless `strict` is set,
- * an entity may have components that the filter does not mention: a filter for a user also matches that user's
- * per-client quotas.
+ * A filter for quota entities. `any` matches every name, and also the default entity. Unless `strict` is set, omitted
+ * fields match anything. For example, a filter for a user also matches that user's per-client quotas.
  */
 export interface QuotaFilter {
   /** Selects the quotas of this user, of the default user (null), or of any user. */

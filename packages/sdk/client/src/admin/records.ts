@@ -250,8 +250,8 @@ function sendToLeaders<I extends TopicPartition, R>(
 ): Promise<readonly Outcome<R>[]> {
   const { cluster, retryPolicy } = call
   /**
-   * The topic ID of each item whose request got no response. Requests identify topics only by name, so a retry first
-   * compares this ID to make sure that the topic has not been recreated.
+   * Maps each unanswered item to its topic ID at the time of sending. Requests carry only topic names, so a retry first
+   * checks this ID to make sure that the topic has not been recreated.
    */
   const unanswered = new Map<I, string>()
   const sendOnce = (connection: Connection, requested: readonly I[]): Promise<readonly Outcome<R>[]> => {
@@ -294,7 +294,7 @@ function sendToLeaders<I extends TopicPartition, R>(
   })
 }
 
-/** Returns an error if the topic with this ID was recreated under the same name. */
+/** Returns an error if the topic was deleted and recreated. `topicId` is its earlier ID. */
 function recreatedError(
   { cluster }: AdminCall,
   topicPartition: TopicPartition,

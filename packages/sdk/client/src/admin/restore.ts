@@ -39,7 +39,7 @@ export interface RestoreOptions extends RestorePointOptions {
   readonly force?: boolean
   /** Restores what is intact, even if some objects in the bucket are missing or corrupt. */
   readonly allowMissing?: boolean
-  /** Lowers the replication factor of topics that have a higher one. */
+  /** Caps the replication factor of restored topics. */
   readonly maxReplicationFactor?: number
 }
 
@@ -79,8 +79,8 @@ export interface TopicRestoreReport {
 /** Options of `admin.undeleteTopic`. */
 export interface UndeleteOptions extends RestorePointOptions, Pick<RestoreOptions, 'dryRun' | 'maxReplicationFactor'> {
   /**
-   * If several topics have had this name, selects the one that existed at this time. The time only selects the topic,
-   * which always comes back as it was when it was deleted. Default: the most recent topic with the name.
+   * If several topics have had this name, selects the one that existed at this time. This does not rewind the topic: it
+   * always comes back as of its deletion. Default: the most recent topic with the name.
    */
   readonly at?: number | Date
 }
@@ -121,8 +121,8 @@ export interface UndeleteReport {
   /** The companion topics that are also undeleted, such as the schedule topic. */
   readonly companions: readonly string[]
   /**
-   * The topic's partitions. A partition that was added after the restore point cannot be restored. It is listed here
-   * only if a group had read from it.
+   * The topic's partitions. Partitions added after the restore point cannot be restored, and are listed only if a group
+   * had read from them.
    */
   readonly partitions: readonly {
     readonly partition: number
@@ -217,8 +217,8 @@ export interface RestoreReport {
   readonly groupsAt: number | null
   readonly schemasAt: number | null
   /**
-   * The number of restored items of each kind. A dry run of a restore point reads no records, so it takes `groups` and
-   * `schemaRecords` from the newest snapshot.
+   * The number of restored items of each kind. A dry run does not read the restore point's records, so it takes
+   * `groups` and `schemaRecords` from the newest snapshot.
    */
   readonly counts: Readonly<Record<'acls' | 'users' | 'quotas' | 'groups' | 'schemaRecords', number>>
   /** The restored topics, excluding internal topics and the schema registry's topic. */
@@ -312,8 +312,8 @@ export async function runRestore<Action extends keyof Results>(
 }
 
 /**
- * Takes a restore point and deletes the topic. If the cluster does not support this, the report says so, whether or not
- * the topic exists.
+ * Takes a restore point and deletes the topic. If the cluster does not support this, returns a report of that problem
+ * without checking that the topic exists.
  */
 export async function backUpAndDelete(
   call: AdminCall,

@@ -27,8 +27,8 @@ export interface StoredBatches {
    */
   readonly bytes: Uint8Array
   /**
-   * Whether no earlier partition in the response had data. If true, an empty result was not caused by the response size
-   * limit: either there is no batch at the offset, or the broker is still downloading it from remote storage.
+   * True if all earlier partitions in the response were empty, so the response had room for this one. An empty `bytes`
+   * then means that there is no batch at the offset, or that the broker is still downloading it from remote storage.
    */
   readonly wasFirst: boolean
   readonly highWatermark: number
@@ -45,8 +45,8 @@ export interface StoredBatches {
 const SETTINGS = { minBytes: 1, committedOnly: false }
 const IDLE_WAIT_MS = 500
 /**
- * The maximum wait of a fetch for busy partitions (those whose last read returned batches). It is short, so that a
- * partition that has run out of batches does not delay the other partitions.
+ * The maximum wait time when fetching busy partitions (those whose last read returned batches). It is short, so that a
+ * partition that has run out of batches does not delay the others.
  */
 const BUSY_WAIT_MS = 20
 /**

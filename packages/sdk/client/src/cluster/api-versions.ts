@@ -37,7 +37,8 @@ export class ApiVersions {
   }
 
   /**
-   * Translates the error of a request that needs a later version than the broker has. Returns other errors as they are.
+   * Converts an `AbsentFieldError` to UNSUPPORTED_VERSION: the request uses a field that the broker's API version
+   * lacks. Returns other errors unchanged.
    */
   explain(api: Api, error: unknown): unknown {
     if (!(error instanceof AbsentFieldError)) return error

@@ -24,13 +24,13 @@ export interface Reply<R> {
 /** A broker that has not responded within this time may be unreachable, so the next one is tried in parallel. */
 const HEAD_START_MS = 1_000
 /**
- * How long lookups skip a broker that has failed. This is shorter than the time for which the client keeps looking for
- * an unknown topic, so that the broker is asked again before the topic is reported as missing.
+ * How long lookups skip a failed broker. It is shorter than `UNKNOWN_TOPIC_TIMEOUT_MS`, so that the broker is asked
+ * again before a topic is reported as missing.
  */
 const FAILURE_BACKOFF_MS = 2_000
 /**
- * How long the client remembers which broker served the last lookup of a subject, such as a topic. This is longer than
- * the usual time between lookups, so that the next lookup can go to a different broker.
+ * How long the client remembers which broker last answered a lookup for a subject, such as a topic. The entry must
+ * usually last until the next lookup, which uses it to choose a different broker.
  */
 const IDLE_MS = 3_600_000
 
@@ -88,8 +88,8 @@ export class Brokers {
 
   /**
    * Sends a lookup for the given subjects, such as topics. Repeated lookups of a subject rotate through the known
-   * brokers. Bootstrap addresses are normally tried only if no known broker responds. With `orBootstrap`, they are also
-   * preferred to asking the same broker twice in a row.
+   * brokers, and try bootstrap addresses last. With `orBootstrap`, a lookup tries the bootstrap addresses before it
+   * falls back to the broker that answered last time.
    */
   async lookUp<R>(
     subjects: readonly string[],
@@ -110,9 +110,9 @@ export class Brokers {
   }
 
   /**
-   * Tries these addresses in order until one responds. If a broker rejects the client, for example because
-   * authentication fails, the search normally ends with that error. `accepted` is an address that has accepted this
-   * client before. If it is given, rejections from other addresses do not end the search.
+   * Tries these addresses in order until one responds. By default, the search fails as soon as a broker rejects the
+   * client, for example for a wrong password. If an address has accepted this client before, pass it as `accepted`.
+   * Then only a rejection from that address ends the search.
    */
   sendInOrder<R>(
     addresses: readonly Address[],
@@ -130,8 +130,8 @@ export class Brokers {
       }
       const sendOverOwn = (): Promise<R> => pool.connect(from).then(sendOver)
       const borrowed = mayBorrow && pool.existing(from) === null ? this.idleConnection(from) : null
-      // A producer may share this connection and close it. In that case, retry on a connection from `pool`. The request
-      // is cancelled only if `pool` itself is closed.
+      // The connection may be shared with a producer, which can close it at any time. If so, retry on a connection from
+      // `pool`. Only closing `pool` itself cancels the request.
       const response = await (borrowed === null ? sendOverOwn() : sendOver(borrowed)).catch((error: Error) =>
         error instanceof ClosedError && !isOver() ? sendOverOwn() : Promise.reject(error),
       )

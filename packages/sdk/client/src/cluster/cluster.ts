@@ -87,8 +87,8 @@ export class Cluster {
   }
 
   /**
-   * Returns the error for a missing topic. If a schedule topic is missing, the error names the underlying cause: either
-   * its target topic does not exist, or no scheduler has created the schedule topic for that target.
+   * Returns the error for a missing topic. For a schedule topic (which holds a target topic's delayed records), the
+   * error names the cause: either the target does not exist, or no scheduler serves it.
    */
   private missingTopicError(name: string): KafkaError {
     const code = ErrorCode.UNKNOWN_TOPIC_OR_PARTITION

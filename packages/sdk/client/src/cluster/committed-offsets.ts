@@ -162,7 +162,10 @@ export async function markedOffsetsOfGroups(
   })
 }
 
-/** Returns the special leader epoch with which a mirrored offset is committed. */
+/**
+ * Returns the leader epoch to commit with a mirrored offset. It is not a real epoch, but a negative number that encodes
+ * `copies`.
+ */
 export function epochOfCopy({ copies = 1 }: OffsetCopy): number {
   return MIRRORED_OFFSET_EPOCH + 1 - copies
 }

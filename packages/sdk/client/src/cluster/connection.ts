@@ -97,9 +97,9 @@ export class Connection {
   private readonly broken = Promise.withResolvers<never>()
 
   /**
-   * Correlation IDs continue from the `previous` connection, as in the Java client and librdkafka. A Millrace broker
-   * that is cut off from its cluster uses this to tell a reconnecting client from a new one, when it redirects clients
-   * to other brokers.
+   * Correlation IDs continue from the `previous` connection, as in the Java client and librdkafka. This lets a Millrace
+   * broker tell a reconnecting client from a new one. The broker needs to know that when it is cut off from its cluster
+   * and redirects clients to other brokers.
    */
   constructor(address: Address, options: ConnectionOptions, previous?: Connection) {
     this.correlationId = previous?.correlationId ?? 0

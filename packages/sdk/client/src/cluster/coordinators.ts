@@ -191,8 +191,8 @@ export class Coordinators {
   }
 
   /**
-   * Whether the coordinator's broker has left the cluster and another broker has taken over the group. A move away from
-   * a live broker needs no such check, because that broker rejects the group's requests with an error.
+   * Whether the coordinator's broker has left the cluster and another broker has taken over the group. If the old
+   * coordinator is still in the cluster, it reports a move itself, by rejecting the group's requests.
    */
   private async hasMoved(groupId: string, coordinator: Coordinator): Promise<boolean> {
     await this.cluster.update([])

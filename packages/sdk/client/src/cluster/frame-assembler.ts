@@ -23,7 +23,10 @@ export class FrameAssembler {
     this.deliver = deliver
   }
 
-  /** The memory for the next bytes of the stream: the rest of a frame, or a reused buffer. */
+  /**
+   * Returns the buffer to read the next bytes into. This is the unfilled part of the current frame, or the shared
+   * buffer if no frame is in progress.
+   */
   readBuffer(): Buffer {
     return this.body === null ? this.shared : this.body.subarray(this.bodyBytes)
   }

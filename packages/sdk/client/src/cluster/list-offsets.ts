@@ -137,7 +137,8 @@ export async function startOffsets(
   await lookUp(requested)
   const late = requested.filter((query) => !found.has(query))
   await lookUp(late, LATEST)
-  // Search by timestamp again, or a record written between the two lookups would be skipped.
+  // Repeat the search by timestamp. A matching record may have been written just before the end offset was looked up,
+  // and starting at that offset would skip it.
   await lookUp(late)
   return starts.map(
     ({ from }, at) => found.get(queries[at] as OffsetQuery) ?? (from as { offset?: number }).offset ?? -1,

@@ -47,7 +47,10 @@ const MAX_IDS = 10
 const ONLY_OLDER_MS = 60_000
 /** A topic counts as unused if its metadata has not been requested for this long (a day). */
 const IDLE_MS = 86_400_000
-/** A leader epoch jump larger than this indicates an undelete, which raises epochs by about twice as much. */
+/**
+ * If a leader epoch jumps by more than this, the topic is assumed to have been undeleted. Undeleting a topic raises its
+ * epochs by about 1,000.
+ */
 const UNDELETED_EPOCHS = 500
 const STEP_PARTITIONS = 10_000
 

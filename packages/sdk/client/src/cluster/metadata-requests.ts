@@ -23,7 +23,7 @@ export interface MetadataDeps {
 
 type Metadata = Reply<MetadataResponse>
 
-/** The lookup subject for requests that fetch only the broker list. It cannot collide with a topic name. */
+/** Stands in for the topic name in a lookup that fetches only the broker list. No topic can have this name. */
 const BROKERS = ''
 
 /** Sends Metadata requests, and decides which responses the client trusts. */

@@ -28,8 +28,9 @@ interface RenewalControls {
    */
   readonly claim: (partition: TopicPartition) => boolean
   /**
-   * Reports that the renewal's commit got no response. Until the renewal ends, transactions that commit offsets for the
-   * same partitions then fail instead of waiting. A waiting transaction would keep its partitions from being revoked.
+   * Reports that the renewal's commit got no response. From now until the renewal ends, a transaction fails if it
+   * commits an offset for a claimed partition. If the transaction waited instead, it would block the revocation of its
+   * partitions.
    */
   readonly unanswered: () => void
 }

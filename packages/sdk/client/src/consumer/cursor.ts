@@ -19,7 +19,10 @@ export interface FetchRange {
   /** `ZERO_UUID` while the topic has no id. */
   readonly topicId: string
   readonly start: Position
-  /** What must be looked up before `start` is valid: a position in the log, or the group's committed offset. */
+  /**
+   * Where to start, if the offset has yet to be looked up. `committed` means the group's committed offset. Null once
+   * `start` is valid.
+   */
   readonly unresolvedStart: StartPosition | 'committed' | null
   /** Reading stops before this offset. */
   readonly end: number
@@ -135,9 +138,9 @@ export class OwnedPartition implements TopicPartition {
   readonly partition: number
   cursor: Cursor
   /**
-   * The ownership state. `draining` means that the partition is being revoked. A record is then dispatched only if a
-   * later record has already been dispatched, because the later one cannot be committed without it. `released` and
-   * `lost` are final.
+   * The ownership state. `released` and `lost` are final. `draining` means that the partition is being revoked, and
+   * records are dispatched only to fill gaps. For example, if offset 7 has been dispatched, 6 is dispatched too, so
+   * that 7 can be committed.
    */
   state: 'reading' | 'draining' | 'stopped' | 'released' | 'lost' = 'reading'
   isPaused = false
@@ -145,7 +148,10 @@ export class OwnedPartition implements TopicPartition {
   seeking: Promise<unknown> | null = null
   /** If set, no records are dispatched until the partition's start offset is committed. */
   mustCommitStart = false
-  /** If set, no records are dispatched, so that handler calls from before the partition was lost can finish. */
+  /**
+   * Whether handler calls are still running from before this consumer lost and regained the partition. No records are
+   * dispatched while this is set.
+   */
   awaitsAbortedCalls = false
   /** The number of running tasks, including those of earlier cursors. */
   running = 0
@@ -228,7 +234,8 @@ export class OwnedPartition implements TopicPartition {
     this.state = state
     this.cursor.queue.discard()
     if (state === 'released') return
-    // Forget the committed offset, so that a commit of the in-progress records fails instead of being skipped.
+    // Committing the in-progress records of a lost partition must fail. Forget the committed offset, or that commit
+    // could be skipped as redundant.
     if (this.running > 0) this.committed = UNKNOWN_OFFSET
     this.lossController.abort()
   }

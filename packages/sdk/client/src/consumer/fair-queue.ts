@@ -1,9 +1,9 @@
 /**
- * The limit on how much more or less handler time a topic or partition can be charged than the queue's virtual time
- * (`servedMs`). This bounds how long any of them has to wait for its turn.
+ * The handler time charged to a topic or partition is clamped to the queue's virtual time (`servedMs`) plus or minus
+ * this value. This bounds how long any of them has to wait for its turn.
  */
 const MAX_LEAD_MS = 1_000
-/** The head start, in handler time, that an idle member has over members that have been busy. */
+/** The head start, in handler time, that an idle topic or partition gets over busy ones. */
 const IDLE_CREDIT_MS = 20
 /**
  * A handler call is treated as a one-off stall, and charged only in part, if it takes longer than this and also longer
@@ -20,7 +20,7 @@ export class Member<T> {
   usedMs = 0
   /** The duration of the member's longest recent call. The value decays with each further call. */
   peakMs = 0
-  /** How many batches have emptied a partition's buffer during this member's current turn. See `countCompleteBatch`. */
+  /** The number of `countCompleteBatch` calls for this member during its current turn. */
   completeBatches = 0
 
   constructor(value: T) {
@@ -74,7 +74,7 @@ export class FairQueue<T> {
 
   /**
    * Adds the duration of a finished handler call to the time that its member has used. An unusually slow call counts
-   * only in part, because the member would otherwise have to wait just as long for its next turn.
+   * only in part, so that one stall does not cost the member a long wait for its next turn.
    */
   end(member: Member<T>, durationMs: number): void {
     this.reorderExcept(member)

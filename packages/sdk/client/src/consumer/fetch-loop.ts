@@ -58,7 +58,10 @@ export class FetchLoop {
   private hasDecoded = false
   private listeners: (() => void)[] = []
   private timer: ClientTimer | null = null
-  /** The timer for the next event loop turn, and whether to plan fetches and wake the application then. */
+  /**
+   * The work scheduled for the next event loop turn. If `plans` is set, that turn plans fetches. If `notifies` is set,
+   * it wakes the application.
+   */
   private turn: { readonly timer: ClientTimer; readonly sinceMs: number; plans: boolean; notifies: boolean } | null =
     null
   private confirmation: Promise<void> | null = null

@@ -39,9 +39,9 @@ export interface FetchSettings {
 }
 
 /**
- * Fetch limited to version 12, the last version that identifies topics by name. It is needed for upgraded clusters
- * whose topics have no IDs. Otherwise the later versions are preferred, because topic IDs keep a consumer from reading
- * a recreated topic at its old position.
+ * The Fetch API up to version 12, the last version that identifies topics by name. It is needed for upgraded clusters
+ * whose topics have no IDs. Topics that have IDs are fetched with later versions, because the ID keeps a consumer from
+ * reading a recreated topic at its old position.
  */
 const FetchByNameApi = withMaxVersion(12, FetchApi)
 /** The first Fetch version in which the broker uses the last fetched epoch to detect log divergence. */

@@ -3,7 +3,7 @@ import type { Entry, EntryList } from './entries.ts'
 /**
  * Works out what a `seek` is meant to do while records with different keys are handled concurrently. If a handler seeks
  * to its own record, it wants that record redelivered, so earlier unfinished records must be kept. Any other seek is
- * taken as a request to skip the stuck records before the target offset.
+ * taken as a request to skip earlier records that are stuck, for example because their handler keeps failing.
  */
 export class KeySeeks {
   /** The entries whose handlers were running at the last seek, including entries that a seek has discarded. */
@@ -23,9 +23,9 @@ export class KeySeeks {
     const own = this.calls.filter((call) => offsetOf(call) === offset)
     const first = own.find((call) => !this.sought.has(call))
     if (first !== undefined) this.sought.add(first)
-    // Decide whether the seek comes from the handler of the record at `offset`. The first seek to that offset during a
-    // handler call is assumed to. So are further seeks, unless the preceding record is failing, in which case they are
-    // taken as attempts to skip the failing record.
+    // Guess whether a handler is seeking to its own record. While the record at `offset` is being handled, the first
+    // seek to it is attributed to its handler. Further seeks are too, with one exception: if the preceding record is
+    // failing, they count as attempts to skip that record.
     const isOwn = first !== undefined || (own.length > 0 && (previous?.failures ?? 0) === 0)
     if (isOwn) return offset >= position ? null : []
     if (offset > position + 1 && this.calls.some((call) => offsetOf(call) === offset - 1)) return null

@@ -1,4 +1,4 @@
-/** How many leader epochs are remembered. An application never commits an offset older than that. */
+/** How many leader epochs are remembered. An application's commits never lag this many epochs behind. */
 const MAX_RANGES = 100
 
 /**

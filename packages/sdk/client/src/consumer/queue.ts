@@ -46,7 +46,7 @@ export class RecordQueue {
   bytes = 0
   openBytes = 0
   entryBytes = 0
-  /** The time since which memory has been short and no entry of this queue has finished, or null. */
+  /** When this queue was first seen waiting during a memory shortage. Reset to null whenever an entry finishes. */
   idleSince: number | null = null
   /** The first offset seen in the last leader epoch. */
   epochStart: number
@@ -206,8 +206,8 @@ export class RecordQueue {
     const count = entry.records.findLastIndex(({ offset }) => offset < handled) + 1
     if (count === 0) return 0
     this.shorten(entry, count)
-    // The handler may have marked an offset beyond its last handled record, in a range without records. Advance `taken`
-    // past that range too.
+    // `handled` may point past a gap in the offsets that follows the last handled record. Move `taken` past the gap
+    // too.
     if (this.taken < handled) [this.taken, this.takenEpoch] = [handled, handledEpoch]
     this.done(entry)
     return count

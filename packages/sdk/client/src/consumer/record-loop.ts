@@ -145,8 +145,8 @@ export class RecordLoop<K, V> {
   }
 
   /**
-   * Passes a record to `onUndecodable`, or stops the consumer. A non-null `substitute` is yielded in place of the
-   * record.
+   * Passes an undecodable record to `onUndecodable`. If that hook is missing or throws, the consumer stops. Otherwise
+   * `substitute`, unless it is null, is yielded in place of the record.
    */
   private async skip<T>(task: Task, cause: DecodingError, substitute: T | null): Promise<T | null> {
     const { fetchLoop, decoder } = this.deps

@@ -11,7 +11,7 @@ export interface Task {
   readonly entry: Entry
   readonly startedMs: number
   readonly account: Account<Cursor>
-  /** Whether the task combines several log batches, rather than the minimum of one. */
+  /** Whether the task contains records from more than one record batch in the log. */
   readonly isMerged: boolean
   /** Whether the task is a batch that took all waiting records of its partition. */
   readonly isComplete: boolean
@@ -53,10 +53,7 @@ export interface FetchPlan {
  * time, and so never needs the reserve.
  */
 const RESERVE_AFTER_MS = 50
-/**
- * When some partitions have been short of memory for this long, the partitions that make no progress drop their
- * buffered records.
- */
+/** During a memory shortage, a partition that makes no progress for this long drops its buffered records. */
 const STALL_MS = 2_000
 
 /**
@@ -94,7 +91,10 @@ export class Scheduler {
   /** Called for each decoded batch. The callback can hold back the records by setting `cursor.isLoading`. */
   private readonly opened: (cursor: Cursor, records: readonly ConsumedRecord[]) => void
   private readonly waiting = new Turns<Cursor>()
-  /** The cursor that a record loop reads until `endTurn`. Switching after every record would be slower. */
+  /**
+   * The cursor being read when the application iterates record by record. It is kept until `endTurn`, because switching
+   * cursors after every record would be slower.
+   */
   private current: Cursor | null = null
   /** The size of the largest record, tracked so that one oversized record does not block other partitions. */
   private largestRecord = 0

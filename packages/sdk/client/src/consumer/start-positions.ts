@@ -21,7 +21,7 @@ interface Start {
   range: FetchRange
 }
 
-/** The options for offset lookups. With `untilEnd`, reading stops at the end offsets as of the start. */
+/** The options for offset lookups. With `untilEnd`, each end offset is looked up once, and reading stops there. */
 type StartOptions = OffsetOptions & Pick<FetchSettings, 'onOutOfRange'> & { readonly untilEnd: boolean }
 
 /** How long the initial offset lookup waits for unresponsive leaders before the other partitions start. */
@@ -42,7 +42,8 @@ export async function startPositions(
   const located = new Set(await locate(cluster, starts, options))
   if (options.signal.aborted) throw new ClosedError('the consumer was closed')
   for (const start of starts) {
-    // Resolve `latest` by timestamp, so that records written before the delayed lookup are not skipped.
+    // If the lookup of `latest` is postponed, search for the consumer's start time instead. Otherwise the records
+    // written in the meantime would be skipped.
     const unresolvedStart = start.from === 'latest' ? { timestamp: beganAt } : start.from
     if (!located.has(start)) start.range = { ...start.range, unresolvedStart }
   }

@@ -11,7 +11,10 @@ const LONG_TURN = { minPartitions: 16, maxCallMs: 0.05, calls: 32 }
 interface Source {
   readonly topic: string
   readonly queue: { readonly isEmpty: boolean }
-  /** Successive cursors of one owner share an account, so that a seek does not reset the used handler time. */
+  /**
+   * The cursor's partition. Handler time is tracked per partition, so that it is not reset when a seek replaces the
+   * cursor.
+   */
   readonly owner?: object
 }
 
@@ -83,7 +86,7 @@ export class Turns<Cursor extends Source> {
     return null
   }
 
-  /** Counts a call as running, until the result is passed to `end`. */
+  /** Records the start of a handler call. Pass the returned account to `end` when the call finishes. */
   start(cursor: Cursor): Account<Cursor> {
     const account = this.accountOf(cursor)
     this.topics.start(account.topic)

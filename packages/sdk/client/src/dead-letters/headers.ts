@@ -13,7 +13,7 @@ type Fields = ReadonlyMap<string, Uint8Array | null>
 interface Writer {
   /** Matches this writer's header keys, and captures the name without the prefix. */
   readonly keys: RegExp
-  /** Like `keys`, for headers that other writers also add, which therefore do not identify this writer. */
+  /** Like `keys`, but for headers that other writers add too. A match does not identify the writer. */
   readonly sharedKeys?: RegExp
   /**
    * Matches the first of the headers that this writer adds for one failure. A record can fail repeatedly, and the

@@ -72,10 +72,9 @@ export function expectedRejection({ name, compacted, maxBytes }: Origin, payload
 const MAX_BATCH_BYTES = 256 << 10
 
 /**
- * Splits the records to send back into transactions, so that one rejected record does not cause other records to be
- * aborted. Aborted records have to be sent again, so queues and other `read_uncommitted` readers would receive them
- * twice. Batches therefore stay well below the topic's size limit, and a record that might be rejected gets its own
- * transaction.
+ * Splits the records to send back into transactions. A record that might be rejected gets its own transaction, and
+ * batches stay well below the topic's size limit. This keeps one rejection from aborting other records. Those would
+ * have to be sent again, and `read_uncommitted` readers, such as share groups, would receive them twice.
  */
 export class TransactionPlanner {
   /** The producer's batch size. If the topic's limit is unknown, each record is sent in its own batch. */
@@ -96,7 +95,8 @@ export class TransactionPlanner {
 
   /**
    * Splits records into transactions, in order. Sending stops at the first rejection, so the plan can assume that all
-   * earlier records were accepted. For example, only the first keyless record needs a transaction of its own.
+   * earlier records were accepted. For example, the first keyless record is sent alone if the topic might require keys.
+   * Later keyless records are then known to be safe.
    */
   split<T extends { readonly record: Payload }>(records: readonly T[]): (readonly T[])[] {
     const parts: T[][] = [[]]

@@ -25,8 +25,8 @@ import type { DeadLetterPosition, SendBackOptions, SendBackResult } from './type
 const TRANSACTION_RECORDS = 1_000
 const TRANSACTION_BYTES = 4 << 20
 /**
- * When a send-back is cancelled, its open transaction still has this long to commit. A commit is preferable to an
- * abort, because queues also read aborted records and would get them a second time from the next run.
+ * When a send-back is cancelled, its open transaction still has this long to commit. After an abort, the next run would
+ * send the records again, and `read_uncommitted` readers, such as share groups, would receive them twice.
  */
 const STOP_GRACE_MS = 5_000
 /** With a rate limit, each second's records are spread over this many transactions. */
@@ -42,7 +42,10 @@ const REJECTIONS: ReadonlySet<number> = new Set([
   ErrorCode.POLICY_VIOLATION,
 ])
 
-/** Follow-up errors that can mask the real cause when one of several records is rejected. */
+/**
+ * The errors with which the rest of a transaction can fail after one record was rejected. They can mask the rejection
+ * itself.
+ */
 const AFTER_REJECTION: ReadonlySet<number> = new Set([
   ErrorCode.TRANSACTION_ABORTABLE,
   ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER,
@@ -214,8 +217,8 @@ class SendBackRun {
         async (transaction) => {
           // Write the marks first, so that no record is sent if they cannot be written.
           const marks = await Promise.all(records.map((record) => transaction.send(record)))
-          // The sends are not awaited, so that the transaction fails with the first error rather than a follow-up
-          // error.
+          // Do not await these sends. The transaction reports the first error itself, whereas an awaited send might
+          // throw an error that is only a consequence of it.
           for (const { record } of batch) void transaction.send(record)
           return marks.at(-1)?.offset ?? -1
         },
@@ -269,8 +272,8 @@ function explainError(error: unknown): unknown {
       fix: 'Synchronize the clock of this machine with those of the brokers. Then run again.',
     })
   const isFenced = error instanceof KafkaError && error.code === ErrorCode.PRODUCER_FENCED
-  // A transaction timeout may also mean that another run is taking over. Until that run's producer has received its
-  // epoch, this producer sees the fencing as a timeout.
+  // A transaction timeout may also mean that another run is taking over. Being fenced looks like a timeout until the
+  // new producer has received its epoch.
   const isAborted = error instanceof TransactionTimeoutError
   if (!isFenced && !isAborted) return error
   const message = `Another run has started to send back dead letters of this topic${isAborted ? ', or a transaction timed out' : ''}.`

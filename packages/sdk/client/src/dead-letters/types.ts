@@ -142,7 +142,7 @@ export interface SendBackResult {
   readonly origin: string
   readonly dryRun: boolean
   readonly sent: number
-  /** For each partition of the dead letter topic, the offset before which the run ends. */
+  /** The offset at which the run ends (exclusive), for each partition of the dead letter topic. */
   readonly endOffsets: readonly number[]
   /**
    * Counts of the dead letters that match the filter but were not sent. `otherOrigin` counts those that match

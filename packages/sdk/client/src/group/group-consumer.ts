@@ -145,7 +145,10 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
     return this.member.owned
   }
 
-  /** The next offset of each partition with handled records that are not committed yet. */
+  /**
+   * The offsets that are ready to commit. A partition is listed only if it has handled records that are not committed
+   * yet.
+   */
   get uncommitted(): readonly NewOffset[] {
     const pending = this.committer.uncommittedOffsets(this.fetchLoop.owned)
     return pending.map(({ topic, partition, offset }) => ({ topic, partition, offset }))

@@ -21,7 +21,10 @@ const RETRY_MS = 500
  * a topic ID or leader epoch that older metadata does not show yet.
  */
 const FRESH_MS = 1_000
-/** How long a revocation keeps dispatching the waiting records that block the commit of later records. */
+/**
+ * How long a partition that is being revoked keeps dispatching records to fill gaps. If records were handled out of
+ * order, the later ones cannot be committed until the earlier ones are handled too.
+ */
 const DRAIN_MS = 15_000
 
 export interface GroupPartitionsDeps {
@@ -41,7 +44,7 @@ export interface GroupPartitionsDeps {
  * Starts partitions at the group's committed offsets, and releases them once their records are handled and committed.
  */
 export class GroupPartitions implements RebalanceListener {
-  /** Whether a partition with records dispatched since the last transaction was revoked or lost. */
+  /** Set when a partition is revoked or lost, if any of its records were dispatched since the last transaction. */
   hasLostProgress = false
   readonly lost: LostPartitions
   private readonly deps: GroupPartitionsDeps
@@ -68,7 +71,10 @@ export class GroupPartitions implements RebalanceListener {
     return this.deps.fetchLoop.scheduler.mode.isInterruptible === true && this.lost.hasCalls
   }
 
-  /** Pauses a partition. Throws `KafkaError` if it is not assigned, unless it was lost while a handler was running. */
+  /**
+   * Pauses a partition, or throws `KafkaError` if it is not assigned. If the partition was lost while a handler was
+   * running, the call is ignored instead.
+   */
   pause(topicPartition: TopicPartition): void {
     const { fetchLoop } = this.deps
     const isLost = fetchLoop.find(topicPartition) === undefined && this.lost.find(topicPartition) !== undefined
@@ -192,8 +198,8 @@ export class GroupPartitions implements RebalanceListener {
     )
     if (pending.length === 0) return
     const partitions = pending.map(({ topic, partition }) => ({ topic, partition }))
-    // Defer the callback until its call has been recorded. If the callback throws or closes the consumer, the
-    // partitions are revoked again, and that must not call it a second time.
+    // Run `onRevoke` only after `onRevokeCalls` is updated, so that it cannot be called twice. If it throws or closes
+    // the consumer, this method is entered again for the same partitions.
     const call = Promise.resolve(partitions).then(this.deps.onRevoke)
     for (const owned of pending) this.onRevokeCalls.set(owned, call)
   }

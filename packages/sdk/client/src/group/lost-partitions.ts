@@ -32,7 +32,10 @@ export class LostPartitions {
     this.lost = [...this.lost, ...partitions].filter(({ running }) => running > 0)
   }
 
-  /** Returns the most recently lost assignment of a partition that still has running handler calls. */
+  /**
+   * Returns the state of a lost partition, if handler calls are still running for it. If the partition was lost several
+   * times, returns the latest such state.
+   */
   find({ topic, partition }: TopicPartition): OwnedPartition | undefined {
     return this.lost.findLast((lost) => lost.running > 0 && lost.topic === topic && lost.partition === partition)
   }
@@ -60,9 +63,11 @@ export class LostPartitions {
    * Detects a seek by a handler whose partition was lost. Such a seek must be ignored, because it would undo other
    * members' commits. Returns the offset to report to the handler, or null if the seek is valid.
    *
-   * The partition may already be assigned to this member again. Until its first new record is dispatched, a seek then
-   * counts as stale if it targets the records that were in progress at the time of the loss. A seek from `onRebalance`
-   * is always valid.
+   * If this member has regained the partition, a seek is ignored only if all of the following hold:
+   *
+   * - No record has been dispatched since the partition was regained.
+   * - The seek targets the records that were in progress when the partition was lost.
+   * - The seek does not come from a callback such as `onRebalance`.
    */
   staleSeek(topicPartition: TopicPartition, to: StartPosition, callbacks: Pick<Callbacks, 'isRunning'>): number | null {
     const lost = this.find(topicPartition)

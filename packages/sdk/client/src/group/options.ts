@@ -145,7 +145,10 @@ const topicOrPattern: argument.Validator = {
 
 export const TOPICS = listOf(topicOrPattern, 'a list of topics, such as ["orders"]')
 
-/** Extends a validator to accept the advanced form of an option. Error messages mention only the usual form. */
+/**
+ * Extends the `usual` validator to also accept values for which `isAdvanced` is true, such as a function in place of a
+ * string. Error messages mention only the usual values.
+ */
 function orElse(usual: argument.Validator, isAdvanced: (value: unknown) => boolean): argument.Validator {
   return optional({ ...usual, fits: (value) => isAdvanced(value) || usual.fits(value) })
 }

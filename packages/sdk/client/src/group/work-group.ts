@@ -81,7 +81,7 @@ export class WorkGroup implements AsyncDisposable {
     const { group, sessionTimeoutMs, rebalanceTimeoutMs } = given
     this.watch = new HeartbeatWatch({
       world: cluster.world,
-      // Use the shorter timeout, because a rebalance also removes an unresponsive member.
+      // The coordinator can remove an unresponsive member after either timeout, so use the shorter one.
       sessionTimeoutMs: Math.min(sessionTimeoutMs, rebalanceTimeoutMs),
       heartbeat: () => this.heartbeat(),
       expired: () => this.expire(),
@@ -125,8 +125,9 @@ export class WorkGroup implements AsyncDisposable {
    * Returns a lease: a function that returns true until this member drops its parts or is closed. The result is
    * accurate even right after a process pause.
    *
-   * Take a lease when a part starts. Check the lease before each write, or pass it to a producer as `mayWrite`. The
-   * lease stays valid when a part is stopped gracefully, so the `stop` callback must close that producer itself.
+   * Take a lease when a part starts. Check the lease before each write, or pass it to a producer as `mayWrite`.
+   * Stopping a part gracefully does not end the lease. To prevent further writes, close the producer in the `stop`
+   * callback.
    */
   lease(): () => boolean {
     const isSame = this.reconciler.lease()

@@ -76,9 +76,7 @@ export class ProducerBatch {
   /** The number of failed attempts. */
   failures = 0
   lastError: Error | null = null
-  /**
-   * The sequence numbers, which are assigned when the batch is first sent; null until then, and without idempotence.
-   */
+  /** The sequence numbers, or null until the batch is first sent. Always null if the producer is not idempotent. */
   numbers: BatchSequence | null = null
   /** Whether this batch's outcome is unknown until a later batch is answered. See `PartitionQueue.markUnresolved`. */
   isUnresolved = false

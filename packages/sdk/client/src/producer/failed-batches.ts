@@ -92,8 +92,9 @@ export class FailedBatches {
     if (this.deps.canRenumber && batch.numbers !== null && WRONG_SEQUENCE.has(code))
       return this.resetSequences(sent, error)
     if (isTooLarge && batch.count > 1) return this.splitBatch(sent)
-    // The broker validates timestamps before it checks for duplicates, so it can reject a retry of a batch that is
-    // already in the log. In that case, do not resend the batch's valid records, because they would be duplicated.
+    // Normally the rejected records are removed and the rest are resent. After INVALID_TIMESTAMP, that could create
+    // duplicates: the broker validates timestamps before sequence numbers, so it can reject a retry of a batch that is
+    // already in the log.
     const mayHavePassed = code === ErrorCode.INVALID_TIMESTAMP && batch.maybeWritten && batch.numbers !== null
     if (response.recordErrors.length > 0 && !mayHavePassed)
       return this.removeRejectedRecords(sent, response.recordErrors, error)

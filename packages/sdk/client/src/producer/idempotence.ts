@@ -12,8 +12,8 @@ import { isAccessError } from '../security/authorization-error.ts'
 const LAST_EPOCH = 0x7ffe
 const LAST_SEQUENCE = 0x7fff_ffff
 /**
- * How long the result of a prefetched producer ID request is used. If the request was denied longer ago than this, it
- * is sent again, because an ACL may have been added.
+ * How long the result of a prefetched producer ID request stays valid. After this time, a denied request is sent again,
+ * because an ACL may have been added.
  */
 const PREFETCH_MS = 1_000
 
@@ -120,9 +120,8 @@ export class PartitionSequence {
   }
 
   /**
-   * Whether the log is known to contain a batch of the current producer epoch. Until it does, the broker accepts any
-   * sequence number from this producer. Only one batch may then be in flight, because a second batch could be written
-   * without the first.
+   * Whether the log is known to contain a batch of the current producer epoch. While this is false, only one batch may
+   * be in flight. The broker would accept any sequence number, so a second batch could be written without the first.
    */
   get isConfirmed(): boolean {
     return this.confirmed

@@ -23,8 +23,8 @@ export interface BatchSettings {
  */
 const MAX_BATCH_AGE_MS = 1_000
 /**
- * If `lingerMs` is 0 and records arrive at least this far apart on average, a batch is sent without waiting for the
- * previous batch's response. At such a low rate, waiting would hardly make the batch larger.
+ * Traffic counts as sparse if the average interval between records is at least this long. With sparse traffic and a
+ * `lingerMs` of 0, a batch does not wait for the previous batch's response, because it would hardly grow meanwhile.
  */
 const SPARSE_INTERVAL_MS = 5
 const FIRST_CAPACITY_BYTES = 4_096
@@ -109,9 +109,9 @@ export class PartitionQueue {
   }
 
   /**
-   * Called before each send attempt. The leader may lack this producer's sequence state, either because it is a new
-   * leader or because the state expired while the producer was idle. The leader could then not detect a missing batch,
-   * so the next batch is sent with no other batch in flight.
+   * Called before each send attempt. If the leader has changed or the producer has been idle for long, the next batch
+   * is sent with no other batch in flight. In both cases the leader may lack this producer's sequence state, which it
+   * needs to detect a missing batch.
    */
   switchLeader(leader: number, now: number): void {
     const mayBeUnknown = leader !== this.lastLeader || now - this.lastAttemptAt > PRODUCER_STATE_MS
@@ -232,8 +232,9 @@ export class PartitionQueue {
   }
 
   /**
-   * Whether retrying the next batch could show that the unresolved batches were written (see `markUnresolved`). This
-   * works only if the next batch may itself be in the log already, as the last batch of this producer epoch.
+   * Whether retrying the next batch could show that the unresolved batches were written (see `markUnresolved`). The
+   * broker would have to recognize the retry as a duplicate, so this requires that the next batch may already be in the
+   * log.
    */
   private get hasWitness(): boolean {
     const next = this.batches[this.unresolvedCount]
@@ -351,7 +352,7 @@ function isUnsent({ numbers, failures }: ProducerBatch): boolean {
   return numbers === null && failures === 0
 }
 
-/** The approximate size of a record. An error of a few bytes only shifts the end of a batch. */
+/** The approximate size of a record. It need not be exact, because it only affects where a batch ends. */
 function contentBytes({ record: { key, value } }: PendingRecord): number {
   return 16 + (key?.length ?? 0) + (value?.length ?? 0)
 }

@@ -167,8 +167,8 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
    *
    * Rejects with `KafkaError` PRODUCER_FENCED if a newer producer has the `transactionalId`.
    *
-   * A rejection means that nothing was committed, unless the error has `maybeCommitted`. The outcome is then unknown,
-   * because the coordinator could not be reached before `transactionTimeoutMs` passed or the producer was fenced.
+   * A rejection means that nothing was committed, unless the error has `maybeCommitted`. The outcome is then unknown:
+   * before the coordinator could confirm the commit, either `transactionTimeoutMs` passed or the producer was fenced.
    */
   async transaction<T>(
     work: (transaction: Transaction<K, V>) => T | Promise<T>,

@@ -3,14 +3,14 @@ const CAUTIOUS_REQUEST_BYTES = 1_000_000
 /** The preferred request size, because large requests save CPU time. Kafka and Millrace accept 100 MiB by default. */
 const LARGE_REQUEST_BYTES = 8 * 1024 * 1024
 /**
- * Brokers that support this Produce version (Apache Kafka 2.8) are assumed to accept large requests. No API reports a
- * broker's request size limit. The version serves to recognize Event Hubs, which has a low limit and supports only
- * older versions.
+ * Brokers that support this Produce version (Apache Kafka 2.8) are assumed to accept large requests. This is a
+ * heuristic, because no API reports the size limit. It excludes Azure Event Hubs, which has a low limit and supports
+ * only older versions.
  */
 const ACCEPTS_LARGE_REQUESTS = 9
 /**
- * Upper bounds for the overhead per request (without client and transactional ID) and per partition (without topic
- * name).
+ * Upper bounds for the overhead per request and per partition. The client ID, transactional ID and topic names are
+ * counted separately.
  */
 const REQUEST_FIELD_BYTES = 40
 const PARTITION_FIELD_BYTES = 32

@@ -1,4 +1,5 @@
-// Converts a delayed record or a cancellation into a record for the target topic's schedule topic.
+// Builds the records that schedule or cancel a delayed delivery. They are written to a schedule topic, where a delayed
+// record waits until it is due in its target topic.
 import { argument, ErrorCode, parseDurationLiteral, scheduleTargetProblem, scheduleTopic } from '@millrace/base'
 import { DELIVERY_HEADER_PREFIX, DELIVERY_HEADERS, MAX_SCHEDULE_ID_BYTES, scheduleProblem } from '@millrace/records'
 import type { Cluster } from '../cluster/cluster.ts'

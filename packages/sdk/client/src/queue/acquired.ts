@@ -50,8 +50,9 @@ export function readAcquired(
 }
 
 /**
- * Finds the acquired offsets for which the response has no record. Offsets below `end`, where the returned batches end,
- * are acknowledged as gaps. Later offsets may hold records that were not returned, so they are released.
+ * Finds the acquired offsets for which the response has no record. `end` is the offset after the last returned batch.
+ * Missing offsets below it are acknowledged as gaps. Later offsets may hold records that were not returned, so they are
+ * released.
  */
 function findGaps(ranges: PartitionData['acquiredRecords'], jobs: readonly Job[], end: number): OffsetRange[] {
   const gaps: OffsetRange[] = []

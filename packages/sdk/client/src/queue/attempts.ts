@@ -100,9 +100,9 @@ export class Attempts<K, V> {
   }
 
   /**
-   * Whether a failed job is released so that any worker can retry it, rather than retried by this worker. A job with a
-   * high delivery count is suspected of crashing workers, and has to run alone (see `Isolation`). An ordinary failure
-   * should not cause that, so the job is not released if its next delivery would reach that count.
+   * Whether a failed job is released for any worker to retry. If false, this worker retries it. The job is kept if
+   * releasing it would raise its delivery count to `firstSuspectDelivery`. It would then be wrongly suspected of
+   * crashing workers, and would have to run alone (see `Isolation`).
    */
   retriesElsewhere(job: Job): boolean {
     return this.mayRelease(job) && job.deliveryCount + 1 < this.firstSuspectDelivery
@@ -117,8 +117,9 @@ export class Attempts<K, V> {
   }
 
   /**
-   * The lowest delivery count at which a record is suspected of crashing workers. Of the deliveries that reach the
-   * handler, the last two are suspect. A record's first delivery never is.
+   * The lowest delivery count at which a record is suspected of crashing workers. This is the second-to-last delivery
+   * that the handler can get, but at least 2. With a delivery limit of 5 it is 4, or 3 if the last delivery is reserved
+   * for writing the dead letter.
    */
   private get firstSuspectDelivery(): number {
     const lastHandled = this.deps.config.deliveryLimit - (this.deadLetters === null ? 0 : 1)

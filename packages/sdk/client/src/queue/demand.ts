@@ -6,14 +6,17 @@
 export interface Demand {
   readonly maxRecords: number
   readonly maxBytes: number
-  /** Whether a broker without records should respond soon. */
+  /** Whether the fetch uses a short maximum wait instead of a long poll. */
   readonly isBrief?: boolean
 }
 
 export interface TopicDemand {
   /** How many jobs the worker wants beyond its free slots. Negative if too many jobs are already waiting. */
   readonly extra: number
-  /** How many jobs a fetch may acquire without withholding them from other workers for long. */
+  /**
+   * The most jobs of this topic that one fetch should acquire. More would stay locked for too long, while other workers
+   * could run them.
+   */
   readonly tolerated: number
 }
 
@@ -72,8 +75,8 @@ export class Prefetch {
   private horizonMs = MIN_HORIZON_MS
   private longJobMs = MIN_HORIZON_MS
   /**
-   * Statistics of recent jobs: their count, how many of them stalled, and the total duration of those that did not. All
-   * three decay exponentially, with `horizonMs` as the time constant.
+   * Statistics of recent jobs. `jobs` includes the stalled jobs, and `totalMs` excludes them. All three values decay
+   * exponentially, with `horizonMs` as the time constant.
    */
   private jobs = 0
   private stalls = 0
@@ -84,7 +87,9 @@ export class Prefetch {
     this.concurrency = concurrency
   }
 
-  /** How many jobs a fetch may acquire without withholding them from other workers for long. */
+  /**
+   * How many jobs this worker can finish within `TOLERATED_MS`. 0 if the jobs are long, or their duration is unknown.
+   */
   get tolerated(): number {
     return this.jobs === 0 || this.areLong ? 0 : (TOLERATED_MS * this.concurrency * this.jobs) / this.totalMs
   }
@@ -161,8 +166,8 @@ export class Supply {
   }
 
   /**
-   * Returns the part of the worker's demand to fetch from this broker. Each broker's last fetch was empty, partial or
-   * full. The demand is divided only among the brokers that delivered at least as well as this one, so idle brokers do
+   * Returns the part of the worker's demand to fetch from this broker. Brokers are ranked by their last fetch: empty,
+   * partial or full. This broker splits the demand only with brokers of the same or a higher rank, so idle brokers do
    * not reduce a busy broker's share.
    *
    * After a full fetch, the next fetch uses a short wait, so that its duration measures the round-trip time.

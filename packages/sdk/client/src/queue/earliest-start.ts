@@ -9,10 +9,10 @@ import { type ConfigDeps, isRefusal, type ShareGroupConfig } from './group-confi
 import { sharePartitionKey, type SharePartition } from './job.ts'
 
 /**
- * Enforces `from: 'earliest'`. A group's first fetch from a partition sets its start offset for good, according to
- * `share.auto.offset.reset` as the leader sees it. A leader that has not yet received that config would skip the
- * existing records. A worker therefore fetches only if the leader has the config, or if the group already has a start
- * offset in the partition.
+ * Enforces `from: 'earliest'`. At a share group's first fetch, the partition leader permanently sets the group's start
+ * offset according to `share.auto.offset.reset`. A leader that has not yet received that config would skip the existing
+ * records. A worker therefore fetches only if the leader has the config, or if the group already has a start offset in
+ * the partition.
  */
 export class EarliestStart {
   private readonly deps: ConfigDeps

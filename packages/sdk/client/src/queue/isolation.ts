@@ -63,7 +63,7 @@ export class Isolation {
     return { maxRecords: Math.min(maxRecords, this.window), maxBytes, isBrief: nowMs < this.briefUntilMs }
   }
 
-  /** Keeps the suspects of a response, and returns the other jobs. */
+  /** Takes newly fetched jobs, queues the suspects among them to run alone, and returns the rest. */
   admit(jobs: readonly Job[]): readonly Job[] {
     const { isSuspect } = this.deps
     if (!jobs.some(isSuspect)) {

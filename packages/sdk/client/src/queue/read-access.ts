@@ -54,8 +54,8 @@ async function findUnreadable(call: AdminCall, broker: number, names: ReadonlySe
     includeTopicAuthorizedOperations: true,
   })
   return topics.flatMap(({ name, errorCode, topicAuthorizedOperations }) => {
-    // A successful request proves that the client has the `describe` permission. So if `describe` is missing from the
-    // list, the broker does not report authorized operations, and a missing `read` is not a denial.
+    // Some brokers do not report authorized operations, so a missing `read` counts as a denial only if `describe` is
+    // listed. A broker that does report them always lists `describe`, because this request needs that permission.
     const operations = decodeOperations(topicAuthorizedOperations) ?? []
     const isDenied =
       errorCode === DENIAL_CODES.topic || (operations.includes('describe') && !operations.includes('read'))

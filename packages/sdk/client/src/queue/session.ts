@@ -54,7 +54,7 @@ const MAX_WAIT_MS = 500
 const RENEW_AT = 2 / 3
 /** A renewal with an unknown outcome is repeated after this fraction of the lock duration. */
 const RENEW_AGAIN = 1 / 20
-/** The number of consecutive failed fetches that triggers a warning, which takes about 15 s. */
+/** Warn after this many consecutive failed fetches, that is, after about 15 s of failures. */
 const WARN_AT_FAILURES = 20
 /** The longest gap between requests while locks are held, because brokers and load balancers close idle connections. */
 const SILENCE_MS = 60_000
@@ -336,8 +336,8 @@ export class ShareSession {
     options.tracing?.received({ ...sharePartition, group: this.deps.identity.groupId }, acquired.jobs.length)
     this.locks.add(sharePartition, acquired)
     this.supply.delivered(sharePartition.topic)
-    // Move the partition to the end of the fetch order, so that the other partitions get their turn. The broker rotates
-    // partitions too, but that is not enough, because it starts over whenever a topic rejoins the session.
+    // Move the partition to the end of the fetch order, so that the other partitions get their turn. The broker's own
+    // rotation of partitions is not enough, because it restarts whenever a topic is added back to the session.
     const key = sharePartitionKey(sharePartition.topicId, sharePartition.partition)
     if (this.wanted.delete(key)) this.wanted.set(key, sharePartition)
     return acquired.jobs

@@ -82,8 +82,8 @@ export class WaitingJobs {
     }
     return (topic) => {
       const demand = demands.get(topic) ?? UNKNOWN_TOPIC
-      // Jobs prefetched from other topics may keep all slots busy. So fetch for a topic without waiting jobs even if no
-      // slot is free, or that topic would never get its turn.
+      // If a topic has no jobs waiting, fetch from it even if no slot is free. Otherwise the jobs prefetched from other
+      // topics could keep all slots busy, and this topic would never get its turn.
       const needsTurn = isPrefetching && (this.topics.get(topic)?.queue.isEmpty ?? true)
       return needsTurn || freeSlots + demand.extra > 0 ? demand : null
     }

@@ -12,8 +12,8 @@ interface WorkerDeps extends IsolationDeps {
   /** Makes one attempt to handle a job. Rejects if the worker cannot continue. */
   readonly attempt: (job: Job) => Promise<Verdict>
   /**
-   * Whether all that remains for the job is to write its dead letter. Such a job starts without waiting for a handler
-   * slot. A waiting job may be released, and the broker could then discard the record.
+   * Whether all that remains for the job is to write its dead letter. Such a job does not wait for a handler slot. If
+   * it did, it might be released while waiting, and the broker could then discard the record.
    */
   readonly isDeadLetter: (job: Job) => boolean
   /** Whether the record has enough deliveries left to be released. */
@@ -197,9 +197,9 @@ export class Worker {
   }
 
   /**
-   * Schedules a job's next attempt. The worker decides only after the delay whether to release the job or to retry it
-   * locally. The delivery limit may be lowered during the delay, and the broker discards a record that is released at
-   * the limit.
+   * Schedules a job's next attempt. Whether to release the job or retry it locally is decided after the delay, because
+   * the delivery limit may be lowered in the meantime. Releasing a record that has reached the limit would make the
+   * broker discard it.
    */
   private delay(job: Job, { delayMs, next }: Exclude<Verdict, string>): void {
     const { world, refresh, retriesElsewhere } = this.deps

@@ -46,7 +46,7 @@ const BufferView = Reflect.get(Buffer, Symbol.species) as new (
 ) => Buffer
 const NO_HEADERS: readonly RecordHeader[] = Object.freeze([])
 
-/** The extent of the complete batches in fetched bytes, which may end in the middle of a batch. */
+/** Describes the complete batches in a partition's fetched data. A partial batch may follow them. */
 export interface FetchedExtent {
   readonly bytes: number
   /** The offset after the last complete batch; -1 if there is none. */
@@ -205,9 +205,10 @@ class AbortedFilter {
   }
 
   /**
-   * Handles a transaction marker. An abort marker ends the dropping of its producer's batches. The marker may be the
-   * first batch that is read, so `reach` runs first to register the aborted transaction. If that transaction were
-   * registered after its marker, the producer's next transaction would be dropped.
+   * Handles a transaction marker. After an abort marker, the producer's batches are no longer dropped.
+   *
+   * A fetch can start right at the marker, before `reach` has registered the aborted transaction, so `reach` is called
+   * first. Registering the transaction after its marker would drop the producer's next transaction.
    */
   marker(batch: Uint8Array): void {
     this.reach(batch)

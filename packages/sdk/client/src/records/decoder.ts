@@ -70,8 +70,8 @@ export class RecordDecoder<K, V> {
   }
 
   /**
-   * Decodes a record. If `record` was unwrapped from a retry record, `prepared` is the wrapper that was passed to
-   * `prepare`.
+   * Decodes a record. For a delayed retry, `record` is the original record, and `prepared` is the record from the retry
+   * topic, which is the one that `prepare` saw.
    */
   decode(record: ConsumedRecord, prepared = record): ConsumedRecord<K, V> | DecodingError {
     if (this.isPlain) return record as ConsumedRecord<K, V>

@@ -34,13 +34,16 @@ export interface Format<T> {
    * bytes.
    */
   readonly describedBy?: { readonly key: string; readonly value: string }
-  /** The schema to which `decode` resolves all records. Stream applications use it to upgrade stored values. */
+  /**
+   * The schema that all decoded values conform to, whichever schema they were written with. Stream applications use it
+   * to upgrade stored values.
+   */
   readonly readerSchema?: ReaderSchema | undefined
 }
 
 /** Lets an application upgrade the decoded values that it has stored after a schema change. */
 export interface ReaderSchema {
-  /** A short string that changes whenever `decode` may return another value for the same bytes. */
+  /** A short version identifier. It changes whenever the same bytes may decode to a different value than before. */
   readonly id: string
   /** Loads what `resolve` needs. */
   load(context: FormatContext): Promise<void>

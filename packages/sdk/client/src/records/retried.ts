@@ -20,7 +20,7 @@ export interface Retried {
   readonly failures: number
 }
 
-/** Why the last attempt at a record failed. The fields are null if its worker did not record them. */
+/** Why the last attempt to handle a record failed. A field is null if the consumer did not record it. */
 export interface RetryCause {
   readonly group: string | null
   /** The name of the error, such as `TypeError`. */

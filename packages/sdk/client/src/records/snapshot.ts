@@ -1,5 +1,6 @@
-// A format may encode a value long after `send`, by which time the application may have mutated it. A deep copy would
-// lose private fields and object identity, so a snapshot rebuilds only the parts that have changed.
+// A value may be serialized long after `send`, and the application may mutate it in between. A snapshot preserves the
+// value as it was at `send`. It rebuilds the mutated parts and reuses the rest, because a full deep copy would lose
+// private fields and object identity.
 import { isDeepStrictEqual } from 'node:util'
 
 /** Returns the value as it was when the snapshot was taken. Call it once, and use the result synchronously. */
@@ -111,7 +112,7 @@ function captureProperties(value: object, walk: Walk): Snapshot<unknown> {
   }
 }
 
-/** The members of the classes in a prototype chain that use private fields. */
+/** Walks a prototype chain, and returns all members of each class that uses private fields. */
 function privateMembers(prototype: object | null): readonly (readonly [string, PropertyDescriptor])[] {
   if (prototype === null || prototype === Object.prototype) return []
   const inherited = privateMembers(Object.getPrototypeOf(prototype) as object | null)

@@ -40,13 +40,13 @@ export interface Application {
   readonly tables?: readonly string[]
   /** The topics to which the application writes its results. */
   readonly outputs?: readonly string[]
-  /** The consumer group or share group in which the application reads. */
+  /** The application's consumer group or share group. */
   readonly group?: string
   /** The `transactionalId` of the application's producer. */
   readonly transactionalId?: string
   /** The topic that holds the application's dead letters. */
   readonly deadLetterTopic?: string
-  /** The topic of `retry.delays`, which `retryTopic(group)` returns. */
+  /** The retry topic, if the application uses `retry.delays`. Get its name from `retryTopic(group)`. */
   readonly retryTopic?: string
   /** The name of a streams application or a connector. */
   readonly name?: string

@@ -61,8 +61,8 @@ async function next(what: string, exchange: SaslExchange, challenge?: Uint8Array
   } catch (error) {
     // A `ConnectionError` from `clientCredentials` already has a useful message and fix.
     if (error instanceof ConnectionError) throw Object.assign(error, { credentialsFailed: isFinal(error) })
-    // An error after the first message means that the broker's response was invalid. An earlier error comes from the
-    // application's callback, and may be temporary.
+    // An error while handling a challenge means that the broker's response was invalid. Before the first challenge, an
+    // error comes from the application's callback, and may be temporary.
     const message = error instanceof Error ? error.message : String(error)
     if (challenge !== undefined) throw new KafkaError(ErrorCode.SASL_AUTHENTICATION_FAILED, what, message)
     const failure = new ConnectionError(`${what}: ${message}`)

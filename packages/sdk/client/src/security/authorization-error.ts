@@ -72,9 +72,9 @@ export class AuthorizationError extends KafkaError {
   }
 
   /**
-   * If the denied operation is `describe`, returns an error that names `operation` instead. Pass the operation that the
-   * caller meant to perform after looking up the resource. `read`, `write`, `delete` and `alter` all imply `describe`,
-   * so the ACL that the error suggests then allows both the lookup and the operation.
+   * If `describe` was denied, returns an error that asks for `operation` instead. For example, a producer that may not
+   * look up a topic really needs `write`. One ACL is enough, because `read`, `write`, `delete` and `alter` all imply
+   * `describe`.
    */
   needing(operation: MissingPermission['operation']): AuthorizationError {
     return this.#denial.operation === 'describe' ? this.with({ operation }) : this
@@ -82,8 +82,8 @@ export class AuthorizationError extends KafkaError {
 }
 
 /**
- * For each schedule topic in a denial, also lists its target topic, to which the scheduled records are delivered.
- * Millrace checks only the target topic's ACLs, while Apache Kafka needs ACLs on both topics.
+ * If access to a schedule topic was denied, adds the target topic, which receives the scheduled records when they are
+ * due. Millrace checks only the target topic's ACLs, while Apache Kafka needs ACLs on both topics.
  */
 function withTargets(denial: Denial): Denial {
   if (denial.resourceType !== 'topic') return denial

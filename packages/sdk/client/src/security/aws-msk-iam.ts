@@ -75,8 +75,8 @@ const OPTIONS = objectOf<AwsMskIamOptions>(
 )
 
 /**
- * How long a token is reused, to avoid one AWS call per connection. This is shorter than the period for which the
- * client retries a rejected login (see `Rejections`), so that the client tries a fresh token before it gives up.
+ * How long a token is reused, to avoid one AWS call per connection. Keep it below the grace period of `Rejections`, so
+ * that a rejected login is retried with a fresh token before the client gives up.
  */
 const REUSE_MS = 2_000
 const BROKER_REGION = /\.kafka(?:-serverless)?\.([a-z\d-]+)\.amazonaws\.com(?:\.cn)?$/

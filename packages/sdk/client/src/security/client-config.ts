@@ -111,8 +111,8 @@ function toSettings(values: Readonly<Record<string, string>>, path: string | nul
 }
 
 /**
- * Parses the addresses, and strips a prefix such as `SASL_SSL://`. A prefix that contradicts the protocol is kept, so
- * that `createClient` rejects it.
+ * Parses the addresses, and strips a prefix such as `SASL_SSL://` if it matches `protocol`. Any other prefix is kept,
+ * so that `createClient` rejects it.
  */
 function addresses(bootstrap: string, protocol: string | null): readonly string[] {
   const prefix = new RegExp(`^${protocol ?? 'PLAINTEXT'}://`, 'i')

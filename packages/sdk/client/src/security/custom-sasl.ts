@@ -4,8 +4,8 @@ import type { TokenOptions, SaslMechanism } from './mechanism.ts'
 import { CUSTOM_MECHANISM } from './options.ts'
 
 /**
- * A value for the `sasl` option that authenticates with a custom mechanism. Applications that inspect the option expect
- * a password or a token, so this type extends `TokenOptions`. Its `token` function always throws.
+ * A value for the `sasl` option that authenticates with a custom mechanism. It extends `TokenOptions` only for
+ * compatibility with code that expects `sasl` to hold a password or a token. Its `token` function always throws.
  */
 export interface CustomSasl extends TokenOptions {
   readonly custom: SaslMechanism

@@ -49,7 +49,10 @@ export type SaslExchange = AsyncGenerator<Uint8Array, void, Uint8Array>
 export interface SaslMechanism {
   /** The name in the SASL handshake. */
   readonly mechanism: string
-  /** Called for each authentication. An error before the first message is retried, unless it has `retriable: false`. */
+  /**
+   * Called for each authentication. If it throws before yielding its first message, the client retries, unless the
+   * error has `retriable: false`.
+   */
   readonly exchange: (broker: { readonly host: string; readonly port: number }) => SaslExchange
 }
 

@@ -9,7 +9,10 @@ const { flag, objectOf, oneOf, optional, secret, text, recordOf } = argument
 export interface ClientSettings {
   get(key: string): string | null
   has(key: string): boolean
-  /** An error that names the setting, and the file if there is one. The problem must not contain a secret. */
+  /**
+   * Builds an error that names the setting and its file, if any. `problem` goes into the message, so it must not
+   * contain a secret.
+   */
   invalid(key: string, problem: string, fix: string): MillraceError
 }
 

@@ -51,7 +51,7 @@ export interface Authenticator {
   /** A description for error messages, such as `as alice with PLAIN`. */
   readonly name: string
   readonly rejections: Rejections
-  /** Returns the user name or the last token's subject, or null if the token has no subject. */
+  /** Returns the user name, or null if it is unknown. With OAUTHBEARER, the name comes from the last token. */
   user(): string | null
   begin(broker: Address): SaslExchange
 }

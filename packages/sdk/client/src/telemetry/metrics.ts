@@ -69,10 +69,7 @@ export interface ClientMetrics extends Readonly<ClientCounts> {
   readonly bufferedBytes: number
   /** The bytes of records that are fetched but not yet handled. `prefetchBytes` limits this per consumer. */
   readonly prefetchedBytes: number
-  /**
-   * The number of partitions that are blocked because records that are not yet handled fill the memory available to the
-   * partition.
-   */
+  /** The number of blocked partitions. A partition is blocked when its unhandled records fill its share of memory. */
   readonly blockedPartitions: number
   readonly requests: readonly RequestMetrics[]
   /** The lag of the partitions that group members of this client read, as of the last fetch. */

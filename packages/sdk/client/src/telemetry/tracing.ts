@@ -60,7 +60,10 @@ interface Origin {
 export class Tracing {
   private readonly api: OpenTelemetryApi
   private readonly options: TracingOptions
-  /** Maps a record's headers to the ID of the latest `process` span that covers only that record. */
+  /**
+   * The ID of each record's latest `process` span, keyed by the record's headers array. Spans that cover several
+   * records are not stored.
+   */
   private readonly ownSpans = new WeakMap<AnyRecord['headers'], string>()
   private created: Instruments | undefined
   private isClosed = false
@@ -136,7 +139,7 @@ export class Tracing {
     this.created?.close()
   }
 
-  /** The instruments are created lazily, because a meter created before the SDK starts never records anything. */
+  /** Created lazily, because a meter created before the OpenTelemetry SDK starts never records anything. */
   private get instruments(): Instruments | undefined {
     const { metrics } = this.api
     if (metrics !== undefined && !this.isClosed) this.created ??= new Instruments(metrics.getMeter(SCOPE), this.options)

@@ -139,9 +139,7 @@ describe('a call with several items', () => {
   })
 })
 
-/**
- * A test case: an admin call, the Kafka API that it first uses for a lookup, and the Kafka API that makes the change.
- */
+/** A test case for an admin call that does a lookup (the API `request`) and then makes a change (the API `change`). */
 type LimitedCall = readonly [
   what: string,
   request: Api,

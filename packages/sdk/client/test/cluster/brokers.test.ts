@@ -72,7 +72,7 @@ async function runSeed(seed: number): Promise<void> {
     failOne(model, brokers)
     const work = model.pick([[atLeader], [atCoordinator], [atLeader, atCoordinator]])
     await model.within(SOON_MS, Promise.all(work.map((begin) => begin())))
-    // Even without errors, the client must not keep fetching metadata from the same broker.
+    // The client must rotate its metadata requests among the brokers, even if no request fails.
     await model.within(SOON_MS, sleep(model.world, SESSION_MS))
     for (let time = 0; time < brokers.length; time++) await model.within(SOON_MS, client.refresh([TOPIC]))
     expect(client.cachedTopic(TOPIC)?.topicId).toBe(topicIdOf(model.view.generation))

@@ -46,7 +46,7 @@ describe('the position in a topic', () => {
       seen.push(value)
       if (value === 'c') break
       topic.topicId = topicId
-      // Simulate a cluster in which only some brokers know the topic IDs yet.
+      // Simulate a cluster in which some brokers report topic IDs and others do not.
       await answerWithId(cluster, value === 'a' ? topicId : ZERO_UUID)
       cluster.write(TOPIC, 0, value === 'a' ? 'b' : 'c')
     }

@@ -104,7 +104,7 @@ describe('prefetchBytes', () => {
     const running = consumer.run({ concurrency: 50, orderBy, retry: { delayMs: 600_000 } }, handler)
     await expect.poll(() => client.metrics().bytesRead).toBeGreaterThan(0)
     await group.heartbeats(10)
-    // No record has finished, so `bytesRead` approximates the memory in use.
+    // No handler has succeeded, so no fetched record has been freed. `bytesRead` thus approximates the memory in use.
     expect(client.metrics().bytesRead).toBeLessThan(3 * prefetchBytes)
     await consumer.close({ timeoutMs: 0 })
     await running

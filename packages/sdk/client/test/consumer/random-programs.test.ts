@@ -93,8 +93,8 @@ function run(mode: DispatchMode, below: Below): void {
     owner.isPaused = false
     if (owner.state === 'draining') model.replace(owner, 'lost')
   }
-  // Test a stuck record only if enough memory remains for the other partitions. A stuck task never frees its memory,
-  // which can be a whole batch when records are ordered by key.
+  // Test a stuck record only if enough memory remains for the other partitions. A stuck task never frees its memory.
+  // With per-key ordering, it can hold on to a whole batch.
   const hasCapacity = prefetchBytes >= 8_000 || (mode.order === 'partition' && mode.records === 1)
   if (hasCapacity) readBesideStuckRecord(model, mode.order === 'loop' || below(2) === 0 ? 'fails' : 'hangs')
   endAll()

@@ -23,8 +23,8 @@ interface Known {
   /** The offsets of the records that are not done, in order. */
   readonly open: Set<number>
   /**
-   * The earliest time at which each dispatched offset may be redelivered. The time is infinite unless the record's
-   * handler has failed.
+   * The earliest time at which each dispatched offset may be redelivered. `Infinity` (never) unless its handler has
+   * failed.
    */
   readonly dueMs: Map<number, number>
   handled: number

@@ -173,8 +173,8 @@ test('aborted dead letters, and those that arrive during a run, are not sent', a
 test('a recreated dead letter topic is treated as a possible copy, whatever its timestamps, until its old progress is deleted', async () => {
   const { origin, dead } = await failed(['old'])
   await deadLetters.sendBack(dead, { origin })
-  // Try timestamps both before and after the last `sendBack`. A later timestamp does not prove that a record is new:
-  // copying a topic may assign new timestamps, or the clock may have been behind during that `sendBack`.
+  // Try timestamps both before and after the last `sendBack`. Even an old record can have a later timestamp: copying
+  // the topic may have assigned a new one, or the clock may have been behind during that `sendBack`.
   for (const timestamp of [Date.now() - 600_000, Date.now() + 600_000]) {
     await admin.deleteTopic(dead)
     await admin.createTopic({ name: dead, partitions: 1 })

@@ -153,7 +153,8 @@ test.each(['names', 'a pattern'])(
     const other = `${name}-other`
     await admin.createTopic({ name: other })
     await cluster.addApplication({ user: name, kind: 'queue', topics: [name], group: name })
-    // `write` implies `describe`, so the coordinator accepts the subscription.
+    // Grant `write` but not `read`. This implies `describe`, which is enough for the coordinator to accept the
+    // subscription.
     await cluster.addApplication({ user: name, kind: 'producer', topics: [other] })
     const topics = kind === 'names' ? [name, other] : [new RegExp(`${name}(-other)?`)]
     await expect(client.queue({ group: name, topics }).run(() => undefined)).rejects.toMatchObject({
@@ -218,7 +219,8 @@ test('no worker fetches before the leader knows where its group starts', async (
   // This call creates the internal topics.
   await own.client.admin.shareGroups.alterOffsets('earlier', [{ topic: 'jobs', partition: 0, offset: 0 }])
   await own.inSync(undefined, { timeoutMs: 60_000 })
-  // Use several groups, so that some have coordinators that the leader can still reach.
+  // The partition leader is cut off from the controller below. Use several groups, so that it can still reach some of
+  // their coordinators.
   const groups = Array.from({ length: 9 }, (_, at) => `workers-${at}`)
   const served = new Set<string>()
   await using client = createClientIn(PROCESS, {

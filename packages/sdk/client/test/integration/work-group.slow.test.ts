@@ -22,8 +22,8 @@ interface Member {
 const nameOf = ({ work, part }: WorkPart): string => `${work}-${part}`
 
 /**
- * Adds a member to the work group. All members share the set `running`, so that the test can detect a work part that
- * runs on two members at once.
+ * Adds a member to the work group. All members share the set `running`, so that the test notices if two of them run the
+ * same `WorkPart` at once.
  */
 function join(
   group: string,

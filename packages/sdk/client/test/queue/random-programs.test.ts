@@ -21,8 +21,8 @@ class Program {
   readonly confirmed = new Map<Slot, Acknowledgement['type']>()
   readonly problems: string[] = []
   /**
-   * For each record, the time until which a worker may still believe that it holds a lock from the previous leader. A
-   * worker notices a leader change only with its next request.
+   * After a leader change, a worker believes that it still holds its locks until its next request. This maps each
+   * affected record to the time by which the worker must have noticed.
    */
   private readonly staleUntil = new Map<Slot, number>()
 

@@ -30,8 +30,8 @@ export class ShareLog {
   leaderEpoch = 0
   private readonly options: ShareSettings
   /**
-   * Whether lock renewals were allowed at the start. The model holds workers only to this initial value, because they
-   * may not have noticed a later change.
+   * Whether lock renewals were allowed at the start. If so, the model does not throw on a renewal after they are
+   * disabled, because the worker may not have noticed the change.
    */
   private readonly mayRenewAtFirst: boolean
 

@@ -125,7 +125,7 @@ describe('IAM authentication', () => {
       })
       for (const sent of [await message(), await message()]) expect(sent).toContain(`auth=Bearer ${source}`)
       expect(calls.slice(1)).toEqual([{ region: 'eu-west-1', ...expected }])
-      // Skip 3 s. The cached token must expire this soon, to be replaced before the client stops reconnecting.
+      // The cached token must expire within 3 s, so that the client tries a new one before it gives up reconnecting.
       const clock = vi.spyOn(PROCESS, 'wallMs').mockReturnValue(Date.now() + 3_000)
       await message().finally(() => clock.mockRestore())
       expect(calls).toHaveLength(3)

@@ -132,8 +132,8 @@ describe('a client with TLS and a login', () => {
     await using cluster = await clusterWithLogin()
     const error = await failure(cluster, { tls, sasl: { ...sasl, password } })
     expect(error).toMatchObject({ retriable: false, message: expect.stringContaining(message) as string })
-    // The failure must count as an access error. If it occurs inside a handler, the consumer then does not treat the
-    // current record as the cause.
+    // The failure must count as an access error, so that a consumer does not blame the current record when a handler
+    // throws it.
     const producer = cluster.client({ tls, sasl: { ...sasl, password } }).producer()
     expect([error, await failureOf(producer.send({ topic: 't', value: 'x' }))].map(isAccessError)).toEqual([true, true])
   })

@@ -83,8 +83,8 @@ function toNativeFilter(filter: AclFilter): native.AclFilter {
 }
 
 /**
- * Converts an ACL or filter for the native client, omitting wildcard fields. A value listed in `invalid` throws the
- * error that a broker would return.
+ * Converts an ACL or filter for the native client, omitting wildcard fields. Throws INVALID_REQUEST, as a broker would,
+ * if one of the `CODED_FIELDS` has a value listed in `invalid`.
  */
 function toNativeFields(entry: AclFilter, invalid: readonly string[]): native.AclFilter {
   const fields: Record<string, string> = {}

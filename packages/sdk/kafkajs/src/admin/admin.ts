@@ -71,8 +71,8 @@ export function createAdmin(context: KafkaContext, { retry }: AdminConfig = {}):
 }
 
 /**
- * Rethrows broker errors and timeouts as KafkaJS errors. The session passes KafkaJS errors through unchanged, so this
- * keeps it from wrapping them in `KafkaJSNumberOfRetriesExceeded`.
+ * Rethrows broker errors and timeouts as KafkaJS errors. Converting them early avoids the
+ * `KafkaJSNumberOfRetriesExceeded` wrapper, which the session never adds to a KafkaJS error.
  */
 function rethrowUnwrapped(error: unknown): never {
   const translated = toKafkaJSError(error)

@@ -56,8 +56,8 @@ export async function setOffsets(
     )
     return { topic, partition: Number(partition), offset }
   })
-  // Resolve -2 to the log start, but do not resolve -1 to the log end. `fetchOffsets` returns -1 for a partition
-  // without a committed offset. A script that saves and restores offsets would otherwise skip that partition's records.
+  // Resolve -2 to the log start, but keep -1, which `fetchOffsets` returns for "no committed offset". If -1 became the
+  // log end, a script that saves and restores offsets would skip that partition's records.
   await commit(admin, groupId, offsets, [EARLIEST])
 }
 

@@ -60,8 +60,8 @@ function checkConfigEntries({ topic, configEntries }: ITopicConfig): void {
 }
 
 /**
- * Whether a replica assignment numbers its partitions from 0 without gaps. The broker would never see a gap, because
- * the native client renumbers the partitions by their position in the list.
+ * Whether a replica assignment numbers its partitions from 0 without gaps. The broker cannot check this, because the
+ * native client renumbers the partitions before sending them.
  */
 function hasConsecutivePartitions({ replicaAssignment }: ITopicConfig): boolean {
   const partitions = (replicaAssignment ?? []).map(({ partition }) => Number(partition))

@@ -285,7 +285,9 @@ export interface AclEntry extends AclResource, Acl {}
 
 type AclStrings = 'resourceName' | 'principal' | 'host'
 
-/** Selects ACLs. `ANY` and a missing string match everything. */
+/**
+ * Selects ACLs. A field matches everything if it is `ANY`. So does an omitted `resourceName`, `principal` or `host`.
+ */
 export interface AclFilter extends Omit<AclEntry, AclStrings>, Partial<Pick<AclEntry, AclStrings>> {}
 
 /** A resource with its matching ACLs. */

@@ -13,8 +13,8 @@ import type {
 
 const MIB = 1 << 20
 /**
- * The upper limit when the prefetch memory is scaled up for concurrency. Each concurrent handler needs memory for its
- * current batch and its next batch.
+ * Prefetch memory grows with concurrency, up to this limit. Each concurrent handler needs memory for its current batch
+ * and its next batch.
  */
 const MAX_CONCURRENT_BYTES = 256 * MIB
 

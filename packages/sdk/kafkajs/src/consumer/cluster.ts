@@ -64,7 +64,7 @@ export type Cluster = {
   addMultipleTargetTopics(topics: string[]): Promise<void>
   /** Requests the metadata of the added topics again. */
   refreshMetadata(): Promise<void>
-  /** Refreshes any stale metadata of the topics that were added as target topics. */
+  /** Like `refreshMetadata`, but only for metadata that is stale. */
   refreshMetadataIfNecessary(): Promise<void>
   /** Requests the brokers and all topics of the cluster. */
   metadata(): Promise<BrokerMetadata>

@@ -28,8 +28,7 @@ export class Commits {
   private readonly threshold: number
   /**
    * The partitions in which an offset has been resolved (marked as handled), by topic. Only their commits are reported
-   * to the application. Any other partition was moved by a seek or an offset reset, and KafkaJS does not report such
-   * commits.
+   * to the application. As in KafkaJS, a commit caused only by a seek or an offset reset is not reported.
    */
   private readonly resolvedPartitions = new Map<string, Set<number>>()
   /** Each partition's latest commit in flight. */

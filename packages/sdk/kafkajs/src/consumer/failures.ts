@@ -11,7 +11,7 @@ export function fields(thrown: unknown): Thrown {
   return Object(thrown) as Thrown
 }
 
-/** Returns the error with which a handler failure crashes the consumer, or null if the handler is retried. */
+/** Decides what follows a handler failure. Returns null to retry the handler, or an error to crash the consumer. */
 export function crashError(thrown: unknown, retry: Retry, retryCount: number): Error | null {
   const { name, message, retriable, cause } = fields(thrown)
   const reason = thrown === Object(thrown) ? (thrown as Error) : String(thrown)

@@ -70,9 +70,9 @@ async function callEachBatch(
   let resolved: number | null = null
   let hasEnded = false
   const hasSought = controls.watchSeeks(batch)
-  // While the handler runs, any seek makes the batch stale. After the handler has returned, only a seek by the
-  // application does. At that point this adapter seeks too, to redeliver unresolved messages or to skip messages that
-  // are resolved late, and those seeks must not count.
+  // While the handler runs, any seek makes the batch stale. Once it has returned, only the application's seeks count.
+  // This excludes the adapter's own seeks, which redeliver unresolved messages or skip messages that were resolved
+  // late.
   const isStale = (): boolean => hasSought() || (!hasEnded && batch.interruption === 'seek')
   const seekPast = (offset: number): void => {
     if (!isStale() && batch.interruption !== 'rebalance')
@@ -82,7 +82,7 @@ async function callEachBatch(
     commits.countResolved(batch, offset - (resolved ?? first.offset - 1))
     resolved = offset
     if (!hasEnded && offset >= first.offset) batch.markHandled(Math.min(offset, last.offset))
-    // Some applications pause, return, and resolve the messages in the background.
+    // Some handlers pause the partition and return at once. They call `resolveOffset` later, from background work.
     else if (hasEnded && !autoResolve) seekPast(offset)
   }
   const call = (): Promise<void> =>

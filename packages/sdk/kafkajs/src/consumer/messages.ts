@@ -22,8 +22,8 @@ export function toMessage({ offset, timestamp, key, value, headers }: ConsumedRe
 }
 
 /**
- * Returns a function that converts nearly consecutive integers to strings, faster than `String` does. V8 caches the
- * results of `String`, which adds work for the garbage collector.
+ * Returns a function that converts integers to strings. It is faster than `String` when successive values are close
+ * together, as offsets are. `String` adds work for the garbage collector, because V8 caches its results.
  */
 function integerFormatter(): (value: number) => string {
   let base = 1_000

@@ -67,8 +67,8 @@ export class PartitionControls {
   }
 
   /**
-   * Moves a partition's position when the application resolves an offset outside the current batch. Unlike a pending
-   * seek, a pending move is discarded when the assignment changes.
+   * Seeks because the application has resolved an offset outside the current batch. Unlike the application's own seeks,
+   * this one is discarded if the assignment changes before it is applied.
    */
   resolve(resolved: NewOffset): void {
     const { offset, ...partition } = resolved

@@ -116,10 +116,11 @@ export class Runner {
   }
 
   /**
-   * Waits for a shutdown, and detects deadlocks. A shutdown waits for all handlers, so a handler that awaits `stop()`
-   * or `disconnect()` would wait forever. The calling handler is considered deadlocked if it neither returns nor calls
-   * `heartbeat` within the session timeout. A handler that is merely slow does call `heartbeat`, because KafkaJS
-   * requires that.
+   * Waits for a shutdown, which in turn waits for all handlers. A handler that awaits `stop()` or `disconnect()` would
+   * thus deadlock.
+   *
+   * To break the deadlock, this returns early if the calling handler goes a whole session timeout without returning or
+   * calling `heartbeat`. Slow handlers are not affected, because KafkaJS requires them to call `heartbeat`.
    */
   async awaitShutdown(shutdown: Promise<void>): Promise<void> {
     const call = currentCall.getStore()

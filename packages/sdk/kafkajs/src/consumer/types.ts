@@ -64,7 +64,7 @@ export type Batch = TopicPartition & {
   highWatermark: string
   /** Whether `messages` is empty. */
   isEmpty(): boolean
-  /** The offset of the first message that the batch was delivered with. */
+  /** The offset of the batch's first message. Changing `messages` does not affect it. */
   firstOffset(): string | null
   /** The last offset of the batch, including transaction markers after its last message. */
   lastOffset(): string

@@ -7,8 +7,8 @@ import type { ProducerConfig } from './types.ts'
 const MIN_DELIVERY_TIMEOUT_MS = 120_000
 const RECONNECT_MS = 250
 /**
- * While no broker is reachable, a send keeps trying for the sum of its retry delays multiplied by this factor.
- * Applications expect the extra time, because KafkaJS nests connection retries inside each retry of a send.
+ * While no broker is reachable, a send's time limit is the sum of its retry delays, times this factor. Applications
+ * expect the extra time, because KafkaJS nests connection retries inside each retry of a send.
  */
 const OUTAGE_FACTOR = 3
 

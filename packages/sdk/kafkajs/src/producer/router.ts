@@ -89,8 +89,8 @@ export class Router {
   }
 
   /**
-   * Looks up a topic's metadata, and retries for as long as the send itself would be retried. One lookup is not enough:
-   * its timeout is shorter, and it may be shared with an earlier send and thus about to expire.
+   * Looks up a topic's metadata, and retries for as long as the send itself would be retried. A single lookup would
+   * time out too early, especially one that an earlier send started and this send only shares.
    */
   private async waitForMetadata(topic: string): Promise<TopicMetadata> {
     const startedAt = performance.now()

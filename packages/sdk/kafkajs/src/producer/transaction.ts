@@ -107,8 +107,8 @@ export class TransactionHandle {
 
   /**
    * Aborts the transaction. As in KafkaJS, this rejects if the commit has failed or the producer is fenced. Some
-   * handlers call `abort` in a `catch` block without rethrowing. If `abort` resolved in these cases, such a handler
-   * would appear to succeed, and its message would be skipped.
+   * handlers catch an error and call `abort` without rethrowing. Without the rejection, such a handler would appear to
+   * succeed, and its message would be skipped.
    */
   async abort(): Promise<void> {
     if (this.state !== 'failed' && this.state !== 'undecided') {

@@ -5,9 +5,9 @@ import type { Choices } from './choices.ts'
 
 export const RETRIES = 2
 /**
- * The number of records on which the handler may fail. They come just before a partition's last record, where the log
- * has no offset gaps. After a failure right behind a gap, KafkaJS and this package would commit different but
- * equivalent offsets.
+ * The handler may fail only on this many records, just before a partition's last record. That part of the log has no
+ * offset gaps. If the first record after a gap failed, KafkaJS and this package would commit different but equivalent
+ * offsets.
  */
 const FAILING_RECORDS = 3
 

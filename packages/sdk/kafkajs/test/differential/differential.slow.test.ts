@@ -55,8 +55,8 @@ test.each(LIVE_MODES.flatMap((mode) => seeds(2).map((seed) => [mode, seed] as co
     const topic = `live-${mode}-${seed}`
     const program = { topic, ...generateLiveProgram(mode, new Choices(topic)) }
     const { kafkajs, facade } = await onBoth((name) => new LiveRun(LIBRARIES[name], clusters[name], program).run())
-    // Allow two more batches than KafkaJS per partition and round: one at the start of the round, and one for a fetch
-    // that is in flight when the round ends.
+    // In each round, a partition may need two more batches than with KafkaJS: one at the start, and one for a fetch
+    // that is still in flight at the end.
     const allowance = 2 * program.partitions * program.rounds.length
     expect(facade.messages).toBe(kafkajs.messages)
     expect(facade.batches).toBeLessThanOrEqual(kafkajs.batches + allowance)

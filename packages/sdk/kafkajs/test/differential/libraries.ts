@@ -31,7 +31,7 @@ const connectWithoutLateEvents: kafkajs.ISocketFactory = ({ host, port, onConnec
   return socket
 }
 
-/** A client whose timeouts and retries outlast a busy machine. */
+/** Creates a client with timeouts and retries that are generous enough for a busy machine. */
 export function createKafka(
   { Kafka, logLevel }: Library,
   cluster: TestCluster,

@@ -104,9 +104,10 @@ function branchValue(branch: Type, json: unknown): { readonly branch: Type; read
 }
 
 /**
- * Converts a union value to a form from which avsc selects `branch`. In a wrapped union, the value is wrapped in the
- * branch name. In an unwrapped union, avsc selects the branch from the value's JavaScript type. A time or decimal is
- * therefore converted to its logical type, because a plain number or string could select another branch.
+ * Converts a value so that avsc encodes it as `branch`. A wrapped union takes `{ branchName: value }`.
+ *
+ * In an unwrapped union, avsc picks the branch by JavaScript type. A time or decimal given as a plain number or string
+ * could select the wrong branch, so it is converted to its logical type.
  */
 function wrapBranch(union: Types.UnwrappedUnionType, branch: Type, value: unknown): unknown {
   if (union.typeName === 'union:wrapped') return { [branchName(branch)]: value }

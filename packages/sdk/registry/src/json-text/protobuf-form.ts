@@ -89,8 +89,8 @@ function toDoubles(json: unknown): unknown {
 const SECOND_NANOS = 10n ** 9n
 
 /**
- * Maps a timestamp to a time with three fractional digits, or nine if necessary. An invalid timestamp stays a plain
- * message.
+ * Maps a timestamp to an `Instant`, shown with three fractional digits, or nine if necessary. An invalid timestamp
+ * stays `{ seconds, nanos }`.
  */
 function timestamp(plain: Mapping): Mapping {
   return {

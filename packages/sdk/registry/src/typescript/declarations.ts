@@ -59,7 +59,7 @@ export function unionType(types: readonly TypeText[]): TypeText {
   return all.length === 0 ? 'never' : all.join(' | ')
 }
 
-/** A string literal that older tools can also parse. */
+/** Quotes text as a string literal. U+2028 and U+2029 are escaped, because older parsers treat them as line breaks. */
 export function literal(text: string): string {
   return `'${JSON.stringify(text).slice(1, -1).replaceAll('\\"', '"').replaceAll("'", "\\'").replaceAll('\u2028', '\\u2028').replaceAll('\u2029', '\\u2029')}'`
 }
@@ -133,7 +133,7 @@ function fingerprint(key: string, { declarations }: Description): string {
   return JSON.stringify([...texts])
 }
 
-/** Reserved words and types that the declarations themselves need. */
+/** Names that a generated type must not have: reserved words, and types that the generated code itself uses. */
 const TAKEN = new Set(
   'Buffer Date Record Subjects any bigint boolean never null number object string symbol undefined unknown void'.split(
     ' ',

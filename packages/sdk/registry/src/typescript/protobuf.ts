@@ -89,9 +89,8 @@ function describer(
 }
 
 /**
- * Splits a type's full name into the parts from which its TypeScript name is built. Each package segment is one part. A
- * nested type forms one part together with its enclosing messages, so that it is named `OrderItem` rather than just
- * `Item`.
+ * Splits a full name into the parts from which the TypeScript name is built: `com.shop.Order.Item` gives `com`, `shop`
+ * and `Order.Item`. The last part is not split, so that the type is named `OrderItem` rather than just `Item`.
  */
 function nameWords(type: Type | Enum): readonly string[] {
   const names = [type.name]

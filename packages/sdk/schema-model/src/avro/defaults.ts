@@ -86,8 +86,8 @@ class DefaultWriter {
 }
 
 /**
- * Returns a field's default. Like Avro for Java, it accepts a quoted number such as "0.0" for a plain `float` or
- * `double` field, but not within a union or any other type.
+ * Returns a field's default. As in Avro for Java, a quoted number such as "0.0" is accepted only if the field's type is
+ * exactly `float` or `double`. A union that contains one does not count.
  */
 function declaredDefault({ type: { type }, default: json }: AvroField): unknown {
   const isQuoted = (type === 'float' || type === 'double') && typeof json === 'string' && JAVA_DOUBLE.test(json.trim())

@@ -1,9 +1,9 @@
 // A Protobuf record identifies its message type by the type's position in the .proto file, with one index per level of
 // nesting.
 //
-// In a compiled descriptor, each map and group also counts as a nested message, and the .proto text does not show at
-// which position. Counting the messages in the text can therefore give a wrong index. So when text is generated from a
-// descriptor, each affected message gets an "index note": a comment that states its index.
+// In a compiled descriptor, maps and groups take up indexes too. The .proto text does not show which ones, so counting
+// the messages in the text can give a wrong index. When text is generated from a descriptor, each affected message
+// therefore gets an "index note": a comment such as `Message index: 2`.
 import { type Enum, allFields, mapTypes, type Message, type ProtoFile } from './syntax.ts'
 
 const NOTE = /^Message index: (\d+)$/m
@@ -26,8 +26,8 @@ export function messagePositions({ types }: ProtoFile): readonly MessagePosition
 }
 
 /**
- * Computes the indexes of a message's nested messages. An index that is noted in a comment is used as it is. Without
- * such notes, maps are not counted, and groups are numbered first, as in the text that registries return.
+ * Computes the indexes of the messages nested in `message`. A `Message index: N` comment takes precedence. Otherwise
+ * groups are numbered first and maps are not counted, as in the text that registries return.
  */
 function locateMessage(message: Message, position: Pick<MessagePosition, 'index' | 'least' | 'most'>): MessagePosition {
   const groups = groupMessages(message)
@@ -59,8 +59,8 @@ export function withIndexes(types: readonly (Message | Enum)[]): readonly (Messa
 }
 
 /**
- * Removes the comment that notes a nested message's index if counting the messages gives the same index. All notes are
- * kept if the parent message has a map field, because producers disagree on whether to count maps.
+ * Removes redundant `Message index: N` comments: those where counting the nested messages also gives N. If `message`
+ * has a map field, all of them are kept, because producers disagree on whether to count maps.
  */
 export function withNeededIndexes(message: Message): Message {
   if (allFields(message).some(({ type }) => mapTypes(type) !== null)) return message

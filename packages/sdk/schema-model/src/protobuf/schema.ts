@@ -31,7 +31,10 @@ export class ProtoSchema {
    * its file is imported under two paths.
    */
   private readonly extended = new Map<string, DeclaredExtension>()
-  /** The packages and messages that contain types, directly or in a subpackage. */
+  /**
+   * The names of the scopes (packages and messages) that contain types. A package also counts if only a subpackage has
+   * types.
+   */
   private readonly withTypes = new Set<string>()
   private readonly scopes = new Map<string, readonly string[]>()
 
@@ -52,7 +55,9 @@ export class ProtoSchema {
     return null
   }
 
-  /** Returns the scope and the enclosing packages and messages that contain types, innermost first. */
+  /**
+   * Returns the scopes to search for a type name, from `scope` outward to the root. Scopes without types are skipped.
+   */
   private enclosing(scope: string): readonly string[] {
     const known = this.scopes.get(scope)
     if (known !== undefined) return known

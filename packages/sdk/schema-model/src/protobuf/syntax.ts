@@ -98,8 +98,8 @@ export interface Option {
 export type OptionValue =
   | { readonly kind: 'word'; readonly text: string }
   /**
-   * A string literal. `bytes` holds the literal's raw bytes, one per character. `bytes` is set only if the raw bytes
-   * differ from the UTF-8 encoding of `text`, or if the literal is the default value of a bytes field.
+   * A string literal. `bytes` is its raw content, one byte per character. It is set only if that content is not the
+   * UTF-8 encoding of `text`, or for the default of a Protobuf bytes field.
    */
   | { readonly kind: 'text'; readonly text: string; readonly bytes?: string }
   | { readonly kind: 'list'; readonly values: readonly OptionValue[] }
@@ -141,7 +141,10 @@ export function mapTypes(type: string): readonly [key: string, value: string] | 
   return key === undefined || value === undefined ? null : [key, value]
 }
 
-/** Parses the ranges of `reserved` or `extensions`. The ends are inclusive, and `max` stands for `last`. */
+/**
+ * Parses the ranges of `reserved` or `extensions` statements. Both ends are inclusive. `last` is the number to use for
+ * the keyword `max`.
+ */
 export function parseRanges(
   statements: readonly string[],
   last: number,

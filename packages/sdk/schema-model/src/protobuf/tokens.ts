@@ -11,7 +11,7 @@ interface Token {
   readonly at: number
   /** The comments that precede the token. */
   readonly comment: string
-  /** The comment that begins in the line of the previous token. */
+  /** The previous token's trailing comment, which starts on the same line as that token. */
   readonly trailing: string
 }
 

@@ -193,8 +193,8 @@ export interface CombinedAggregate<V> {
 }
 
 /**
- * Combines named aggregates into one. Throws `MillraceError` CONFIG_INVALID if an aggregate lacks a function that the
- * step `needs`.
+ * Combines named aggregates into one. Throws `MillraceError` CONFIG_INVALID if an aggregate lacks one of the functions
+ * listed in `needs`.
  */
 export function combine<V>(
   step: string,
@@ -245,9 +245,8 @@ interface Part<V> {
 }
 
 /**
- * Restores the dates and byte arrays in a stored term (see `Terms`), which lost their types when the term was saved as
- * JSON. It does so by recomputing the term from `value`. If the recomputed term has different JSON, the stored term is
- * returned unchanged.
+ * Restores the dates and byte arrays in a term (see `Terms`) that was stored as JSON. The term is recomputed from
+ * `value`, and the result is used if it has the same JSON. Otherwise the stored term is returned.
  */
 function withTypes(term: unknown, { of }: Split, value: unknown): unknown {
   if (typeof term === 'number') return term

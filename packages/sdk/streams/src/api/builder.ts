@@ -19,7 +19,9 @@ export interface Origin<K, V> {
    * other input, so that equal keys land in the same partition.
    */
   readonly hasKeyFormat: boolean
-  /** The topic that the key format belongs to: a schema registry may have the key schema only for that topic. */
+  /**
+   * The topic under which to look up the key schema. A schema registry may not have that schema for any other topic.
+   */
   readonly keyTopic?: string | undefined
 }
 
@@ -107,8 +109,8 @@ export class Builder {
   }
 
   /**
-   * Returns how far the upstream steps delay this input's rows, in event time. Returns undefined if no upstream step
-   * emits results from a timer.
+   * Returns the delay, in event time, that upstream timers add to this input's rows, as when a window emits only on
+   * closing. Undefined if no upstream step emits from a timer.
    */
   delayMs({ node }: Input): number | undefined {
     return this.delays.get(node)

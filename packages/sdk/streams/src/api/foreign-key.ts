@@ -31,7 +31,7 @@ export function joinForeignKey(
     type: 'subscribe',
     inputs: [left.input],
     // Write the store of emitted rows last, so that a left row is never marked as emitted before its result is stored.
-    // If a crash interrupts the commit, the next start can then repair it.
+    // If a crash interrupts the commit, the row stays unmarked and can be repaired at the next start.
     stores: [{ ...emittedStore(join.left.emitted, left.key, name), writeOrder: 'last' }],
     create: subscribe(join),
   })

@@ -28,7 +28,10 @@ export type Left<V, Kind extends JoinKind> = Kind extends 'outer' ? V | null : V
 export type Right<W, Kind extends JoinKind> = Kind extends 'inner' ? W : W | null
 
 export interface StreamJoinOptions<Kind extends JoinKind> {
-  /** The join window: a duration, or how long `before` and `after` the left record the right one may be. */
+  /**
+   * The maximum time between two matching records. Use `before` and `after` to set separate limits for right records
+   * that are earlier or later than the left record.
+   */
   readonly within: Duration | { readonly before?: Duration; readonly after?: Duration }
   /** The grace period for out-of-order records. Default: 0. */
   readonly late?: Duration
@@ -55,7 +58,7 @@ export interface ForeignKeyOptions<V, L, Kind extends LookupKind> extends TableJ
 }
 
 export interface AsOfOptions<Kind extends LookupKind> extends TableJoinOptions<Kind> {
-  /** How long a version is retained after the next one has become valid. */
+  /** How long a key's old value is retained after a newer value has taken effect. */
   readonly keep: Duration
 }
 
@@ -187,9 +190,8 @@ export function joinAsOf<K, V, W>(
   // This store buffers left records that are waiting for the right side. Create it even if this join never has to wait,
   // because an earlier application version may have left records in it.
   const held = heldStore(`${timers.name}-held`, left.key, left.value)
-  // Decide how long left records wait for the right side. Right rows that are emitted by a timer appear only after the
-  // watermark has passed their timestamp. In that case, a left record waits until the watermark is 1 ms beyond its own
-  // timestamp.
+  // How far the watermark must be past a left record's timestamp before the record is joined, or null for no wait. If a
+  // timer emits the right rows, this is 1 ms: they appear only after the watermark has passed their timestamp.
   const waitMs = builder.delayMs(right.input) !== undefined ? 1 : builder.comesLater(right.input) ? 0 : null
   const stores = { versions: name, timers: timers.name, held: held.name }
   const expires = builder.nodes.some((node) => hasTtl(node) && table?.reads.includes(node.name) === true)

@@ -52,8 +52,8 @@ export function storedTable<K, V>(
   const source = builder.ensurePartitioned(origin, name)
   const expiry = createExpiry(name, ttl)
   const spec = { ...tableStore(name, source), ...(topic === undefined ? {} : { topic }) }
-  // Earlier releases kept no changelog for a table that stores its source topic's bytes unchanged. Set `seed`, so that
-  // such a table can be loaded from the source topic after an upgrade.
+  // If the table stores its source topic's bytes unchanged, name that topic as the `seed` from which it can be loaded.
+  // This is needed after an upgrade, because earlier releases kept no changelog for such tables.
   const isTopic = topic !== undefined && spec.value === source.value && forState(source.key) === source.key
   const input = builder.step({
     type: 'table',

@@ -45,7 +45,10 @@ export type WindowOptions =
       readonly every: Duration
     })
   | (Lateness & {
-      /** The size of sliding windows. There is one for each distinct set of records that fits into this time. */
+      /**
+       * The size of sliding windows. A new window results whenever a record enters or leaves a sliding time span of
+       * this length.
+       */
       readonly sliding: Duration
     })
   | (Lateness & {

@@ -115,7 +115,7 @@ export class MemoryWorker {
   private begin(): void {
     for (const { task } of this.tasks) task.advance(this.now)
     this.run()
-    // Advance the tasks again, because they learned only in the run above that their inputs are caught up.
+    // The first run tells the tasks that their inputs are caught up. Advance them again so that they act on that.
     for (const { task } of this.tasks) task.advance(this.now)
     this.run()
   }

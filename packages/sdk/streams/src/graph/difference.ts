@@ -16,7 +16,7 @@ export interface LostState {
   readonly why: string
 }
 
-/** The settings that are part of the identity of a store. */
+/** The settings that go into `stateSignature`. Changing one makes a step's stored state unusable. */
 const STRUCTURE = ['tumbling', 'hopping', 'every', 'align', 'sliding', 'session', 'before', 'after', 'aggregates']
 
 /** The only settings that a step can change without losing its state. The random upgrade tests cover each of them. */
@@ -72,8 +72,8 @@ export function topologyFingerprint({ parts }: Description): string {
 function otherStructure(before: NodeDescription, after: NodeDescription): string | null {
   if (before.type !== after.type) return `it was ${before.type} and is ${after.type} now`
   for (const setting of new Set([...STRUCTURE, ...Object.keys({ ...before.settings, ...after.settings })])) {
-    // A join's `kind` (inner, left or outer) may change, except in a stream-stream join. Whether that join marks
-    // matched records in its state depends on the kind, so the old state would not fit.
+    // A join's `kind` (inner, left or outer) may change, except in a stream-stream join. There, only some kinds mark
+    // matched records in the state, so the old state would not fit.
     if (CHANGEABLE.includes(setting) || (setting === 'kind' && !('before' in before.settings))) continue
     const [old, next] = [before.settings[setting], after.settings[setting]]
     if (old !== next) return `${setting} was ${old ?? 'not set'} and is ${next ?? 'not set'} now`

@@ -7,19 +7,15 @@ import { subTopologyName, type SubTopology, type Topology } from './topology.ts'
 /** The version history of an application, stored beside the description of the latest version. */
 export interface History {
   /**
-   * Maps each step's name to the application version that added the step. Steps that have existed from the start are
-   * omitted. If a commit mentions a step but predates the step's version, it refers to a removed step that had the same
-   * name.
+   * Maps each step's name to the application version that added it. Steps that have existed from the start are omitted.
+   * Names can be reused: in a commit from an older version, the same name means a step that has since been removed.
    */
   readonly since: Readonly<Record<string, number>>
   /** The steps that a version has dropped. */
   readonly dropped: Readonly<Record<string, DroppedStep>>
   /** Maps each topic to the name of the sub-topology that read it last. */
   readonly readers: Readonly<Record<string, string>>
-  /**
-   * Maps each topic to its previous reader: the sub-topology that read the topic before the current entry in `readers`
-   * took over.
-   */
+  /** Like `readers`, but holds the previous sub-topology of each topic whose reader has changed. */
   readonly formerReaders: Readonly<Record<string, string>>
   /**
    * The oldest application version that assigns topics to tasks in the same way as the latest version. Tasks of any
@@ -38,7 +34,7 @@ interface DroppedStep {
 
 export const NO_HISTORY: History = { since: {}, dropped: {}, readers: {}, formerReaders: {}, sharesTasksFrom: 0 }
 
-/** The version of an application that was started last. */
+/** The most recently started version of an application. */
 export interface StoredVersion {
   readonly description: Description
   readonly history: History
@@ -56,8 +52,8 @@ export function versionNumber({ description }: StoredVersion): number {
 }
 
 /**
- * If the topology of `program` has run before and was then replaced, returns the version number that it had. Returns
- * undefined for a new topology and for the current one.
+ * If `program` has the same topology as an earlier version, returns that version's number. Returns undefined for a new
+ * topology and for the current one.
  */
 export function findEarlierVersion(program: Description, { description }: StoredVersion): number | undefined {
   return topologyId(program) === topologyId(description) ? undefined : description.earlier?.[topologyId(program)]
@@ -158,9 +154,9 @@ function namedTopics({ parts }: Description): NamedTopics[] {
 export function withNames(topology: Topology, stored: Description | undefined): Topology {
   const before = stored === undefined ? [] : namedTopics(stored)
   const inherited = namesFrom(before, topology.parts, new Set())
-  // Inherited names can collide. If a new version splits a sub-topology in two, one half may inherit a name that is
-  // also the other half's default name, and only one of them would run. In that case, assign the names again, without
-  // letting any sub-topology inherit the default name of another.
+  // Names can collide when a new version splits a sub-topology: one half may inherit the other half's default name.
+  // Only one half would then run. After a collision, assign the names again, with each default name reserved for its
+  // own sub-topology.
   const isUnique = new Set(inherited).size === inherited.length
   const names = isUnique ? inherited : namesFrom(before, topology.parts, new Set(topology.parts.map(subTopologyName)))
   return { ...topology, parts: topology.parts.map((subTopology, at) => ({ ...subTopology, name: names[at] })) }

@@ -23,8 +23,8 @@ export interface Past {
    */
   readonly isReused?: (step: string) => boolean
   /**
-   * Returns whether the tasks that read these topics are still backfilling an `EmittedRows` store. That happens after
-   * an upgrade from a library release that did not record which rows it emitted.
+   * Returns whether the tasks that read these topics are still backfilling their record of emitted rows
+   * (`EmittedRows`). That happens after an upgrade from a library release that kept no such record.
    */
   readonly isAdopting?: (topics: readonly string[]) => boolean
 }

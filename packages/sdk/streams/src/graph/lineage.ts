@@ -45,8 +45,8 @@ export class Lineage {
   }
 
   /**
-   * Returns the nodes upstream of a step, as far back as the nearest stored tables. This applies to `groupBy`
-   * aggregates and to the `answer` step of a foreign-key join. For other steps, the result is empty.
+   * Returns the nodes upstream of a step, as far back as the nearest stored tables. The result is empty unless the step
+   * aggregates a `table.groupBy(...)`, or is the step of type `answer` in a foreign-key join.
    */
   derivation(step: NodeDescription): NodeDescription[] {
     if (step.type !== 'answer' && this.groupedTables(step).length === 0) return []

@@ -26,7 +26,7 @@ export interface Topology {
   readonly parts: readonly SubTopology[]
   /** The global tables. Every worker runs this sub-topology once, for all partitions. */
   readonly globals: SubTopology
-  /** Whether object keys are equal regardless of field order. */
+  /** Whether record keys such as `{ a, b }` and `{ b, a }`, which differ only in field order, count as equal. */
   readonly hasSortedKeys?: boolean
   /**
    * The exceptions to `hasSortedKeys`: repartition topics in which a key's fields are not sorted before its partition
@@ -60,7 +60,10 @@ export function readsTopic({ sources }: SubTopology, topic: string): boolean {
   return sources.some((source) => source.topic === topic)
 }
 
-/** The source of a table that is read from a topic. Other sources can read that topic with other formats. */
+/**
+ * Returns the source node that feeds a table's store directly, if there is one. The topic name would not identify the
+ * node, because other sources can read the same topic with other formats.
+ */
 export function tableSource({ steps, sources }: SubTopology, store: string): SourceNode | undefined {
   const input = steps.find(({ name }) => name === store)?.inputs[0]
   return sources.find(({ name, role }) => name === input?.node && role === 'table')

@@ -103,8 +103,8 @@ async function checkNotDeleted({ admin }: Client, stored: Description, missing: 
     internalTopics.some((topic) => topic.kind === 'repartition' && topic.name === name),
   )
   if (deleted === undefined) return
-  // If the group has no progress, the application is starting over and will produce the deleted records again, so
-  // nothing is lost.
+  // If the group has no committed offset above 0, the application is starting over. It will produce the deleted records
+  // again, so nothing is lost.
   if ((await admin.groups.offsets(application)).every(({ offset }) => offset === 0)) return
   throw new MillraceError(
     'CONFIG_INVALID',
@@ -181,9 +181,9 @@ function resultTopics({ nodes }: Topology): NewTopic[] {
 }
 
 /**
- * Determines the partition count of every topic. A new repartition topic gets the same count as the topics that it is
- * joined with. If none of those has a count yet, it gets the highest partition count among the inputs of the
- * sub-topologies that write these topics.
+ * Determines the partition count of every topic. A new repartition topic takes the count of its co-partition group. If
+ * no topic in the group has a count yet, look at the sub-topologies that write to the group: the highest partition
+ * count among their inputs is used.
  */
 function partitionCounts(topology: Topology, existing: PartitionCounts): Map<string, number> {
   const counts = knownCounts(topology, existing)
@@ -194,7 +194,7 @@ function partitionCounts(topology: Topology, existing: PartitionCounts): Map<str
     const joined = groups.find((group) => group.includes(topic)) ?? [topic]
     const open = joined.filter((member) => !counts.has(member))
     const fixed = Math.max(0, ...joined.map((member) => counts.get(member) ?? 0))
-    // Sub-topologies can write to each other in a cycle, so topics whose count is being computed count as 0.
+    // A temporary count of 0 prevents infinite recursion if sub-topologies write to each other in a cycle.
     for (const member of open) counts.set(member, 0)
     const read = open.flatMap((member) => writersOf(topology, member)).flatMap(({ sources }) => sources)
     const count = fixed > 0 ? fixed : Math.max(1, ...read.map((source) => decide(source.topic)))

@@ -218,7 +218,7 @@ export class Worker implements AsyncDisposable {
     })
   }
 
-  /** How many changes the local state of each task has applied. */
+  /** For each task, the number of changes applied to its local state. */
   private get changes(): Readonly<Record<string, number>> {
     const used = [...this.standbys.all, ...this.runners.values()].map(({ id, changes }) => [id, changes] as const)
     return { ...this.copies.changes, ...Object.fromEntries(used) }
@@ -351,8 +351,8 @@ function explainError(group: string, error: Error): Error {
 }
 
 /**
- * Returns the authorization error that caused an error, or else the error itself. A denied `describe` is reported as
- * the operation that the application really needs, so that the user can fix it with one ACL command.
+ * Returns the authorization error behind `error`, or `error` itself if there is none. If `describe` was denied, the
+ * result names the `read` or `write` permission that the application really needs, so that one ACL command fixes it.
  */
 function unwrapDenial(error: Error, { name, nodes }: Topology, deadLetterTopic: string | null): Error {
   const denial = findAuthorizationError(error)

@@ -112,9 +112,9 @@ export class AggregateOperator {
   private withFailed(left: States | undefined, value: unknown): States | undefined {
     const states = left ?? this.combined.start()
     const isRefused = (run: () => States): boolean => orNothing(run).error !== undefined
-    // There is no need to record a value that `remove` will always reject, because it can never be subtracted. But
-    // `remove` might be failing only because of the group's current state. So treat the value as invalid only if adding
-    // it to an empty state fails too.
+    // An invalid value can never be subtracted, so it need not be recorded. A failing `remove` does not prove that the
+    // value is invalid, because the group's current state may be the cause. Adding the value to an empty state must
+    // fail too.
     if (isRefused(() => this.combined.remove(states, value)) && isRefused(() => this.combined.add(undefined, value)))
       return left
     return withUncounted(states, [...readUncounted(states), hashValue(value)])

@@ -56,16 +56,15 @@ export function asOf({ stores, keepMs, waitMs, table, kind, merge }: AsOfJoin): 
       const horizon = Math.min(context.safeWatermark(), context.nextTimer()) - keepMs
       const first = next.findLastIndex((item) => item.time <= horizon)
       versions.set(key, { items: next.slice(Math.max(0, first)), last: 0 }, Math.max(timestamp, time))
-      // A deleted key without other versions can be removed once no lookup can need an earlier version.
+      // Schedule the cleanup of a deleted key. Lookups may need its earlier versions for another `keepMs`.
       if (value === null) timers.set(time + keepMs, key)
     }
     const join = (row: Row): void => {
       const items = versions.get(row.key)?.items ?? []
       const version = items.findLast((item) => item.time <= row.timestamp)
-      // The key's latest value may have passed its TTL, although the table has not yet emitted the deletion. To find
-      // out, look the key up in the table twice, with and without applying the TTL at the record's time. Compare the
-      // two values rather than their timestamps: if the table is itself a join and one side has expired, the row's
-      // timestamp can move backwards.
+      // The key's latest value may have expired before the table has emitted its deletion. Detect this by looking the
+      // key up with and without the TTL, and comparing the values. Comparing timestamps would be unreliable: if the
+      // table is itself a join, a row's timestamp can move backwards when one side expires.
       const isCurrent = lookup !== undefined && version === items.at(-1) && lookup(row.key).timestamp === version?.time
       const unexpired = isCurrent ? lookup(row.key, undefined, row.timestamp) : undefined
       const hasExpired = isCurrent && !isDeepStrictEqual(unexpired?.value, lookup(row.key).value)

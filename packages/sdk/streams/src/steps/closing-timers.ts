@@ -18,9 +18,9 @@ export interface Closing {
  * (`onEnd`) before the watermark passes it (`onPast`). The window's state is kept until `onPast`, because more records
  * for the window may still arrive.
  *
- * The grace period can change between application versions, so each timer's `mark` records which entry of
- * `gracePeriods` it was stored with. A timer that was not stored with the longest grace period fires too early, and is
- * then rescheduled.
+ * The grace period can change between application versions. A timer's `mark` is an index into `gracePeriods`, and
+ * identifies the period that was used to set the timer. If a longer period now applies, the timer fires too early and
+ * is postponed by the difference.
  */
 export function closingTimers(
   context: StepContext,

@@ -127,9 +127,9 @@ export class EmittedRows<E extends Emission> {
     const { hasFailed, needsHeaders } = this.context.lookups
     if (needsHeaders) this.skipped.needsHeaders = true
     else if (hasFailed || error !== undefined) this.skipped.hasFailed = true
-    // If a user function failed during the lookup, keep the row's earlier result (null means "no change"). If the row
-    // has no earlier result, emit the same fallback as normal processing would, such as a left join result without its
-    // right side.
+    // If a user function failed during the lookup, return null, so that the row keeps its earlier result. A row without
+    // an earlier result gets the same fallback as in normal processing, such as a left join result without its right
+    // side.
     return needsHeaders || (hasFailed && before !== null) ? null : found
   }
 }

@@ -36,8 +36,8 @@ export function expiresAt(context: StepContext, { timers, ttlMs }: Expiry, key: 
 export type OnExpired = (key: unknown, value: unknown, time: number) => void
 
 /**
- * `expire` removes an entry only once it is this far past its TTL. Until then, removal is left to the entry's timer,
- * which is always slightly late because it fires only when the next record arrives.
+ * How long an entry must be past its TTL before `expire` removes it. This gives the entry's timer a chance to remove it
+ * first. Timers are always slightly late, because they wait for the next record.
  */
 const GRACE_MS = 1000
 

@@ -71,7 +71,8 @@ export function fixedWindows(step: WindowStep, bounds: WindowBounds): OperatorFa
       for (let start = bounds.lastStart(row.timestamp); ; start = bounds.startBefore(start)) {
         const end = bounds.endOf(start)
         if (end <= row.timestamp || end <= closed) break
-        // Doubles of this magnitude are further apart than the windows, so the loop would not terminate.
+        // With a huge timestamp, floating-point rounding can keep `start` from decreasing, and the loop would never
+        // end.
         if (start > Number.MAX_SAFE_INTEGER && bounds.startBefore(start) === start)
           throw new RangeError(`the timestamp ${row.timestamp} is too large for windows: it must be in milliseconds`)
         const at = { key: row.key, start }

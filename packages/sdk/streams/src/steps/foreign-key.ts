@@ -114,8 +114,8 @@ function digestOf({ values }: Side, value: unknown): string {
 }
 
 /**
- * What is recorded for a left row: its key (`from`), a hash of its value and the join's definition, and its foreign key
- * (`to`) if it has one.
+ * What is recorded for a left row. `from` is its key, and `to` is its foreign key, if any. `digest` is a hash of both
+ * the row's value and the join's definition.
  */
 type Referrer = readonly [from: string, digest: string] | readonly [from: string, digest: string, to: string]
 
@@ -236,9 +236,8 @@ export function resolve({ name: store, keyOf, kind, merge, left: { table }, righ
       if (input === 1) return
       const { of, value } = row.value as SubscriptionResponse
       if (refersTo.of !== of) return
-      // Give the result the later of the left row's and the response's timestamps. A change on the right side can have
-      // an older timestamp than the result that it replaces. A downstream `asOf` join would then treat the replaced
-      // result as the newer one.
+      // Use the left row's timestamp if it is later than the response's. Otherwise the new result could have an older
+      // timestamp than the result that it replaces, and a downstream `asOf` join would see the two in the wrong order.
       const source = { timestamp: Math.max(row.timestamp, timestamp), headers: row.headers }
       change(new Row(row.key, null, source), () => {
         if (value !== null) return merge(left, values.decode(value))

@@ -137,8 +137,7 @@ export class ProcessOperator implements ProcessContext {
         if (before?.at === at && before.clock === clock) return
         this.queues[clock].set(at, this.key)
         this.times.set(this.key, { ...others, [name]: { at, clock } }, this.timestamp)
-        // Remove the old timer. Otherwise a timer that every record reschedules would leave one stored entry per
-        // record.
+        // Remove the old timer from the queue. Otherwise each rescheduling would leave a stale entry in the store.
         const isShared = Object.values(others).some((other) => other.at === before?.at && other.clock === before.clock)
         if (before !== undefined && !isShared && !this.held.has(this.key))
           this.queues[before.clock].forget(before.at, this.key)

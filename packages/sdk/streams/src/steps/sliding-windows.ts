@@ -15,9 +15,8 @@ export interface Instant {
 export interface Slide {
   readonly instants: readonly Instant[]
   /**
-   * The end time of the key's last closed window, which keeps a window from emitting its final result twice. That could
-   * happen because a window can have two timers, and because records can still arrive after a window was closed on idle
-   * inputs.
+   * The end time of the key's last closed window. It is stored to prevent duplicate final results: a window can have
+   * two timers, and records can still arrive after idle inputs have caused a window to close.
    */
   readonly closed: number | null
 }
@@ -37,7 +36,7 @@ export class SlidingOperator {
   private readonly step: WindowStep
   private readonly sizeMs: number
   private readonly slides: Store<unknown, Slide>
-  /** Sets a timer for the end of a window, which is exclusive. */
+  /** Sets a timer to close a window. `end` is exclusive here: the window's last millisecond plus 1. */
   private readonly setTimer: (end: number, key: unknown) => void
   private readonly emit: (row: Row) => void
   private readonly late: (row: Row) => void

@@ -14,7 +14,10 @@ export interface Subscriber {
   readonly partition?: number | undefined
 }
 
-/** The key of a link is the right key and the left key. The head of a list has an empty left key. */
+/**
+ * The store key of a node in a linked list of subscribers. `to` is the right table's key, and `from` is the left
+ * table's key. The head of a list has an empty `from`.
+ */
 type LinkKey = readonly [to: string, from: string]
 
 interface Link {
@@ -23,7 +26,9 @@ interface Link {
   readonly partition?: number | undefined
 }
 
-/** A notification in progress: the subscribers up to `last` have been sent the change of a right key. */
+/**
+ * The progress of notifying subscribers that the right row `to` has changed. `last` is the last subscriber notified.
+ */
 interface FanOut {
   readonly to: string
   last: string

@@ -15,7 +15,7 @@ import { expiresAt, type Expiry, expiringStore, type OnExpired } from './expiry.
  */
 export type Lookup<K, V> = (key: K, since?: number, at?: number) => StoreEntry<V>
 
-/** Creates the lookup of a table for a step that reads its state. */
+/** Creates the function with which a step looks up keys in a table. */
 export type TableReader<K, V> = (context: StepContext) => Lookup<K, V>
 
 /** How a step reads a table. */

@@ -49,7 +49,7 @@ export class DayWindows implements WindowBounds {
   startBefore(start: number): number {
     const day = this.firstDay(this.days.of(start)) - this.every
     const before = this.days.start(day)
-    // A day that the zone has skipped starts together with the next one, and has no window.
+    // A time zone can skip a whole calendar day. That day has zero length and no window, so go back once more.
     return before < start ? before : this.days.start(day - this.every)
   }
 

@@ -5,9 +5,9 @@ import type { RecordHeader } from '@millrace/client'
 
 const DAY_MS = 86_400_000
 /**
- * An idle input still holds back the watermark if an upstream timer is about to emit a result into it. This applies
- * only if the result is due within the input's `delayMs` plus this time. Without the limit, a timer that is a month
- * away would stall the other inputs.
+ * Limits how long an idle input holds back the watermark for the result of an upstream timer. The result must be due
+ * within the input's `delayMs` plus `MAX_HOLD_MS`. Without the limit, a timer that is a month away would stall the
+ * other inputs.
  */
 const MAX_HOLD_MS = 2 * 3_600_000
 /** The time that a task needs to restart and discover the upstream tasks of added partitions. */
@@ -113,8 +113,8 @@ export function readMarker(headers: readonly RecordHeader[]): Marker | null {
 }
 
 /**
- * A watermark as stored in the metadata of a committed offset. `idleFrom` is the clock time from which an idle input's
- * estimated event time advances beyond `time`. It is null for an upstream task that is active.
+ * A watermark as stored in the metadata of a committed offset. While the input is idle, its event time is estimated as
+ * `time + (now - idleFrom)`. `idleFrom` is null for an active upstream task.
  */
 type ChannelTime = readonly [time: number | null, idleFrom: number | null, next?: number]
 
@@ -221,9 +221,8 @@ export class RepartitionWatermark implements Watermark {
   next = Infinity
   readonly delayMs: number
   /**
-   * The time until which idle flags restored from the last commit are distrusted, because the upstream tasks may have
-   * received records since. Those tasks count as active until then. It is set to `idleMs` after this task first catches
-   * up with the partition.
+   * An upstream task that was idle at the last commit may have received records since. Unless it sends a marker, it
+   * counts as active until `idleAt`, which is `idleMs` after the partition is first read to its end.
    */
   idleAt = Infinity
   private awaitsWriters = true
@@ -236,9 +235,9 @@ export class RepartitionWatermark implements Watermark {
     this.delayMs = delayMs
     this.time = restoredTime(times['']?.[0], now)
     const stored = new Map(Object.entries(times).map(([task, time]) => [writerId(task), time]))
-    // If the last commit has an overall watermark but no entry for some upstream task, assume that this task is idle.
-    // The entries may have been dropped to fit the metadata size limit. An idle task sends no further markers, so
-    // waiting for it would stall the watermark.
+    // The last commit may hold only the overall watermark, because the per-task entries did not fit into its metadata.
+    // Treat an upstream task without an entry as idle. An idle task sends no further markers, so waiting for it would
+    // stall the watermark.
     const unknown: ChannelTime = [null, stored.has('') ? now : null]
     for (const task of tasks) {
       const [time, idleFrom, next = Infinity] = stored.get(writerId(task)) ?? unknown
@@ -265,9 +264,9 @@ export class RepartitionWatermark implements Watermark {
   marker({ from: task, time: reported, isIdle, next = Infinity, aheadMs = 0 }: Marker, now: number): void {
     const last = this.writers.get(writerId(task))
     const time = Math.max(reported ?? -Infinity, last?.time ?? -Infinity)
-    // `reported` can be lower than the task's previous watermark if a new application version delays its results
-    // longer. `time` never decreases, so shift `idleFrom` by the difference, to keep the idle estimate based on
-    // `reported`.
+    // An idle task's event time is estimated as `time + (now - idleFrom)`, but should count from `reported`. So add
+    // `time - reported` to `idleFrom`. The reported watermark can be below `time` if a new application version delays
+    // its results longer.
     const idleFrom = isIdle ? now - aheadMs + (reported === null ? 0 : time - reported) : null
     const expiresAt = last?.expiresAt === Infinity ? Infinity : now + this.idleMs + DISCOVERY_MS
     this.writers.set(writerId(task), { task, time, idleFrom, next, isRestored: false, expiresAt })
@@ -327,7 +326,7 @@ export class StepWatermark implements Watermark {
   /** The highest input watermark so far. It does not go back when an idle input resumes with older records. */
   private highestInput: number
   private closedTime = -Infinity
-  /** The input watermark at the arrival of each row that is in an asynchronous call, oldest first. */
+  /** One entry per row in an asynchronous call, oldest first. `time` is the input watermark when the row arrived. */
   private readonly holds = new Set<{ readonly time: number }>()
 
   /** `reached` is the value that `snapshot` returned at the last commit. */

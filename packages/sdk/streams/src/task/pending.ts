@@ -29,7 +29,7 @@ export class Pending {
     this.host = host
   }
 
-  /** Whether results wait for the next call of `advance`. */
+  /** Whether there are deferred results for `advance` to emit. */
   get hasResults(): boolean {
     return this.results.length > 0
   }

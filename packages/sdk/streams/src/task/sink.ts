@@ -66,9 +66,9 @@ function resultWriter(node: SinkNode, { send, limits, now }: Destination): (row:
 }
 
 /**
- * Returns a function that writes table changes to a repartition topic. The old and the new value are checked
- * separately, and a value that cannot be written is sent as missing. A value that was dropped when it was new is thus
- * also dropped when it becomes the old value, so downstream steps never subtract a value that they did not add.
+ * Returns a function that writes table changes to a repartition topic. A value that cannot be written is sent as
+ * missing. The old and the new value are checked separately, so a value is dropped either both when it is added and
+ * when it is retracted, or not at all. Downstream steps thus never subtract a value that they did not add.
  */
 function changeWriter(node: SinkNode, { send, limits, now }: Destination): (row: Row) => void {
   const write = (row: Row): void => {

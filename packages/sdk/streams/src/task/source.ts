@@ -17,8 +17,8 @@ export const OLD_VALUE = 'millrace-old'
  * step's name is appended, because earlier library releases forward these headers, and a later aggregate must not
  * mistake them for its own.
  *
- * Both prefixes have the same length, so that retracting a value never takes more bytes than adding it did, and so fits
- * the topic's size limit.
+ * Both prefixes must have the same length. If the record that adds a value fits the topic's size limit, the record that
+ * retracts it then fits too.
  */
 export const ADDED_TERMS = 'mr+:'
 export const REMOVED_TERMS = 'mr-:'
@@ -74,8 +74,8 @@ export class Source {
   }
 
   /**
-   * Notes that this source has no more records if `heads`, the next record of each input, has none from its topic. This
-   * catches a partition that has been read to its end since the last `advance`.
+   * Detects that this source's partition has been read to its end since the last `advance`. `heads` holds the next
+   * record of every input that still has one.
    */
   noteEnd(heads: readonly ConsumedRecord[], clock: Clock): void {
     if (this.watermark instanceof InputWatermark && heads.length > 0 && heads[0]?.topic !== this.node.topic)
@@ -167,9 +167,9 @@ export function firstRecord(sources: readonly Source[], heads: readonly Consumed
     const isTable = sources.some(({ node }) => node.topic === head.topic && node.role === 'table')
     if (isTable && head.timestamp < (table?.timestamp ?? Infinity)) table = head
     if (source.keepMs < 0) continue
-    // This topic is the right side of an `asOf` join, and its records can be out of event time order. If its next
-    // record was written before those of the other topics, give it priority, so that the join does not miss values
-    // queued behind it. To limit the state, let the topic run ahead by at most `keep`.
+    // This topic is the right side of an `asOf` join. Its records can be out of event time order, so a value that the
+    // join needs may come later in the partition. Read this topic first if its next record has the earliest write time.
+    // To limit the state, let the topic run ahead by at most `keep`.
     const isOldest = heads.every(({ timestamp }) => head.timestamp <= timestamp)
     const from = isOldest ? Math.min(time, head.timestamp) - source.keepMs : time
     if (version === null || from < version.from) version = { record: head, from }

@@ -81,14 +81,14 @@ export interface StepContext {
   wallClock(): number
   readonly changes: Changes
   /**
-   * Makes the tables that are joined with this table expire their value for `key`, if its TTL has elapsed by `time`.
-   * Call it before changing the key, so that the join does not use an expired value.
+   * Removes `key` from each table that is joined with this one, if the key's TTL there has elapsed by `time`. Call it
+   * before changing the key, so that the join does not use an expired value.
    */
   expireJoined(key: unknown, time: number): void
   /**
-   * Registers the callback that runs when a joined table calls `expireJoined`. The `time` passed to the callback never
-   * exceeds the event time that this table's own inputs are about to reach, because a lagging input may still update
-   * the key and extend its TTL.
+   * Registers the callback that runs when a joined table calls `expireJoined`. This table's own inputs may lag, and
+   * could still update the key and extend its TTL. The callback's `time` is therefore capped at the event time that
+   * those inputs are about to reach.
    */
   onJoinedChange(expire: (key: unknown, time: number) => void): void
   /** The canonical form of a key. Needed where the bytes of keys are compared. */

@@ -27,8 +27,8 @@ export class StepTimers {
   private readonly deps: StepTimersDeps
   private readonly queues: Readonly<Record<TimerClock, TimerQueue[]>> = { event: [], records: [], wall: [] }
   /**
-   * The offset that is added to a timer's time when the timer is stored. It is the longest grace period that the step
-   * has ever had, so that changing `late` cannot make an existing timer fire too late.
+   * The milliseconds that are added to a timer's time when it is stored. This is the longest grace period that the step
+   * has ever had, so that a change of grace period cannot make an existing timer fire too late.
    */
   private readonly shiftMs: number
   private store: TimerStore | null = null

@@ -42,9 +42,9 @@ export interface StoreSpec<K = any, V = any> {
   /** The source topic of a table. */
   readonly topic?: string
   /**
-   * The topic from which to load the table if it has no changelog yet, because earlier library releases restored it
-   * from its source topic. This is only a fallback: after compaction, the topic may hold only values that the task has
-   * not processed yet.
+   * The source topic from which to load a table that has no changelog yet. Earlier library releases kept no changelog
+   * for such tables. The source topic is only a fallback, because compaction may have replaced the values that the task
+   * has processed with newer ones.
    */
   readonly seed?: string
   /**
@@ -55,8 +55,9 @@ export interface StoreSpec<K = any, V = any> {
   /** `internal` stores hold a step's lists and timers, and cannot be queried. */
   readonly role: 'table' | 'windows' | 'internal'
   /**
-   * Marks a store that did not exist in earlier library releases. It is left out of the topology description, because a
-   * worker of such a release would take the unknown store for state that it is about to lose.
+   * Marks a store that did not exist in earlier library releases. It is left out of the topology description. Otherwise
+   * a worker of an earlier release would see a store that it does not have, and conclude that starting would lose
+   * state.
    */
   readonly isAdded?: boolean
   /**

@@ -32,13 +32,17 @@ export interface TaskHost {
   /** The current limits of a topic that the task writes. Default: none. */
   limits?(topic: string): TopicLimits
   /**
-   * Returns the current time, on the same scale as the times passed to `advance`. Unlike those times, it does not pause
-   * during an outage. Call timeouts are measured from it, because the last `advance` may have been long ago.
+   * Returns the current time, for starting the timeouts of asynchronous calls. The time of the last `advance` may be
+   * too old for that. This clock has the same scale as the times passed to `advance`, but keeps running during an
+   * outage.
    */
   now?(): number
   /** Called when an asynchronous step has a result, or a job's database read has completed. */
   answered?(): void
-  /** Whether this call has taken too long. The remaining due timers then wait for the next call of `advance`. */
+  /**
+   * Whether the task must return control to the host, for example because it has run for too long. The remaining due
+   * timers then wait for the next `advance`.
+   */
   mustPause?(): boolean
   /** Like `mustPause`, but ignores backpressure. Used for the results of asynchronous steps. */
   isTurnOver?(): boolean
@@ -86,7 +90,7 @@ export interface TaskOptions {
   readonly checksState?: boolean
   /** For each repartition topic that the sub-topology reads: the ids of the tasks that write to it. */
   readonly writers: Readonly<Record<string, readonly string[]>>
-  /** Whether object keys are equal regardless of field order. */
+  /** Whether record keys such as `{ a, b }` and `{ b, a }`, which differ only in field order, count as equal. */
   readonly hasSortedKeys?: boolean | undefined
   /**
    * A sample key from each table's topic. Stored keys have sorted fields, and scans use the sample to restore the
@@ -114,7 +118,7 @@ export interface TaskOptions {
  */
 export interface TaskCommit {
   readonly changes: readonly StoreChange[]
-  /** The stores that still lack rows emitted by an earlier release. See `StepContext.adopting`. */
+  /** The `EmittedRows` stores that still need a backfill after a library upgrade. See `StepContext.adopting`. */
   readonly adopting: readonly string[]
   /** The watermarks, keyed by source and then by upstream task. */
   readonly times: Readonly<Record<string, ChannelTimes>>

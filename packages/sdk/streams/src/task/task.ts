@@ -49,9 +49,8 @@ export class Task {
   /** Whether an earlier run of this task has committed anything. */
   private readonly hasRun: boolean
   /**
-   * The last watermark marker sent to each repartition topic, used to avoid sending duplicates. A topic's entry is
-   * removed when a data record is sent to it, because downstream tasks then need another marker even if it is
-   * unchanged.
+   * The last watermark marker sent to each repartition topic, used to avoid sending duplicates. Sending a data record
+   * clears the topic's entry, because downstream tasks need a marker after the data even if the watermark is unchanged.
    */
   private readonly markers = new Map<string, string>()
   private readonly changes: Changes

@@ -153,7 +153,9 @@ export class TimerQueue implements Timers {
     return this.store.get({ key: this.clock, start, part: 0 })?.last ?? 0
   }
 
-  /** Makes sure that a part is read again at this time. */
+  /**
+   * Queues the cursor for one part of a timer list, so that the part is checked for due timers no later than `time`.
+   */
   private schedule(start: number, part: number, time: number): void {
     const bucket = this.open.get(start) as OpenBucket
     const cursor = (bucket.cursors[part] ??= { key: this.clock, start, part, time, low: 0, high: 0, index: -1 })

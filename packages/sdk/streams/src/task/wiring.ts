@@ -40,9 +40,9 @@ export function stepWatermarks(
   const passed = new Map<string, Watermark>(sources.map(({ node, watermark }) => [node.name, watermark]))
   const stored = Object.assign({}, ...Object.values(times)) as ChannelTimes
   const steps = new Map<string, StepWatermark>()
-  // For steps that have a TTL or feed a lookup, do not let the idle clock pass the watermark of any input with unread
-  // records. The clock could otherwise expire a value that those records still need, or trigger a lookup in a table
-  // that has not yet applied them.
+  // While a step's inputs are idle, its event time is estimated from the clock. If the step has a TTL or feeds a
+  // lookup, cap that estimate at the watermark of every source with unread records. The step could otherwise expire a
+  // value that those records still need, or trigger a lookup in a table that is not up to date.
   const lookingUp = upstreamOfLookups(subTopology)
   const backlogTime = (): number => Math.min(...sources.map((source) => source.backlogTime))
   for (const node of subTopology.nodes) {

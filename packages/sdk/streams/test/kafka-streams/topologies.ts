@@ -33,7 +33,10 @@ function windows(options: WindowOptions, emit: 'onChange' | 'onClose' = 'onChang
   }
 }
 
-/** Kafka Streams emits a late record as unmatched. Here the application decides that, by reading `late`. */
+/**
+ * Kafka Streams emits a late record as unmatched. To get the same results, this topology also writes the join's `late`
+ * output to `out`.
+ */
 function outerJoin(kind: 'left' | 'outer'): Start {
   return (app) => {
     const left = a(app).map((value) => [value, null] as const)

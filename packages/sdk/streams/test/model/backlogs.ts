@@ -16,7 +16,10 @@ type Sides = Readonly<Record<'left' | 'right', readonly Arrival[]>>
 interface Program {
   /** The range of each topic's record delays, in minutes. Default: no delay. */
   readonly delays?: Readonly<Record<keyof Sides, readonly [number, number]>>
-  /** The age of the backfill, random by default. An input that ended more than a day ago counts as lagging. */
+  /**
+   * How long after the end of the input the backfill starts. Random by default. An input that ended more than a day ago
+   * counts as lagging.
+   */
   readonly backfillHours?: number
   readonly build: (read: (...topics: string[]) => Ids, version: number) => { to(topic: string): unknown }
   readonly expected: (sides: Sides) => string[]

@@ -186,7 +186,7 @@ function disturbancesOf(random: Random, end: number): Disturbance[] {
     const from = random.int(START, end)
     const kind = random.pick(['stop', 'crash', 'slow'] as const)
     const worker = random.pick([0, 1, 'all'] as const)
-    // If only one worker goes down, keep the outage short. This models the other worker taking over its tasks.
+    // If only one worker goes down, keep the outage short, because in reality the other worker would soon take over.
     const longest = kind !== 'slow' && worker !== 'all' ? 5000 : random.pick([5000, 10 * MINUTE, 4 * HOUR])
     return { kind, worker, from, to: from + random.int(1, longest) }
   })

@@ -242,7 +242,7 @@ export class Flows {
           .map(({ s }): Value => ({ u: 'u0', x: s }))
       : this.read(['versions'])
     const keep = this.shape.isRevised === true ? '20d' : '30d'
-    // Versions that pass through a repartition topic can arrive after newer records.
+    // Sometimes repartition the join's right side, so that its values can arrive after newer left records.
     const isBehind = this.shape.variesTime === true ? this.random.chance(0.3) : this.names % 2 === 1
     const versions = isBehind ? topic.keyBy((_, { key }) => key) : topic
     const merge = (left: Value, right: Value | null): Value => ({ u: left.u, x: 10 * left.x + (right?.x ?? -1) })

@@ -108,7 +108,7 @@ export async function foreignKeyFaults(seed: number): Promise<string[]> {
       .filter((key) => last.get(key)?.x !== right.get(left.get(key)?.value.u ?? '')?.value.x)
       .map((key) => `the result of ${key} in ${topic} is wrong`)
   })
-  // A commit has at most two turns of jobs and two of records.
+  // One commit covers at most four event loop turns: two that run jobs, and two that process records.
   const isTooLarge = topics.largestCommit > 4 * STEPS_PER_TURN
   return [...failed, ...wrong, ...(isTooLarge ? [`one commit has ${topics.largestCommit} records`] : [])]
 }

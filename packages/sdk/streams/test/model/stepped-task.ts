@@ -19,7 +19,7 @@ export interface SteppingOptions extends TopicOptions {
   readonly mayRepeat?: boolean
   /** The maximum number of records, timers or job steps per turn. Default: 40. */
   readonly stepsPerTurn?: number
-  /** The commit interval. By default, every step commits. */
+  /** The commit interval. By default, the task commits on every call of `step`. */
   readonly commitInterval?: number
 }
 
@@ -180,7 +180,7 @@ class SteppedWorld implements World {
     for (let round = 0; round < MAX_LOOKUPS; round++) {
       const short = [...this.timers].filter(({ ms }) => ms === SHORT_MS)
       if (short.length === 0) return
-      // Advance the clock, so that the work that the end offset lookup unblocks is committed in this step.
+      // The end offset lookup can unblock more work. Advance the clock, so that this step commits that work too.
       if (round === 0) this.ms += STEP_MS
       await this.fire(short)
     }

@@ -38,7 +38,10 @@ export interface Deployment {
 }
 
 export interface Disturbance {
-  /** `stop` ends with a commit, `crash` without one; `slow` needs seconds for each record. */
+  /**
+   * With `stop`, the worker commits and stops. With `crash`, it stops without a commit. With `slow`, it takes seconds
+   * per record.
+   */
   readonly kind: 'stop' | 'crash' | 'slow'
   /** One of the two workers, or both of them. */
   readonly worker: 0 | 1 | 'all'
@@ -49,7 +52,7 @@ export interface Disturbance {
 export interface Outcome {
   /** The records of the topic `out`. */
   readonly out: readonly Written[]
-  /** The errors of steps, and of commits that would stop a worker. */
+  /** The messages of step errors, and of commit errors that would stop a real worker. */
   readonly failed: readonly string[]
   readonly topics: MemoryTopics
 }
@@ -97,7 +100,7 @@ export class Timeline {
         this.now += random.int(5, 100)
         continue
       }
-      // Also stop the clock 1 ms before the next event, so that the tasks see time pass while they have no records.
+      // Also run the tasks 1 ms before the next event, so that they see time pass while they have no records.
       const next = [arrivals[0]?.at ?? Infinity, edges.find((edge) => edge > this.now) ?? Infinity]
       const stops = [...next.flatMap((time) => [time - 1, time]), ...this.tasks.map(({ wakeAt }) => wakeAt)]
       this.now = Math.min(

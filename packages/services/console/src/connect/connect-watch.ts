@@ -16,8 +16,8 @@ const MAX_GROUPS = 100
 const MAX_ADDRESSES = 3
 
 /**
- * The sources of details about connectors and stream applications that group descriptions do not include. The
- * connectors are not filtered by the user's permissions.
+ * Provides the details that group descriptions lack about connectors and streams applications. The connectors are not
+ * filtered by the user's permissions.
  */
 export interface ProgramWatches {
   readonly connect: ConnectWatch
@@ -75,7 +75,7 @@ export class ConnectWatch {
     this.timer = null
   }
 
-  /** Polls the workers. The result is never older than the start of this call. */
+  /** Polls the workers. A poll that began before this call is not reused, because its result could be stale. */
   async refresh(): Promise<void> {
     await this.refreshing
     this.refreshing ??= this.readAll().finally(() => (this.refreshing = null))

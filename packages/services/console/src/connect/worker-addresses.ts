@@ -32,9 +32,9 @@ export async function discoverWorkers(client: Client, group: string): Promise<re
 }
 
 /**
- * Returns the host from which a worker joined its group. The console contacts only this host, so that a group member
- * cannot send the console to another machine. If the worker joined from a loopback address, returns the coordinator's
- * host.
+ * Returns the host from which a worker joined its group, or the coordinator's host if that was a loopback address. The
+ * console ignores the host in the worker's advertised URL, so that a group member cannot make it connect to an
+ * arbitrary machine.
  */
 export function workerHost({ host }: Pick<GroupMember, 'host'>, coordinator: Pick<Coordinator, 'host'>): string {
   const address = host.replace(/^\//, '').replace(/^::ffff:/, '')

@@ -25,7 +25,7 @@ const FIRST_WAITS = 60
 const FIRST_WAIT_MS = 50
 const MAX_BODY_BYTES = 1 << 20
 const MAX_PARAMETER_CHARACTERS = 1_000
-/** Browsers do not compress requests, so the console does not accept compressed ones. */
+/** Only responses are compressed. Request decompression is off, because browsers never compress requests. */
 const COMPRESSION: FastifyCompressOptions = { encodings: ['br', 'gzip'], globalDecompression: false }
 const ADVICE = {
   origin: 'The console allows only same-origin requests.',
@@ -182,7 +182,8 @@ class PageResponder {
     if (view.to !== undefined) return reply.redirect(view.to, 303)
     const { watch } = this.deps
     const visitor = this.visitorOf(request)
-    // Tolerate a failure to read the user's permissions, which may be the very error that this page reports.
+    // Render the page even if the user's permissions cannot be read, because this may be the error page for that
+    // failure.
     const snapshot =
       watch.snapshot === null || visitor === null
         ? null

@@ -9,8 +9,8 @@ import { type Permissions, readPermissions, visibleTo, visibleWorkers } from './
 const VALID_MS = 10_000
 const WAIT_MS = 1_000
 /**
- * Limits the use of cached permissions that cannot be refreshed. They are applied only to snapshots taken at most this
- * long after the permissions were read.
+ * How long cached permissions stay usable when they cannot be refreshed. Their age is measured at the time of the
+ * snapshot being filtered, not at the current time.
  */
 const MAX_AGE_MS = 30_000
 

@@ -210,8 +210,8 @@ it('lets other work run while it makes a plan that takes long', async () => {
   const clock = vi.spyOn(performance, 'now').mockReturnValueOnce(Number.NEGATIVE_INFINITY)
   onTestFinished(() => clock.mockRestore())
   let hasOtherWorkRun = false
-  // Detect that planning yields: only then can this callback run before the plan is complete. A timer would be
-  // unreliable, because on a busy machine it could fire after planning has resumed.
+  // This callback runs before the plan is complete only if planning yields. A timer would be unreliable, because on a
+  // busy machine it could fire after planning has resumed.
   process.nextTick(() => (hasOtherWorkRun = true))
   let planning = await planFor(visitor, { kind: 'balance' })
   while (planning.state === 'working') planning = await planFor(visitor, { kind: 'balance' })

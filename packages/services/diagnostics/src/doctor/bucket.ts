@@ -41,7 +41,10 @@ const ADVICE: Readonly<Record<string, Advice>> = {
   },
 }
 
-/** Reports brokers that may not write to the tiered storage bucket. Returns nothing if the cluster has no bucket. */
+/**
+ * Reports brokers that upload nothing because they have not confirmed that the cluster owns the tiered storage bucket.
+ * Returns nothing if the cluster has no bucket.
+ */
 export function checkBucket({ settings, metrics }: BrokerReports): readonly CheckResult[] {
   const states = new Map<number, string>()
   // Earlier releases report the state only as a metric.

@@ -19,7 +19,7 @@ const TOPICS_PER_REQUEST = 500
 const RISKS: ReadonlySet<Finding['kind']> = new Set(['one-replica', 'shared-rack', 'no-spare-replica'])
 /** The settings that are expected to differ between brokers. */
 const OWN_SETTINGS = [
-  // Node identity, and the static voter list, which applies only until controllers are added or removed.
+  // Node identity and the static voter list. That list is no longer used once a controller has been added or removed.
   /^(node\.id|broker\.(id|rack)|process\.roles|controller\.quorum\.(voters|bootstrap\.servers))$/,
   // Listener addresses, including the setting names from before Kafka 3.
   /(^|\.)listeners?$|^peer\.listener\.name$|^(advertised\.)?(host\.name|port)$/,

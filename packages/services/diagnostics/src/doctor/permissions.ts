@@ -44,9 +44,9 @@ function describeAcls({ acls }: Admin): Promise<unknown> {
 }
 
 /**
- * Probes the permission to describe groups. The probe is skipped if the cluster has no groups, because it would create
- * the offsets topic. A user without Describe on the cluster may not see all groups, so for such a user the probe always
- * runs.
+ * Probes the permission to describe groups. Probing a cluster without groups would create the offsets topic, so the
+ * probe is skipped there. An empty group list proves that there are no groups only if the user has Describe on the
+ * cluster.
  */
 async function describeGroup(admin: Admin): Promise<void> {
   const mayHaveGroups =

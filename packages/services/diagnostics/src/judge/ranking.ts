@@ -17,7 +17,7 @@ export function rankFindings(findings: readonly Finding[]): readonly Finding[] {
  */
 const MAX_OF_A_KIND = 3
 
-/** The wording of each kind's summary, which completes a sentence such as `12 topics …`. */
+/** The noun and the rest of the sentence for each kind's summary, as in `12 groups are behind`. */
 const TOGETHER: Readonly<Partial<Record<FindingKind, readonly [what: string, message: string]>>> = {
   'no-leader': ['topic', 'have partitions without a leader, which cannot be written or read'],
   'writes-refused': ['topic', 'reject writes with acks=all, because too few replicas are in sync'],

@@ -19,16 +19,19 @@ import { clientText, percentText, quotaCommand } from '../text.ts'
  * dominate their measurements.
  */
 const MIN_SPAN_MS = 20_000
-/** The minimum number and share of slow waits or stalls for a finding. A single pause is only logged. */
+/**
+ * The thresholds for reporting slow waits or stalls: a minimum count, and a minimum fraction of all waits (for stalls,
+ * of the elapsed time). A single pause is only logged.
+ */
 const MIN_EVENTS = 5
 const MIN_SHARE = 0.2
 const SATURATED = 0.9
 /**
- * The number of consecutive fsyncs or event loop stalls that one write may have to wait for. An fsync or stall can
- * therefore explain a write delay this many times as long.
+ * The number of consecutive fsyncs or event loop stalls that one write may have to wait for. For example, fsyncs of 50
+ * ms can explain a write that takes 200 ms.
  */
 const WAITS_PER_WRITE = 4
-/** The minimum rate at which a client can be blamed for a slow disk or a busy event loop. */
+/** A client is blamed for a slow disk or a busy event loop only if its traffic reaches the corresponding rate below. */
 const HEAVY_BYTES_PER_SECOND = 5e6
 const HEAVY_REQUESTS_PER_SECOND = 500
 
@@ -42,7 +45,7 @@ interface SlowLink {
 /**
  * Finds the causes of slow writes. `activities` need not include every broker.
  *
- * A broker with a slow disk or event loop also makes the leaders that it follows wait. So each broker's own causes are
+ * A follower with a slow disk or event loop also delays writes on its leaders. So each broker's disk and event loop are
  * checked first, and the network is blamed only for replication delays that remain unexplained.
  */
 export function diagnoseSlowWrites(activities: readonly BrokerActivity[]): readonly Finding[] {
@@ -121,8 +124,8 @@ function likelyCause(
 }
 
 /**
- * Whether the `own` waits are clearly worse than the `usual` waits: either their mean duration or their fraction of
- * slow waits is more than twice as high.
+ * Whether the wait times in `own` are clearly worse than those in `usual`: the mean duration or the fraction of slow
+ * waits is more than twice as high.
  */
 function standsOut(own: Waits, usual: readonly Waits[]): boolean {
   const total = sum(usual.map(({ count }) => count)) || 1
@@ -173,7 +176,9 @@ function heaviestDiskUser({ traffic, spanMs }: BrokerActivity): { clause: string
   return null
 }
 
-/** Reports a busy event loop. A node that runs inside a test shares the test's event loop, and is skipped. */
+/**
+ * Reports a busy event loop. Returns nothing for a node embedded in a test, because it shares the test's event loop.
+ */
 function busyEventLoop(activity: BrokerActivity, waiting: readonly SlowLink[]): readonly Finding[] {
   const { broker, eventLoop, phases, spanMs } = activity
   if (eventLoop === null) return []

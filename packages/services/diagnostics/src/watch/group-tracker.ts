@@ -89,7 +89,10 @@ export class GroupTracker {
     return [...(this.positions?.values() ?? [])].filter(({ unread }) => unread > 0)
   }
 
-  /** Returns the partitions in which the group may be caught up even though its offset is below the end offset. */
+  /**
+   * Returns the positions whose lag is due to be verified, because it might consist only of transaction markers or
+   * aborted records.
+   */
   uncertainPositions(atMs: number): readonly TrackedPosition[] {
     return [...(this.positions?.values() ?? [])].filter(
       ({ unread, hasStayed, checkAtMs }) => unread > 0 && (unread <= MAX_MARKERS || hasStayed) && checkAtMs <= atMs,

@@ -14,8 +14,8 @@ const MINUTE_MS = 60_000
 /** The number of groups per chunk, small enough to process in a few milliseconds. */
 const GROUPS = 50
 /**
- * The record ages for which offsets are looked up by timestamp. The results are used to estimate the age of records
- * that were written before monitoring began.
+ * How far back each timestamp lookup goes, from a week to a minute. The offsets found are used to estimate the age of
+ * records that were written before monitoring began.
  */
 const AGES_MS = [10_080, 4_320, 1_440, 720, 360, 180, 60, 20, 5, 1].map((minutes) => minutes * MINUTE_MS)
 const MAX_AGES = 1_000
@@ -186,9 +186,9 @@ async function endsAt(
   const topicPartitions = partitions.map(({ topic, partition }) => ({ topic, partition }))
   const found = await admin.partitionOffsets(topicPartitions, { timestamp }, limits)
   if (!found.includes(null)) return found
-  // A timestamp lookup returns null both if there is no later record and if the partition has no leader. To tell the
-  // cases apart, fetch the end offset, which requires a leader. Then repeat the lookup, and use the end offset only if
-  // the result is still null.
+  // A null result means either that there is no later record or that the partition has no leader. Fetching the end
+  // offset tells these cases apart, because it requires a leader. A leader or a record may have appeared in the
+  // meantime, so repeat the lookup, and use the end offset only if the result is still null.
   const ends = await admin.partitionOffsets(topicPartitions, 'latest', limits)
   const again = await admin.partitionOffsets(topicPartitions, { timestamp }, limits)
   return found.map((offset, at) => offset ?? again[at] ?? ends[at] ?? null)

@@ -84,7 +84,7 @@ export class OffsetHistory {
   }
 
   /**
-   * Removes one sample, choosing the sample whose removal leaves the smallest time gap relative to the sample's age.
+   * Removes the least useful sample: the one with the lowest ratio of (time between its two neighbors) to (its age).
    * Older samples thus become sparser, which lets the history span days.
    */
   private downsample(): void {

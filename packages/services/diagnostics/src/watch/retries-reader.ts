@@ -9,7 +9,10 @@ const CONCURRENCY = 8
 const FETCH_BYTES = 1_024
 const WHAT = 'Waiting retries'
 
-/** Maps each retry topic that has a schedule topic to the leader of that schedule topic. */
+/**
+ * Returns the leader of each retry topic's schedule topic, keyed by retry topic. Retry topics without a schedule topic
+ * are omitted.
+ */
 export function retrySchedules(topics: readonly TopicMetadata[]): ReadonlyMap<string, number> {
   const leaders = new Map<string, number>()
   for (const { name, partitions } of topics) {

@@ -165,7 +165,7 @@ async function groupStates(
   return { states, findings }
 }
 
-/** Updates the `risk` of the finding's topic or group, so that the risk also has the finding's start time. */
+/** Stores a finding, now with its start time filled in, as the `risk` of its topic or group. */
 function attachFinding(finding: Finding, topics: Map<string, TopicState>, groups: Map<string, GroupState>): void {
   const { kind, subject } = finding
   const [topic, group] = [topics.get(subject?.name ?? ''), groups.get(subject?.name ?? '')]

@@ -37,7 +37,7 @@ export class TopicTracker {
   readonly ends: (number | null)[] = []
   private readonly offsetHistories: OffsetHistory[] = []
   private sizes: TopicSizes | null = null
-  /** The mean size of a record in each partition, when the sizes were read; null without records. */
+  /** Each partition's mean record size, as of the last update of `sizes`. Null for a partition without records. */
   private recordBytes: readonly (number | null)[] = []
   /** The size at the start of the hour over which growth is reported. */
   private sizeBefore: { readonly atMs: number; readonly total: number } | null = null

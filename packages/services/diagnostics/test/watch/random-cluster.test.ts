@@ -34,7 +34,7 @@ async function change({ client, send }: TestCluster, draw: Draw): Promise<void> 
   else await changes.create()
 }
 
-/** What the admin client reports, in the form of `seen`. */
+/** Reads the topics and groups with the admin client. The result has the same shape as that of `seen()`. */
 async function reported({ client: { admin } }: TestCluster): Promise<object> {
   const topics = await Promise.all(
     (await admin.listTopics()).map(async ({ name, topicId, partitions }) => {

@@ -61,7 +61,7 @@ it("does not mistake a returning node's earlier counts for a burst", async () =>
   expect(await poll([1, 2])).toEqual([1_000, 0, null])
   counted.set(2, { bytes: 5_020_000, timeouts: 73 })
   expect(await poll([1, 2])).toEqual([3_000, 3, 2_000])
-  // Member timeouts stay reported for about an hour, even once the watch has been running for over an hour.
+  // Member timeouts are counted over a sliding window of about an hour.
   nowMs += 300_000
   await poll([1, 2])
   nowMs += 2_700_000

@@ -74,7 +74,8 @@ describe('a watch', () => {
     const watch = watching(cluster)
     await expect.poll(() => watch.snapshot?.groups.get('g')?.unread).toBe(2)
     const behindMs = watch.snapshot?.groups.get('g')?.behindMs ?? 0
-    // The estimate must lie between two of the ages that the watch looks up.
+    // The record is 30 hours old. The watch's nearest timestamp lookups go back 24 and 72 hours, so the estimate must
+    // lie between those.
     expect(behindMs / HOUR_MS).toBeGreaterThanOrEqual(24)
     expect(behindMs / HOUR_MS).toBeLessThan(72)
   })

@@ -3,8 +3,8 @@ import type { ClientWorld } from '@millrace/client/internal'
 /** The bytes copied per round, which is roughly the most that a client request has to queue behind. */
 const ROUND_BYTES = 1024 * 1024
 /**
- * The pause after each round of backlog writes, as a multiple of the round's duration. Several nodes write to the same
- * followers, so the pause must be long for most client requests to arrive while no node is writing.
+ * The pause after each round of backlog writes, as a multiple of the round's duration. Most client requests should
+ * arrive while no node is writing backlog. That takes a long pause, because several nodes write to the same followers.
  */
 const BACKOFF_FACTOR = 5
 const POLL_MS = 2
@@ -69,9 +69,9 @@ export class Backlog {
   private last: { readonly sourceEnd: number; readonly atMs: number } | null = null
 
   /**
-   * Called when copying fails. If the last response is at least `OUTAGE_MS` old, the records produced since then count
-   * as backlog. A long delay without a failure is not an outage, because a partition can wait that long behind other
-   * throttled partitions.
+   * Called when copying fails. If the source's last response is at least `OUTAGE_MS` old, the records produced since
+   * then count as backlog. This is checked only on failure, because a healthy partition can wait just as long behind
+   * other throttled partitions.
    */
   failed(atMs: number): void {
     if (this.last !== null && atMs - this.last.atMs >= OUTAGE_MS) this.last = null

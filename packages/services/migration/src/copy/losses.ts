@@ -10,8 +10,8 @@ const TOMBSTONES =
 export class Losses {
   private readonly warn: (warning: string) => void
   /**
-   * The first offset at which a record that the source deletes counts as lost. Records below this offset were deleted
-   * before mirroring began. Null until the source has reported its log start offset.
+   * Only records from this offset on can count as lost, because earlier records were deleted before mirroring began.
+   * Null until the source has reported its log start offset.
    */
   private countsFrom: number | null
   private deleted: { readonly from: number; readonly to: number; readonly count: number } | null = null
@@ -48,8 +48,8 @@ export class Losses {
   }
 
   /**
-   * Warns if these late-copied batches have been compacted. The mirror was so far behind that the source may have
-   * removed tombstones before they were copied, which would leave deleted keys in the mirror.
+   * Called for batches that are copied while the mirror is more than `delete.retention.ms` behind. Warns if they have
+   * been compacted, because the source may then have removed tombstones too. The mirror would keep the deleted keys.
    */
   recordLateBatches(batches: readonly Uint8Array[]): void {
     const isCompacted = (batch: Uint8Array): boolean =>

@@ -36,8 +36,8 @@ interface Source {
 export class LostMarkers {
   private readonly local: Log
   /**
-   * The log end offset at the time that this node became leader. Below this offset, an earlier leader or release may
-   * have written a gap where the source had removed a transaction marker.
+   * The log end offset when this node became leader. Below it, markers may already be missing: an earlier leader or
+   * release may have filled a removed marker's offset with a gap batch.
    */
   private readonly inheritedEnd: number
   /** The first offsets of the transactions that are still waiting for a gap with room for their abort marker. */
@@ -49,8 +49,9 @@ export class LostMarkers {
   }
 
   /**
-   * Returns the batches with an abort marker for each transaction that has lost its marker. The abort markers use free
-   * offsets in gap batches. Throws `CopyStopped` if a producer's next batch comes before any free offset.
+   * Returns `batches` with an abort marker inserted for each transaction that has lost its marker. Each marker takes an
+   * offset from a gap batch (an empty batch that fills offsets removed at the source). Throws `CopyStopped` if no such
+   * offset is available before the producer's next batch.
    */
   async restore(batches: readonly Uint8Array[], source: Source): Promise<readonly Uint8Array[]> {
     const open = this.local.openTransactions()
@@ -112,8 +113,8 @@ interface Lost {
   /** The index of the producer's next batch. */
   readonly before: number
   /**
-   * Whether the producer's next batch is a commit marker. Such a marker can be replaced with the abort marker, because
-   * the source no longer has any of the transaction's records.
+   * Whether the producer's next batch is a commit marker. The abort marker can take that marker's place. No data is
+   * lost, because the source no longer has any of the transaction's records.
    */
   readonly isCommit: boolean
 }

@@ -32,8 +32,8 @@ export class MarkerAges {
   }
 
   /**
-   * Records a fetch response. Call this before writing the response's batches, because transactions that have opened in
-   * the log since the last call are attributed to the previous response.
+   * Records a fetch response. Call this before writing the response's batches: it assumes that any new open transaction
+   * in the log came from the previous response.
    */
   onResponse(reading: FetchInfo): void {
     const { readings, last } = this

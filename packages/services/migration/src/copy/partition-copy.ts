@@ -70,7 +70,7 @@ export class PartitionCopy {
   private sourceEpoch: number | null = null
   /** The leader epoch of the batch that is waiting for validation. */
   private nextEpoch: number | null = null
-  /** The last batch of the source that this leader has copied. */
+  /** The end offset and source leader epoch of the last batch that this leader copied. */
   private lastTaken: CopiedEnd = { endOffset: 0, sourceEpoch: null }
   private sourceStart = 0
   private sourceEnd: number | null = null
@@ -134,8 +134,8 @@ export class PartitionCopy {
   private async step(): Promise<void> {
     const { local, deps } = this
     const requestedMs = deps.clock.now()
-    // Validation fetches from the source, so copy the new batches in that same response. They are known to continue the
-    // mirror's log, whereas the source could change before another fetch.
+    // If validation has fetched from the source, reuse its response for copying. Its batches are known to continue the
+    // mirror's log, whereas the source could change before a second fetch.
     const validation = this.isValidated ? null : await this.validateEnd()
     // Do not fetch offsets that the source has deleted. The first batch in the response then shows where the gap ends.
     const from = validation === null ? Math.max(local.endOffset, this.sourceStart) : local.endOffset
@@ -161,8 +161,8 @@ export class PartitionCopy {
     await this.write(whole)
     if (batches.length > 0) this.lastTaken = { endOffset: to, sourceEpoch }
     this.losses.recordDeleted(endOffset, Math.min(response.logStart, local.endOffset))
-    // The validation response may have had room only for one large batch that was already copied. In that case, no new
-    // batch supplies the source's leader epoch, so accept the epoch that triggered the validation.
+    // The source's leader epoch normally comes from the newly copied batches. There may be none, if one large, already
+    // copied batch filled the whole validation response. In that case, use the epoch that triggered the validation.
     this.sourceEpoch = (batches.length === 0 ? this.nextEpoch : null) ?? sourceEpoch
     this.nextEpoch = nextEpoch
     if (nextEpoch !== null || response.highWatermark < endOffset) this.isValidated = false
@@ -385,8 +385,8 @@ export class PartitionCopy {
     if (error.code === ErrorCode.UNKNOWN_TOPIC_ID)
       throw new Error(`the source does not know topic ${this.local.source.topic}: ${UNKNOWN_TOPIC}`, { cause: error })
     if (error.code !== ErrorCode.OFFSET_OUT_OF_RANGE) throw error
-    // The range check alone can miss a truncation, because the source's log may have grown again by then. So also
-    // compare the last records again.
+    // Also compare the last records again. `checkRange` alone would miss a truncation if the source's log has already
+    // grown back.
     this.isValidated = false
     await this.checkRange()
     return null

@@ -60,8 +60,8 @@ export function takeBatches(bytes: Uint8Array, { endOffset, sourceEpoch }: Copie
       continue
     }
     checkCrc(batch)
-    // Compaction leaves empty batches, which are allowed to overlap the end of the mirror. Replace them with gap
-    // batches, because an abort marker whose record was removed would be read as a commit marker.
+    // Compaction can leave empty batches at the source. They may overlap the end of the mirror. Write gap batches
+    // instead of copying them, because an emptied abort marker would be read as a commit marker.
     const isEmpty = recordCount(batch, 0) === 0
     if (base < end && !isEmpty)
       throw new CopyStopped(`the source has other records: a batch from ${base} to ${nextOffset(batch, 0) - 1}`)

@@ -155,8 +155,8 @@ async function syncQuotas(
   for (const [key, now] of pairQuotas(wanted, own)) {
     const last = before?.get(key) ?? { theirs: null, own: null, isWaiting: false }
     const isChanged = now.theirs !== last.theirs
-    // Do not overwrite a quota that was changed at the target since the last poll. A change to the source's pending
-    // value does not count, because another node may simply have copied that value first.
+    // Do not overwrite a quota that was changed at the target since the last poll. If the target now has the very value
+    // that was waiting to be copied, treat the quota as unchanged: another node may have copied it first.
     const isUntouched = now.own === last.own || (last.isWaiting && now.own === last.theirs)
     const isNews = (isChanged || last.isWaiting) && isUntouched
     const isWaiting = now.theirs !== now.own && (before === undefined ? isChanged : isNews)

@@ -87,8 +87,8 @@ export class MetadataSync {
   }
 
   /**
-   * Copies ACLs and quotas. A revocation can be detected only by a node that remembers the ACL from an earlier poll. A
-   * restart loses that memory, so every node runs this copy instead of just one.
+   * Copies ACLs and quotas. To detect that an ACL was revoked, a node must remember it from an earlier poll. Every node
+   * runs this copy, so that the others still remember when one node restarts.
    */
   private syncAccess(): Promise<void> {
     return this.attempt('ACLs and quotas', async () => {

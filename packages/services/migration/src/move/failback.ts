@@ -11,7 +11,7 @@ import { hasMembers } from './status.ts'
 
 /** What was copied back to the source. */
 export interface FailbackResult {
-  /** The number of records written since the promotion that the source now has at the same offsets. */
+  /** How many of the records written since the promotion are now at the source too, at the same offsets. */
   readonly records: number
   /** The groups whose offsets were copied back to the source. */
   readonly groups: readonly string[]
@@ -24,7 +24,7 @@ export interface FailbackOptions {
   /** Called with the number of records each time some are copied back. */
   readonly onRecords?: (records: number) => void
   /**
-   * How long the promoted topics must receive no records. This detects producers that are still writing to the target
+   * How long to watch the promoted topics for new records, to detect producers that are still writing to the target
    * cluster. Default: 3 seconds.
    */
   readonly quietMs?: number
@@ -72,8 +72,8 @@ export async function failBack(
 }
 
 /**
- * Rethrows an error from fetching a group's offsets. An authorization error is changed to ask for READ on the group,
- * because the failback goes on to alter the offsets, which requires READ.
+ * Rethrows an error from fetching a group's offsets. An authorization error is rewritten to name READ as the missing
+ * permission, because the next step, altering the offsets, requires READ.
  */
 function needingRead(error: unknown): never {
   throw error instanceof AuthorizationError ? error.needing('read') : error
@@ -156,7 +156,7 @@ class Failback implements FailbackResult {
 
   /**
    * Whether the record at `offset`, which was written after the promotion, is known to have been copied back to the
-   * source. This also handles a record that one cluster has removed, for which a direct comparison proves nothing.
+   * source. Comparing the two records is not enough, because either cluster may have removed its copy.
    */
   private async wasCopiedBack(moved: MovedPartition, offset: number): Promise<boolean> {
     const { readers } = this.deps
@@ -221,8 +221,8 @@ class Failback implements FailbackResult {
         commit.offset,
       ]),
     )
-    // Do not copy back offsets that were only mirrored from the source. The source's current offset is more recent,
-    // even if it is lower. The exception is an offset that has expired at the source.
+    // Skip offsets that were merely mirrored from the source, because the source's own offset is more recent, even if
+    // it is lower. Copy such an offset back only if the source's has expired.
     const own = all.filter(
       (commit) => !here.follows(commit) || !there.has(`${names.get(commit.topic)}/${commit.partition}`),
     )

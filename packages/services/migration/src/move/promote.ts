@@ -32,7 +32,7 @@ export interface PromoteOptions {
   /** Promotes even if ACLs or quotas cannot be copied. The result's `note` then says why. */
   readonly ignoresAclErrors?: boolean
   /**
-   * How long the source topics must receive no records. This detects producers that are still writing to the source.
+   * How long to watch the source topics for new records, to detect producers that are still writing to the source.
    * Default: 3 seconds.
    */
   readonly quietMs?: number
@@ -105,8 +105,8 @@ async function promoteCopies(move: Move, options: PromoteOptions): Promise<Promo
     const { blocking, note } = classifyProblems(await checkAccess(clusters), ignoresAclErrors)
     return { ...NOTHING, problems: [...problems, ...blocking], note: joinNotes(skipped, note) }
   }
-  // Copy the ACLs only after the checks above have passed. ACLs copied from the wrong source cluster would never be
-  // removed, and the checks detect a wrong cluster unless its topics are empty.
+  // Copy the ACLs only after the checks above have passed, because ACLs copied from the wrong source cluster would
+  // never be removed. The checks miss a wrong cluster only if its topics are empty.
   const { blocking, note } = classifyProblems((await copyAccess(clusters)).problems, ignoresAclErrors)
   if (blocking.length > 0) return { ...NOTHING, problems: blocking, note }
   const { copied, failed } = await copyLastOffsets(clusters)
@@ -120,8 +120,8 @@ async function promoteCopies(move: Move, options: PromoteOptions): Promise<Promo
 }
 
 /**
- * Splits the ACL and quota problems into a list that blocks the promotion and a note about the rest. The problems will
- * not resolve themselves later, because ACLs and quotas are no longer copied once the last topic is promoted.
+ * Splits the ACL and quota problems into a list that blocks the promotion and a note about the rest. The operator must
+ * see all of them, because copying is not retried once the last topic is promoted.
  */
 function classifyProblems(
   problems: readonly AccessProblem[],
@@ -190,8 +190,8 @@ async function abortCopiedTransactions({ admin }: Client, topics: readonly Moved
 }
 
 /**
- * Selects the topics to promote, with their related topics. If the source is available, its groups determine the retry
- * topics, because share groups are not copied to the target.
+ * Selects the topics to promote, with their related topics. These include the retry topics of the groups that read
+ * them. The groups are looked up at the source if it is available, because share groups are not copied to the target.
  */
 async function selectTopics(target: Client, names: readonly string[], source?: Client): Promise<readonly MovedTopic[]> {
   const all = await movedTopics(target)

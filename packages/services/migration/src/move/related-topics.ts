@@ -15,8 +15,8 @@ export function copyName(name: string, prefix: string): string {
 }
 
 /**
- * Returns the retry topics among `names` whose group reads any of `topics` in the cluster of `client`. A group whose
- * offsets cannot be fetched is assumed to read those topics.
+ * Filters `names` to the retry topics of groups that read any of `topics`. The groups are looked up with `client`. A
+ * group whose offsets cannot be fetched is assumed to read those topics.
  */
 export async function findRetryTopics(
   client: Client,

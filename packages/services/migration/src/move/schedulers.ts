@@ -1,6 +1,6 @@
 // A scheduled record must be delivered by exactly one cluster, so these checks ensure that one cluster has stopped
-// delivering before the other starts. Nodes never deliver scheduled records while the topic or its schedule topic is a
-// mirror.
+// delivering before the other starts. Nodes never deliver from a schedule topic that is a mirror, or to a topic that is
+// a mirror.
 import { isRetryTopic, ownerOf, scheduleTarget } from '@millrace/base'
 import { type Client, retryTopic } from '@millrace/client'
 import { parseBoolean } from '@millrace/settings'
@@ -69,7 +69,10 @@ async function findRenamedRetries(source: Client, topics: readonly MovedTopic[])
   return problems
 }
 
-/** Reports the related topics of the source that a promotion of these copies would leave behind. */
+/**
+ * Reports related source topics, such as schedule and retry topics, that would be left behind if these mirrors were
+ * promoted.
+ */
 export async function findUncopied(
   source: Client,
   target: Client,
@@ -159,8 +162,8 @@ type SchedulerState = 'nodes' | 'process' | 'stopped' | 'unknown'
 async function schedulerState({ admin }: Client, schedule: string): Promise<SchedulerState> {
   const setting = toValueMap(await admin.topicConfigs(scheduleTarget(schedule) as string)).get(ENABLE)
   if (setting !== undefined) return parseBoolean(setting) ? 'nodes' : 'stopped'
-  // Millrace reports the setting only if it is overridden, so this may still be a Millrace cluster whose nodes deliver
-  // by default. Only Millrace marks schedule topics as internal.
+  // The setting is absent on Apache Kafka, but also on Millrace if it has its default, with which the nodes deliver. To
+  // tell the two apart, check whether the schedule topic is internal, which it is only on Millrace.
   if ((await admin.describeTopic(schedule)).internal) return 'nodes'
   const groups = await admin.groups.list()
   return groups.some((group) => group.groupId === SCHEDULER_GROUP && hasMembers(group)) ? 'process' : 'unknown'

@@ -31,8 +31,9 @@ export interface StartResult {
 /** The size of the producer ID range reserved for each cluster, far more than it will ever allocate. */
 const IDS_OF_A_CLUSTER = 2 ** 40
 /**
- * The start of the source's producer ID range, if the source does not report it. Each migration moves the start up by
- * one range, so this assumption is safe if the source has been through at most 32 migrations.
+ * The assumed start of the source's producer ID range, if the source does not report it. Each migration gives its
+ * target the next higher range, so this value is safe unless the source is itself the result of more than 32
+ * migrations.
  */
 const DEFAULT_FIRST_ID = 32 * IDS_OF_A_CLUSTER
 const TAKEN =

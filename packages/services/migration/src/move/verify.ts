@@ -165,9 +165,8 @@ class Comparison {
     const differing = new Set([...theirs].flatMap(([key, value]) => (ours.get(key) === value ? [] : [key])))
     for (const key of ours.keys()) if (!theirs.has(key)) differing.add(key)
     if (differing.size === 0) return null
-    // A key may have been written again after the compared range. Compaction can then remove the key's compared value
-    // from that cluster, even during this read. So ignore an older or missing value if the same cluster has a newer
-    // record for the key.
+    // If a cluster has a newer record for a key beyond the compared range, compaction can remove the value inside the
+    // range, even during this read. So for such a key, an older or missing value in that cluster is not a difference.
     const isOlder = (one: typeof ours, other: typeof ours, key: string): boolean =>
       Number.parseInt(one.get(key) ?? '-1', 10) < Number.parseInt(other.get(key) ?? '-1', 10)
     for await (const record of readCommitted(source, sourcePartition(moved), this.end))
@@ -180,8 +179,8 @@ class Comparison {
   }
 
   /**
-   * Returns the offset of the last record that a producer wrote to the source after the promotion, or null. This needs
-   * a separate check, because the comparison by key could assume that the target had compacted the record away.
+   * Returns the offset of the last record that a producer wrote to the source after the promotion, or null.
+   * `compareKeys` alone could miss such a record, by mistaking its absence from the target for compaction.
    */
   private async strayAtSource(): Promise<number | null> {
     const { readers, moved } = this.deps
@@ -191,8 +190,8 @@ class Comparison {
       if (!isControl(batch, 0) && producerId(batch, 0) !== returningId(moved)) last = batch
     const theirs = last === null ? undefined : storedRecords(last).at(-1)
     if (theirs === undefined || theirs.offset < promotedAt) return null
-    // The record may have been mirrored even though it is above the promotion offset. `promoteWithoutSource` reads that
-    // offset before copying has stopped.
+    // A record above the stored promotion offset may still have been mirrored, because `promoteWithoutSource`
+    // determines that offset while copying is still running.
     const ours = await readers.own(moved).recordAt(theirs.offset)
     return ours !== null && ours !== 'deleted' && isSameRecord(theirs, ours, moved.topic) ? null : theirs.offset
   }

@@ -35,7 +35,10 @@ export function selectResources({ options: { skip = [] } }: Target): readonly Re
   return RESOURCES.filter(({ kind }) => !skip.includes(kind))
 }
 
-/** Explains why the target does not offer a kind of resource. Throws if the read failed for another reason. */
+/**
+ * Explains why a kind of resource is unavailable, such as schemas without a registry. Throws if the read failed for
+ * another reason.
+ */
 export function explainReadFailure(kind: ResourceKind, error: unknown): string {
   const denial = findAuthorizationError(error)
   if (denial === null) return unavailableReason(error)

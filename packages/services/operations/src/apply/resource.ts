@@ -22,7 +22,7 @@ export const PHASES = [
   'set quotas',
   'set compatibility',
   'register schemas',
-  // Create the allow ACLs of the user who is applying the file first. With `allow.everyone.if.no.acl.found`, the first
+  // Create the current user's own allow ACLs before any other ACLs. With `allow.everyone.if.no.acl.found`, the first
   // ACL on a resource denies access to all other users, which could lock this user out.
   'allow self',
   'deny',
@@ -81,8 +81,8 @@ export interface Planning {
   readonly updateSecrets: boolean
   readonly rotatePasswords: readonly string[]
   /**
-   * Whether to rewrite settings that have a literal value in the file, but whose current value the cluster hides. Such
-   * settings cannot be compared, so they never count as a difference.
+   * Whether to rewrite a setting if the cluster hides its value and the file gives a literal value (not a secret
+   * reference). Such a setting cannot be compared, so it would otherwise never count as changed.
    */
   readonly rewriteHidden: boolean
   readonly problems: Problems

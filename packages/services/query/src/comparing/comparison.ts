@@ -79,8 +79,8 @@ function compareNumbers(a: number | bigint, b: number | bigint): number {
 }
 
 /**
- * A timestamp below this value is probably in seconds rather than milliseconds. As seconds, the value is after the year
- * 5000, but as milliseconds it is before 1974.
+ * A timestamp below this limit is probably in seconds rather than milliseconds. The limit is a date after the year 5000
+ * if read as seconds, and before 1974 if read as milliseconds.
  */
 const MAX_SECONDS = 1e11
 
@@ -132,8 +132,8 @@ function compareTexts(a: string, b: string, { onWarning, isEquality }: CompareCo
 
 /**
  * Returns the `numberKey` of numeric text. If the spelling is not canonical, the text is appended to the key, so that
- * "1.10" and "1.1" get different keys. A number that is kept as text only because it is too long for SQLite counts as
- * canonical.
+ * "1.10" and "1.1" get different keys. Numbers that are too long for SQLite count as canonical, unless they have
+ * leading zeros.
  */
 function spelledKey(text: string): string | null {
   const key = numberKey(text)

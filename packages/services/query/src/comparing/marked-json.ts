@@ -16,8 +16,8 @@ const MARKED_NUMBER = new RegExp(String.raw`${ESCAPED}[\d.eE+-]+"`, 'g')
 const MARKED_FIELD = new RegExp(String.raw`"([^"]{1,200})"\s*:[\s[]*?(?:${MARK}|${ESCAPED})`, 'g')
 
 /**
- * Writes a decimal as an unquoted JSON number with a mark. If SQLite would round the decimal, it stays quoted and gets
- * a double mark, which `stripMarks` simply removes.
+ * Writes a decimal as an unquoted JSON number, preceded by `MARK`. If SQLite would round the decimal, it stays quoted
+ * and is preceded by `MARK` twice, which tells `stripMarks` not to add quotes.
  */
 export function markedDecimal(text: string): string {
   return typeof heldNumber(text) === 'string' ? `${MARK}${MARK}"${text}"` : MARK + text

@@ -30,9 +30,8 @@ export function numberKey(value: string | number | bigint): string | null {
 }
 
 /**
- * Returns a sort key for hexadecimal text, such as a binary record key. Hex text that happens to have only digits is
- * sorted as a number. To keep binary keys in order, hex text with letters must therefore be sorted among the numbers
- * too.
+ * Returns a sort key for hexadecimal text, such as a binary record key. Hex text such as `19` or `20` looks like a
+ * number and is sorted as one. This key places `1a` between those two, so that binary keys stay in order.
  */
 export function hexKey(text: string): string | null {
   if (text.length > MAX_CHARACTERS || text.length % 2 === 1 || !/^\d[\da-f]+$/.test(text)) return null

@@ -17,8 +17,8 @@ type SchemaLookup =
   | { readonly missing: string; readonly isUnknown: boolean; readonly denial?: RegistryError }
 
 /**
- * The number of unknown schema IDs after which lookups stop for a topic's records of the same kind (see
- * `missingOfSimilar`). Plain binary data can appear to have a different schema ID in every record.
+ * Lookups stop after this many unknown schema IDs, because plain binary data can appear to have a different ID in every
+ * record. The limit applies per topic and length class (see `missingOfSimilar`).
  */
 const MAX_MISSING = 200
 /** How long a failed lookup is cached. The schema may be imported later, or access to it granted. */
@@ -189,8 +189,8 @@ export class SchemaDecoder {
     if (key === null) return type === null ? null : { schema: null, type, error: this.withoutSchema }
     const answer = this.lookups.get(cacheKey(key, record)) ?? this.notFetched(key, record)
     const mayBeBinary = type === null && BINARY_LENGTHS.includes(bytes.length) && schemaKeyOf(bytes, { part }) === key
-    // If data of this length cannot be decoded with its apparent schema, a key is probably plain binary data. A value
-    // is more likely to be corrupt, so treat a value as binary only if the registry does not know the schema ID.
+    // A key of 8 or 16 bytes that cannot be decoded with its apparent schema is probably plain binary data. Such a
+    // value is more likely to be corrupt, so treat it as binary only if the registry does not know the schema ID.
     const isBinaryKey = mayBeBinary && part === 'key'
     if ('missing' in answer) {
       const isBinary = answer.isUnknown

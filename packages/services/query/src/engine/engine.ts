@@ -23,7 +23,10 @@ export class Engine implements AsyncDisposable {
   private readonly options: EngineOptions
   private readonly waiting: PendingRequest[] = []
   private readonly ended: Promise<void>
-  /** Kills the child only if it started. Without a pid, the signal could reach other processes. */
+  /**
+   * Kills the child if it started. A child that failed to start has no pid, and killing it could signal other
+   * processes.
+   */
   private readonly kill = (): void => {
     if (this.child.pid !== undefined) this.child.kill('SIGKILL')
   }

@@ -166,7 +166,10 @@ const FIRST_JULIAN_DAY = 1_721_059.5
 /** Matches time zone forms that our comparisons accept but SQLite does not. SQLite reads only `Z` and `+01:00`. */
 const OTHER_ZONE = /:\d\d(?:\.\d+)? ?(?:UTC|[+-]\d\d(?:\d\d)?)$/
 
-/** Prepares the time for one of SQLite's date functions, and adds a note where SQLite would invent a date. */
+/**
+ * Prepares the time argument of an SQLite date function. Warns if SQLite would silently read it as an unintended date,
+ * such as 30 February as a day in March.
+ */
 function toTimeArgument(value: SqlValue, onWarning: OnWarning): SqlValue {
   if (typeof value === 'object' || value === '') return value
   if (Number(value) >= 0 && Number(value) < FIRST_JULIAN_DAY)
@@ -244,8 +247,8 @@ function crossKey(value: Scalar, isLeft: boolean): string {
 const SEPARATOR = '\u0001'
 
 /**
- * Prefixes a value with its sort key, so that SQLite's built-in `min` and `max` follow our ordering. The built-in
- * functions also make SQLite take the other result columns from the row with the minimum or maximum.
+ * Prefixes a value with its sort key, so that SQLite's built-in `min` and `max` follow our ordering. The built-ins are
+ * kept because with them, SQLite takes the other result columns from the row that has the minimum or maximum.
  */
 function withSortKey(value: Scalar): string {
   const key = sortKey(value)

@@ -14,7 +14,7 @@ const ONE_SIDED = /^(?:intersect|except)$/
  */
 export class Spellings {
   private readonly word: string
-  /** The formats of the first time and the first numbers seen in each column. */
+  /** The first format seen for each column and kind of value (see `classifyValue`). */
   private readonly forms = new Map<string, string>()
   /** Whether some compared values never appear in the result, and so cannot be checked. */
   private readonly isHidden: boolean

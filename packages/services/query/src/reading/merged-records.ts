@@ -6,7 +6,7 @@ import { recordBytes, copyRecord, withoutData } from './sizes.ts'
 interface MergeOptions {
   readonly side: Side
   readonly count: number
-  /** The result ends with the record that reaches this many bytes. Default: no limit. */
+  /** No more records are added once the result has reached this many bytes. Default: no limit. */
   readonly maxBytes?: number | undefined
   readonly signal?: AbortSignal | undefined
   /**

@@ -24,8 +24,8 @@ const SPARE_RECORDS = 1_000
  * Collects the newest or oldest records of one partition by reading one window of offsets at a time. The window grows
  * if offset gaps leave it with too few records.
  *
- * Reading stops early if a window exceeds the record or byte budget, so only the window's oldest records are read. If
- * the caller wants the newest records, that partial result is discarded and a smaller window is tried.
+ * A window is read oldest first, until the record or byte budget runs out. A partial window therefore lacks its newest
+ * records. If the caller wants the newest, the partial window is discarded and a smaller one is tried.
  */
 export class PartitionRecords {
   readonly range: OffsetRange

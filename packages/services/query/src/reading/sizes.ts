@@ -28,8 +28,8 @@ export function copyRecord(record: ConsumedRecord): ConsumedRecord {
 
 const PIECE_RECORDS = 2_000
 /**
- * How many chunks fit in the memory budget. A chunk must be much smaller than the budget, because it exists in three
- * forms (bytes, text and a message) while the next chunk is being read.
+ * How many chunks fit in the memory budget. Chunks must be small, because each is held three times while the next is
+ * read: as bytes, as text, and as a message to the SQLite process.
  */
 const PIECES_IN_BUDGET = 8
 

@@ -42,7 +42,7 @@ function toMatcher(isFound: (view: RecordView) => boolean): RecordFilter['matche
   return (record, decode, onGap = () => {}) => {
     const view = new RecordView(record, decode)
     const matches = isFound(view)
-    // For a matching record, report only inexact comparisons, which may have caused a false match.
+    // If the record matched, the only problem worth reporting is an inexact comparison, because the match may be false.
     view.report((gap) => {
       if (!matches || gap.kind === 'inexact') onGap(gap)
     })

@@ -8,8 +8,7 @@ export interface FoundLimits {
 }
 
 /**
- * Keeps the newest matches of a slice that is read in offset order. Older matches are discarded once the limits are
- * exceeded.
+ * Collects search matches, which arrive in offset order. Once a limit is exceeded, the oldest matches are discarded.
  */
 export class NewestFound {
   private readonly limits: FoundLimits
@@ -31,7 +30,7 @@ export class NewestFound {
       Array.from(this.partitions.values(), (matches) => matches.newestFirst()),
       'newest',
     )
-    // End the result at the newest match that was discarded. Including older matches would skip over that match.
+    // The result must have no holes, so cut it off at the first match that was discarded.
     const forgotten = merged.findIndex((record) => this.partitions.get(record.partition)?.forgotten === record)
     const count = Math.min(this.limits.records, forgotten === -1 ? merged.length : forgotten)
     const leftOut = new Map<number, number>()

@@ -40,8 +40,8 @@ export interface SearchState {
   /** The matching records, newest first. */
   readonly found: readonly ConsumedRecord[]
   /**
-   * The number of matches in `found` that are newer than every record not yet searched. Normally this is all of
-   * `found`, but `extend` can add newer records to search.
+   * How many matches at the start of `found` are already in their final place. Normally all are. After `extend`, newer
+   * matches may still be inserted ahead of the rest.
    */
   readonly foundInOrder: number
   /** Where to resume the search, or null before it has begun. */

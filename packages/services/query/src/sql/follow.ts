@@ -21,7 +21,10 @@ export interface FollowOptions {
   readonly signal: AbortSignal
   /** Called first with the columns and no rows, then for each batch of records that has rows. */
   readonly onRows: (columns: readonly string[], rows: readonly QueryRow[]) => Promise<void>
-  /** Called with the first note of each kind, including the note about undecodable records. */
+  /**
+   * Receives notes about the result, such as that records could not be decoded. Each kind of note is reported only
+   * once.
+   */
   readonly onNote?: ((note: ResultNote) => void) | undefined
 }
 

@@ -76,7 +76,8 @@ const ONE_QUERY = 'Write one statement that begins with select, with or values. 
 async function checkTopic(client: Client, name: string, sql: string): Promise<void> {
   const names = (await client.admin.listTopics()).map((topic) => topic.name)
   if (!names.includes(name)) {
-    // Describe the topic by name to detect a missing ACL. A listing silently omits such topics.
+    // The listing omits topics that the user may not see. Describing the topic by name reveals whether access is
+    // denied.
     const denial = await client.admin.describeTopic(name).then(
       () => null,
       (error: unknown) => (error instanceof AuthorizationError ? error.needing('read') : null),

@@ -26,7 +26,10 @@ export class RowWriter {
   private readonly named = new WeakSet<object>()
   private isRounding = false
 
-  /** The writer fills `names` with the alternative field names that it finds in the records. */
+  /**
+   * `names` is an output. The writer fills it with each declared Protobuf field name, and the names under which that
+   * field is displayed.
+   */
   constructor(
     decoder: RecordDecoder,
     { pushdown, uses }: { readonly pushdown: Pushdown; readonly uses: Uses },

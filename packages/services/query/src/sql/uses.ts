@@ -5,7 +5,10 @@ import { type Token, tokenize } from '../tokens.ts'
 export interface Uses {
   /** The record parts in which the statement looks up fields. */
   readonly fieldsOf: ReadonlySet<RecordPart>
-  /** Tests whether the statement mentions a field. Null if the statement has no arithmetic. */
+  /**
+   * Tests whether the statement may do arithmetic on a field. Any mention of the field counts. Null if the statement
+   * has no arithmetic.
+   */
   readonly computesWith: ((field: string) => boolean) | null
 }
 

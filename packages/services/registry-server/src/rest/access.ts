@@ -168,9 +168,10 @@ export class Permissions {
   readonly sees = (subject: string): boolean => this.has('DESCRIBE', subject)
 
   /**
-   * Whether the user may read this version. That requires access to the version's subject, or to a schema that
-   * references the version. A reference from a deleted schema grants no access if the referenced subject and version
-   * number have since been reused for another schema.
+   * Whether the user may read this version. The user needs access to its subject, or to a schema that references it.
+   *
+   * A version number can be reused for a different schema. A deleted schema that referenced the old one grants no
+   * access to the new one.
    */
   readonly reads = (requested: SubjectVersion): boolean => {
     const { schemas } = this.state
@@ -206,8 +207,8 @@ export class Permissions {
   }
 
   /**
-   * Returns the schemas that the user may read through some subject, or throws if there are none. Checks the requested
-   * subject first, because thousands of subjects can share a key schema.
+   * Returns the schemas that the user may read, or throws if there are none. Access to any one subject that uses a
+   * schema is enough. Thousands of subjects can share a key schema, so `requested` is tried first for speed.
    */
   filterReadable<T extends StoredSchema>(schemas: readonly T[], requested = ''): readonly [T, ...T[]] {
     const index = this.state.schemas

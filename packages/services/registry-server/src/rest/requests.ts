@@ -18,8 +18,8 @@ export class Requests {
   readonly limits: Limits
   private readonly log: RegistryLog
   /**
-   * The value of `state.restarts` when the log was last read to its end, or null if that has not happened yet. If the
-   * two values differ, the state is still being loaded, and may contain entries that later records delete or replace.
+   * The value of `state.restarts` when the log was last read to its end, or null if it never was. While this differs
+   * from `state.restarts`, the state is still loading and may contain outdated entries.
    */
   private readRestarts: number | null = null
   private turn: Promise<unknown> = Promise.resolve()
@@ -65,9 +65,9 @@ export class Requests {
   }
 
   /**
-   * Makes a change in two phases. First, the costly work runs interleaved with other requests, and its results are
-   * cached. Then the change is decided from those results while other writers are excluded. If a concurrent change has
-   * made more work necessary, both phases are repeated.
+   * Makes a change by running `start` twice. The first run does the costly work, interleaved with other requests, and
+   * caches the results. The second run excludes other writers, and builds the records to write from the cache. If a
+   * concurrent change has made more work necessary, both runs are repeated.
    */
   async changeAfterWork<T>(client: Client, start: () => Work<Decision<T>>): Promise<T> {
     await this.current()

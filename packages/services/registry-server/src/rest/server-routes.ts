@@ -36,7 +36,8 @@ export function addServerRoutes(server: FastifyInstance, requests: Requests, inf
     if (info.hasClusterAccess?.() === false)
       return reply.code(503).send({ status: 'the registry cannot access the cluster; see its log' })
     if (!(await hasRead(requests))) return reply.code(503).send({ status: 'reading the schemas' })
-    // A secured registry shows only offsets, because an error message can disclose a record's content.
+    // With authentication enabled, list only the offsets of broken records. Their error messages could disclose their
+    // content.
     return { status: 'ready', brokenRecords: info.isOpen ? broken : broken.map(({ offset }) => ({ offset })) }
   })
   addContextRoutes(server, requests)

@@ -91,8 +91,8 @@ function portTaken(address: { readonly host: string; readonly port: number }, ca
 }
 
 /**
- * Wraps the log to prevent the reuse of schema IDs that another registry has assigned and deleted. Once the topic has
- * been read, the highest such IDs are written to it in the background.
+ * Wraps the log so that the IDs of schemas deleted by another registry are never reused, even after compaction removes
+ * their records. Once the topic has been read, a background write records the highest IDs assigned so far.
  */
 function reservingIds(records: RegistryLog, state: RegistryState, log: Logger): RegistryLog {
   /** The value of `state.restarts` when the IDs were last checked. */

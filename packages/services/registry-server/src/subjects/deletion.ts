@@ -35,16 +35,17 @@ export function deleteSubject(
   checkReferences(state, versions)
   const answer = versions.map(({ version }) => version)
   if (permanent) return { records: permanentDeletion(state, versions), answer }
-  // Cover previously deleted versions too, because compaction keeps only the last DELETE_SUBJECT record.
+  // The record applies to all versions up to this one. Include versions that were deleted earlier, because compaction
+  // keeps only the last DELETE_SUBJECT record.
   const version = all.at(-1)?.version
   const record: NewRecord = { key: { keytype: 'DELETE_SUBJECT', subject, magic: 0 }, value: { subject, version } }
   return { records: [...clearedDeletion(state, subject), record], answer }
 }
 
 /**
- * Returns tombstones for the versions that another registry has cleared from a subject without deleting their records.
- * Only the subject's current DELETE_SUBJECT record hides those versions. Without tombstones, they would reappear once a
- * new DELETE_SUBJECT record replaces it in the compacted topic.
+ * Returns the missing tombstones for versions that another registry removed while leaving their SCHEMA records in the
+ * topic. Only the subject's current DELETE_SUBJECT record hides those versions, so they would reappear once compaction
+ * replaced it with a newer one.
  */
 function clearedDeletion(state: RegistryState, subject: string): readonly NewRecord[] {
   const records = state.schemas

@@ -133,7 +133,8 @@ export interface CompatibilityCheck {
 }
 
 /**
- * Returns the incompatibilities between the new schema and a stored schema, in the direction that `isReader` selects.
+ * Returns the incompatibilities between the new schema and a stored schema. `check.isReader` says whether the new
+ * schema is the reader or the writer.
  */
 export function* problemsBetween(
   read: ReadSchema,

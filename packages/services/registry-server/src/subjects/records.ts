@@ -58,8 +58,8 @@ export function formerIdsRecords(schemas: SchemaIndex, context: string): readonl
 }
 
 /**
- * Builds a record with the highest assigned ID for each context in which another registry has deleted the schema with
- * that ID. Without this record, the ID could be reused after compaction.
+ * Builds records that save a context's highest assigned ID, wherever no version uses that ID and it has not been saved
+ * yet. That happens if another registry deleted the schema. Compaction could otherwise free the ID for reuse.
  */
 export function unrecordedIdsRecords({ schemas, recordedIds }: RegistryState): readonly NewRecord[] {
   const isRecorded = (context: string): boolean =>
@@ -70,9 +70,8 @@ export function unrecordedIdsRecords({ schemas, recordedIds }: RegistryState): r
 }
 
 /**
- * Returns the records that keep a shared ID resolving to the same schema after a deletion. If several schemas share an
- * ID, the ID resolves to the schema whose record was written last. A deletion can change that order, so a record of the
- * current schema is written again.
+ * Keeps a deletion from changing which schema an ID refers to. If several schemas share an ID, the one whose record was
+ * written last wins, and a deletion can change that order. The returned records write the current winner again.
  */
 export function meaningRecords(schemas: SchemaIndex, deleted: readonly Version[]): readonly NewRecord[] {
   const shared = deleted.filter(({ schema }) => schemas.sharesId(schema))
@@ -80,7 +79,8 @@ export function meaningRecords(schemas: SchemaIndex, deleted: readonly Version[]
   return [...meant].flatMap((schema) => {
     const kept = schemas.usesOf(schema).find((use) => !deleted.includes(use))
     if (kept === undefined) return []
-    // Pass the key as bytes, which keeps this rewrite out of the change log.
+    // Pass the key as bytes. `RegistryChanges` skips such records, so this rewrite is not reported as a change by the
+    // user.
     const key = encodeKey({ keytype: 'SCHEMA', subject: kept.subject, version: kept.version, magic: 1 })
     return [{ key, value: schemaRecord(kept).value }]
   })

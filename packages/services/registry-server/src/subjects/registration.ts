@@ -143,8 +143,8 @@ function decideVersion(deps: RegistrationDeps, request: Registration, given: Sch
 }
 
 /**
- * Chooses a schema's ID. Within a context, schemas with equal content share an ID. An ID cannot be given to different
- * content until all versions that use the ID are permanently deleted.
+ * Chooses a schema's ID. Within a context, equal schemas share an ID. Throws if the client chose an ID that a different
+ * schema still uses, even in a soft-deleted version.
  */
 function assignId(
   { schemas, restoreGaps }: RegistryState,

@@ -6,7 +6,10 @@ import { parseSubject, plainSubject } from './names.ts'
 import { SchemaIndex } from './schema-index.ts'
 import { validateReferences, type SchemaContent, type Version } from './stored-schema.ts'
 
-/** The IDs skipped after a restore: more than a context could have issued since the restore point. */
+/**
+ * How many schema IDs to skip after a restore from backup. This is more than a context could have assigned since the
+ * restore point.
+ */
 const IDS_PER_RESTORE = 1_000_000
 
 /**

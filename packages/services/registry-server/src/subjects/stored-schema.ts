@@ -40,8 +40,9 @@ export interface NewVersion {
   readonly schema: StoredSchema
   readonly deleted: boolean
   /**
-   * Whether existing references to this subject and version number are known to mean this version. Record order cannot
-   * show that after a soft deletion, which rewrites this version's record after the records of the referring schemas.
+   * True if existing references point to this version, rather than to an earlier one with the same subject and number.
+   * Normally the offsets show this, because a reference is written after its target. A soft deletion rewrites the
+   * target at a later offset, so it saves the answer here.
    */
   readonly isMeant?: boolean
 }

@@ -24,9 +24,9 @@ export function runDecision(decide: Decide): Decided {
 }
 
 /**
- * Runs the decisions in order. Each decision's records are applied temporarily (previewed) from `offset` on, so that
- * later decisions see them. If a decision's records cannot be previewed, the remaining decisions are not run. The state
- * is rolled back before returning, so uncommitted changes are never visible.
+ * Calls the `decide` callbacks in order. The records of each are applied temporarily with `preview`, starting at
+ * `offset`, so that later callbacks see them. If that is not possible, the remaining callbacks are not called. The
+ * state is rolled back before returning, so uncommitted changes are never visible.
  */
 export function runDecisions(
   decides: readonly Decide[],

@@ -24,8 +24,8 @@ export interface TopicLogOptions {
 
 const DEFAULT_TOPIC = '_schemas'
 /**
- * As long as new records keep arriving, for example from other instances, a call may wait up to this multiple of its
- * timeout. Registry clients wait for up to a minute.
+ * A call waits at most `MAX_WAITS * timeoutMs` in total, even if new records keep arriving. Registry clients wait for
+ * up to a minute.
  */
 const MAX_WAITS = 5
 

@@ -207,7 +207,8 @@ export class TopicReader {
         else this.lastError = error as Error
         this.changed()
         await backOff(clock, BACKOFF, this.failures++, signal)
-        // Warn only after the backoff. If the topic is unusable at startup, the registry has stopped by then.
+        // Warn after the backoff, not before. An unusable topic at startup stops the registry during the backoff, and
+        // "retrying" would be misleading.
         if (!signal.aborted) log?.warn({ topic: topic.name, error }, 'cannot read the schemas, retrying')
       }
     }
@@ -244,8 +245,8 @@ export class TopicReader {
     this.isApplying = false
     let isChecked = false
     for await (const records of consumer.batches()) {
-      // Keep `syncPosition` from adopting the consumer's position, which is already past these records. If the loop
-      // exits before applying them all, the flag deliberately stays set.
+      // The consumer's position is already past these records, so `syncPosition` must not copy it until they are all
+      // applied. For the same reason, an early return leaves the flag set.
       this.isApplying = true
       // Check the topic ID before applying the first batch. If the topic was replaced before the consumer started, the
       // consumer is reading the new topic from an offset of the old topic.

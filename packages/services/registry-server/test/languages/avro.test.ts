@@ -77,7 +77,8 @@ describe('a reader', () => {
   })
 
   test('does not count as compatible because of a guess about a record that contains itself', () => {
-    // B is compatible only if A is, and the result for A is not known until after B was compared.
+    // The records A and B refer to each other. B is compared on the assumption that A is compatible, which A's field
+    // `x` later disproves.
     const parts = (last: string): object =>
       record(
         {

@@ -78,7 +78,8 @@ function value(draw: Draw, type: Type, depth: number): object {
   const set = type.fieldsArray.map((field) => field.resolve()).filter(isSet)
   const entries = set.map((field) => {
     const value = one(field)
-    // Repeat the same value, because a reader that expects a single message merges the items of a list.
+    // Give a list identical items. A reader whose field is not repeated merges the items, and should still see this
+    // value.
     return [field.name, field.map ? { k: value } : field.repeated ? [value, value] : value]
   })
   return Object.fromEntries(entries) as object

@@ -130,7 +130,8 @@ test('a write is made once if the topic is read again before its records come ba
   await cluster.client.admin.createTopic({ name: 'again', partitions: 1, configs: CONFIGS })
   const link = new Link()
   const client = interrupted(link.client, async (send) => {
-    // Writing this record first makes the attempt abort, which leaves a gap in the offsets.
+    // Slip in another record ahead of the registry's. The registry then aborts its transaction, which leaves a gap in
+    // the offsets.
     await cluster.client.producer().send({ topic: 'again', key: '{"keytype":"NOOP","magic":0}', value: null })
     link.passRetention()
     return send()

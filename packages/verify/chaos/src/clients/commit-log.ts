@@ -12,8 +12,8 @@ interface Committing {
 }
 
 /**
- * Records the offset commits of group members in the history. The offsets come from the client's own report of each
- * commit that it sends, which covers all assigned partitions. `AsyncLocalStorage` tells which member made the commit.
+ * Records the offset commits of group members in the history. The client publishes each commit on a diagnostics
+ * channel, with the offsets of all assigned partitions. `AsyncLocalStorage` tells which member made the commit.
  */
 export class CommitLog implements Disposable {
   private readonly committing = new AsyncLocalStorage<Committing>()
@@ -39,10 +39,11 @@ export class CommitLog implements Disposable {
     const { offsets, error } = message as CommitEvent
     for (const { topic, partition, offset: from } of offsets) {
       const topicPartition = { topic: names.plain(topic), partition }
-      // Allow any number of copies, because the client may have retried the request.
+      // The commit may have been applied any number of times, because the client retries requests.
       const more = { values: [], group, from, invokedUs, copies: Number.POSITIVE_INFINITY }
       const operation = recorder.begin({ client, kind: 'commit', ...topicPartition, ...more })
-      // After an error the outcome is unknown, because the error may belong to another partition or to a retry.
+      // An error leaves the outcome unknown (`info`). Perhaps only another partition failed, or an earlier attempt
+      // succeeded.
       recorder.end(operation, error === null ? 'ok' : 'info')
     }
   }

@@ -100,7 +100,7 @@ async function readWrites(context: ClientContext, client: Client): Promise<void>
   }
 }
 
-/** For each partition the offset after the last record that all in-sync replicas have acknowledged. */
+/** Returns, for each partition, the offset after the last record that was acknowledged with acks=all. */
 function acknowledgedEnds({ recorder }: ClientContext): ReadonlyMap<string, number> {
   const ends = new Map<string, number>()
   for (const operation of recorder.history) {

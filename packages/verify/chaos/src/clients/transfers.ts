@@ -45,7 +45,9 @@ export function transactional({ names, name }: ClientContext) {
   }
 }
 
-/** Records the start of the client's next transaction in the ledger. */
+/**
+ * Records the start of the client's next transaction in the ledger, the run's list of transactions and their outcomes.
+ */
 export function begin({ recorder, name }: ClientContext, count: number): LedgerTransaction {
   return recorder.ledger.begin(name, `${name}:${count}`, recorder.nowUs())
 }

@@ -13,8 +13,8 @@ const LARGE_PAUSE_MS = 10_000
 const DELIVERY_MS = 15_000
 const REQUEST_MS = 5_000
 /**
- * An upper bound on how many times retries can append a non-idempotent batch. Fewer retries than this fit into the
- * delivery timeout.
+ * An upper bound on how often retries can append the same non-idempotent batch. The delivery timeout expires before the
+ * producer can retry this often.
  */
 const MAX_COPIES = 1_000
 

@@ -104,7 +104,7 @@ export class ImageDisk {
   }
 }
 
-/** Unmounts the images with the chosen names. With `remove` it also deletes them. */
+/** Unmounts the disk images whose file name satisfies `chosen`. With `remove`, also deletes them. */
 export function unmountImages(chosen: (name: string) => boolean, { remove }: { readonly remove: boolean }): void {
   for (const device of readdirSync('/sys/block')) {
     const image = findBackingFile(device)

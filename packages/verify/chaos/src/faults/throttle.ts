@@ -48,7 +48,7 @@ function lift(group: string): void {
     for (const limit of readLines(file)) writeFileSync(file, limit.replace(/\d+$/, '0'))
 }
 
-/** Lifts the throttles with the chosen names, and removes their control groups. */
+/** Lifts the throttles whose name satisfies `chosen`, and removes their cgroups. */
 export function removeThrottles(chosen: (name: string) => boolean): void {
   if (!existsSync(GROUPS)) return
   for (const group of readdirSync(GROUPS)

@@ -196,7 +196,7 @@ async function setLinks(
   }
 }
 
-/** Removes containers, networks and volumes with the chosen names. */
+/** Removes the containers, networks and volumes whose name satisfies `chosen`. */
 function removeContainers(chosen: (name: string) => boolean): void {
   const kinds = [
     { list: ['ps', '--all', '--format', '{{.Names}}'], remove: ['rm', '--force'] },

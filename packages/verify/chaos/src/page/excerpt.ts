@@ -2,7 +2,7 @@ import { logName, type Operation, describeDetails } from '@millrace/history-chec
 import type { ChaosReport } from '../types.ts'
 
 const S = 1_000_000
-/** The time window shown before and after a conflicting operation. */
+/** How much of the history is shown before and after each operation involved in a violation. */
 const AROUND_US = 1 * S
 /**
  * Limits on the number of operations that the page shows: around all violations combined, around a single violation,

@@ -5,7 +5,7 @@ export interface TimelineData extends Pick<
   PageData,
   'seconds' | 'healed' | 'succeeded' | 'failed' | 'unknown' | 'bars' | 'gaps'
 > {
-  /** What a red bar means. Default: `no majority`. */
+  /** The text that explains the red bars to the reader. Default: `no majority`. */
   readonly severeText?: string
 }
 

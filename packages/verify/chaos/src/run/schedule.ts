@@ -6,7 +6,7 @@ import { drawNetwork, type NetworkKind, type NetworkState, shuffle } from './lin
 /** A fault of the schedule. */
 export interface PlannedFault {
   readonly kind: FaultKind
-  /** The fault's start, in milliseconds since the start of its mix. */
+  /** When the fault starts, in milliseconds since the start of its schedule phase (`Mix`). */
   readonly fromMs: number
   readonly forMs: number
   /** The nodes that the fault hits. Empty for network faults. */
@@ -20,8 +20,9 @@ export interface PlannedFault {
 export interface Mix {
   readonly lengthMs: number
   /**
-   * Whether all replicas must be in sync before the mix starts. Otherwise a destructive fault could destroy the only
-   * copy of an acknowledged record, or leave two of three voters damaged, and cause a false violation.
+   * Whether all replicas must be in sync before this phase starts. Without that wait, a fault could destroy the only
+   * copy of an acknowledged record, or leave two of three voters damaged. The run would then report a violation that is
+   * not a bug.
    */
   readonly needsSync: boolean
   /** The faults, sorted by start time. */
@@ -68,7 +69,7 @@ const HARMFUL: ReadonlySet<FaultKind> = new Set(['full-disk', 'damaged-files', '
 const DEMANDING: ReadonlySet<FaultKind> = new Set([...HARMFUL, 'hanging-disk', 'rolling-restart'])
 /** Faults that leave all nodes available. */
 const MILD: ReadonlySet<FaultKind> = new Set(['slow-links', 'lossy-links', 'clock-jump'])
-/** The number of two-kind mixes, as a percentage of the number of fault kinds. */
+/** Sets how many phases combine two kinds of faults. For example, 10 kinds yield up to 4 pairs. */
 const PAIRS_PERCENT = 40
 
 /**

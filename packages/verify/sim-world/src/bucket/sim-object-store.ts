@@ -47,8 +47,8 @@ export class SimObjectStore implements ObjectStore {
   }
 
   /**
-   * Uploads an object. The source's buffers are not copied until the upload ends, so a source that reuses a buffer too
-   * early corrupts the object and is caught.
+   * Uploads an object. The source's buffers are deliberately copied only when the upload ends. If a source reuses a
+   * buffer too early, the bug shows up as a corrupt object.
    */
   upload(key: string, source: ObjectSource, done: ObjectDone<void>): ObjectCall {
     const call = this.begin(done)

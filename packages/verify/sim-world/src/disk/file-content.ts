@@ -65,11 +65,11 @@ const ZEROS = new Uint8Array(PAGE_BYTES)
 /**
  * A file's content as processes see it (`cached`), and as it is on disk (`durable`).
  *
- * The two versions differ in dirty pages, and in pages hit by a failed write or bit rot. A damaged page is marked
- * clean, so no sync repairs it. Reads return its intact cached content until a power cut.
+ * The two differ in dirty pages, and where a failed write or bit rot has damaged a page on disk. Such a page counts as
+ * clean, so no sync repairs it. The cached copy hides the damage from reads until a power cut.
  */
 export class FileContent {
-  /** A stable ID that identifies the file in the run's digest, even if the file is renamed. */
+  /** An ID that survives renames. It stands for the file in the run's digest, the hash of all simulated events. */
   readonly id: number
   size = 0
   modifiedMs = 0
@@ -227,7 +227,7 @@ export class FileContent {
     }
   }
 
-  /** Loses a random part of the unsynced sectors, and maybe the unsynced size. */
+  /** Loses a random subset of the unsynced sectors. An unsynced change of the file size may be lost too. */
   powerCut(random: Random, options: PowerCutOptions): void {
     const size = this.sizeAfterCut(random, options)
     for (const index of [...this.dirty].sort((a, b) => a - b)) this.tearPage(index, random, options)

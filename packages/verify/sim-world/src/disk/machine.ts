@@ -49,7 +49,7 @@ const FULL_MAX_US = 20_000_000
 /** The file tree and disk space of one machine, shared by all its processes. */
 export class Machine extends FaultyDisk {
   readonly names: FileTree
-  /** What processes have done to the files of other programs. */
+  /** Descriptions of the changes that nodes made to files that belong to other programs. */
   readonly foreignChanges: string[] = []
   /** The random source for the machine's background activity, such as write-back. */
   readonly backgroundRandom: Random
@@ -114,7 +114,7 @@ export class Machine extends FaultyDisk {
     return this.devices.get(path) ?? (path.includes('/') ? this.deviceOf(path.slice(0, path.lastIndexOf('/'))) : null)
   }
 
-  /** Replaces the persistent fault of the disk. Calls that hang start again. */
+  /** Sets or clears the disk's persistent fault, and retries the calls that were hanging. */
   setPersistentFault(persistentFault: PersistentFault | null): void {
     this.persistentFault = persistentFault
     for (const again of this.hanging.splice(0)) again()

@@ -95,8 +95,8 @@ export class SimFile implements File {
   }
 
   /**
-   * Writes at a position. The buffers are not read until the write completes, so a caller that reuses them too early
-   * writes wrong data and is caught.
+   * Writes at a position. The buffers are deliberately read only when the write completes. If a caller reuses them too
+   * early, the bug shows up as wrong data.
    */
   writeAt(at: number, parts: readonly Uint8Array[], done: Done<void>): void {
     const refusal = this.overwriteError()

@@ -122,7 +122,7 @@ class MachineStorage implements SimStorage {
   }
 
   copy(): DiskCopy | null {
-    // Refuse to back up a damaged disk. A backup should inject only stale data, not a second fault.
+    // Do not back up a damaged disk. Restoring a backup should bring back stale data, but no corruption.
     if (!this.intact || !this.machine.broken.none) return null
     const { names } = this.machine
     let files = names.clone()

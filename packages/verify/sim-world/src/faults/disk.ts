@@ -94,8 +94,8 @@ export abstract class FaultyDisk {
 }
 
 /**
- * Whether a failure of this operation causes the loss of a replica. This applies to reads and opens, because a node
- * discards a replica that it cannot read.
+ * Whether a failure of this operation counts as data loss. Failed reads and opens do, because a node discards a replica
+ * that it cannot read.
  */
 function costsCopy(operation: Operation): boolean {
   return operation === 'read' || operation === 'open'

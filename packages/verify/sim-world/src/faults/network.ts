@@ -75,7 +75,8 @@ export class Link {
   }
 
   /**
-   * Sends a single packet outside of any stream. When the packet arrives, `run` is called as an event of `incarnation`.
+   * Sends a single packet outside of any stream. When it arrives, `run` is called in the simulated process
+   * `incarnation`.
    */
   carry(incarnation: Incarnation, run: () => void, delayUs = this.delayUs()): void {
     this.schedule.post(delayUs, incarnation, () => {

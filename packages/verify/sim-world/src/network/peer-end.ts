@@ -99,7 +99,8 @@ export class OpenerEnd extends PeerEnd {
 
   take(bytes: Uint8Array): void {
     if (this.ended) return
-    // Overwrite every recycled frame, to expose use after recycling. Production recycles only large frames.
+    // Overwrite each frame once the receiver releases its buffer for reuse, to expose use-after-free bugs. Production
+    // reuses only the buffers of large frames.
     if (this.connection.dial.lane === 'replication') onRecycle(bytes, () => bytes.fill(0xdd))
     if (this.opened) return this.handler?.frame(bytes)
     this.opened = true
@@ -137,7 +138,7 @@ export class OpenerEnd extends PeerEnd {
 export class AcceptorEnd extends PeerEnd {
   private readonly listening: Listening
   private readonly accept: (hello: Uint8Array, lane: Lane, stream: PeerStream) => Accepted | Refusal
-  /** Frames sent during `accept`, which are held back until the hello has been sent. */
+  /** Frames sent during `accept`. They are held back until this end has sent its handshake message. */
   private early: Uint8Array[] | null = []
 
   constructor(deps: PeerEndDeps, listening: Listening, accept: AcceptorEnd['accept']) {

@@ -25,7 +25,10 @@ export class SimIncarnation implements Incarnation {
   waiting: SimEvent[] = []
   /** Callbacks for the end of the turn. */
   ends: (() => void)[] = []
-  /** Whether the end-of-turn callbacks are already scheduled, after the current event or as a separate event. */
+  /**
+   * Whether the callbacks in `ends` are already scheduled. They run either right after the current event, or in an
+   * event of their own.
+   */
   endsTurn = false
   private readonly owner: IncarnationOwner
   private last: (() => void)[] = []

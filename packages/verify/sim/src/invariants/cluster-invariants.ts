@@ -159,8 +159,8 @@ export class ClusterInvariants implements Invariants {
   }
 
   /**
-   * Updates the model after a process has stopped itself. During its last event, the process may still have written and
-   * acknowledged records, or begun a truncation.
+   * Updates the checker's view of a replica whose process has stopped itself. During its last event, the process may
+   * still have written and acknowledged records, or begun a truncation.
    */
   private lastEvent(watch: ReplicaWatch): void {
     const { mirror, model, replica } = watch
@@ -361,8 +361,9 @@ export class ClusterInvariants implements Invariants {
 }
 
 /**
- * Whether a log was quarantined because its whole disk failed. A broker takes a directory offline only after a failed
- * write. If a read fails first, the broker assumes a bad sector, and quarantines that log instead.
+ * Whether the real cause of a log's quarantine is a failed disk. A broker notices a disk failure, and takes the
+ * directory offline, only when a write fails. If a read fails first, the broker assumes a bad sector and quarantines
+ * just that log.
  */
 function metFailedDisk(reason: string | null): boolean {
   return reason?.includes(DISK_FAILED) === true

@@ -26,8 +26,8 @@ export interface InvariantsOptions extends Files {
    */
   readonly damageCost?: (partition: string) => void
   /**
-   * Called whenever a replica runs that may still hold records that a permitted unclean election has discarded. Clients
-   * may still see those records.
+   * After a permitted unclean election, a replica may still hold discarded records, and clients may still see them.
+   * Called whenever such a replica runs.
    */
   readonly allowedLoss?: (partition: string) => void
 }

@@ -20,7 +20,7 @@ const SNAPSHOT_INTERVAL = 8
  */
 export function checkFormats(image: FollowedImage, records: readonly MetadataRecord[]): void {
   const finalization = records.findIndex(({ name }) => name === 'finalizedLevel')
-  // Skip the records that precede the finalization in this entry, which use the old formats.
+  // If this entry finalizes an upgrade, the records before the finalization still use the old formats. Skip them.
   checkRecords(`entry ${image.index}`, records.slice(Math.max(0, finalization)), image)
   if (finalization === -1 && image.index % SNAPSHOT_INTERVAL !== 0) return
   const name = `the snapshot of entry ${image.index}`

@@ -37,8 +37,8 @@ export class MetadataChecks {
   readonly reused = new Set<string>()
   private committed = 0
   /**
-   * Whether the controller is partway through a change that spans several metadata entries. In this state, brokers have
-   * been removed from some ISRs, but their own state has not been updated yet.
+   * Whether the controller is partway through a broker departure that spans several metadata entries. The departing
+   * brokers have left some ISRs, but their broker state is not updated yet.
    */
   private isLeaving = false
   private readonly changes: Change[] = []
@@ -217,7 +217,7 @@ export class MetadataChecks {
     )
   }
 
-  /** The index of the first change after the entry `index`. */
+  /** Returns the position in `changes` of the first change after metadata entry `index`. */
   private after(index: number): number {
     let low = 0
     let high = this.changes.length

@@ -49,7 +49,10 @@ export class MoveChecks implements PartitionObserver {
 
   replicaRan(): void {}
 
-  /** Checks a drain that reported success, unless the other operator has since uncordoned the broker. */
+  /**
+   * Checks that a broker has no replicas left after its drain reported success. Skips the check if the broker was
+   * uncordoned after metadata index `since`.
+   */
   drained(id: number, since: number): void {
     if ((this.uncordonedAt.get(id) ?? -1) > since) return
     const [left] = this.image.partitionsOf(id)

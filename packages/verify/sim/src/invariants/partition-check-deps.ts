@@ -45,8 +45,8 @@ export interface InvariantCounts extends PartitionCounts {
   readonly promises: number
   readonly images: number
   /**
-   * The number of metadata entries with a `brokersLeave` record. A broker's departure can span several entries, and
-   * `interruptedDecisions` counts how often a new Raft term began before the last of them.
+   * `ruledEntries` counts the metadata entries with a `brokersLeave` record. A broker's departure can span several
+   * entries. `interruptedDecisions` counts how often a new Raft term began partway through a departure.
    */
   readonly ruledEntries: number
   readonly interruptedDecisions: number

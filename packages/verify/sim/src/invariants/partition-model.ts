@@ -77,7 +77,7 @@ export class PartitionModel {
     return this.committed.length === 0 && this.uncleanEpoch < 0
   }
 
-  /** Whether all replicas that were complete when the last leader left have since lost data. */
+  /** Whether data loss has hit every replica that had all committed records when the last leader left. */
   get hasLostAllComplete(): boolean {
     return this.lastComplete.every((id) => this.mirrors.get(id)?.damaged ?? true)
   }

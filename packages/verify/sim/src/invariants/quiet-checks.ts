@@ -28,7 +28,8 @@ export function checkQuiet(model: PartitionModel, limited: boolean): void {
       () =>
         `the cluster is idle, but the log start of ${watch.name} is ${logStart} and that of its leader is ${leader?.replica.machine.logStart}`,
     )
-    // The offsets topic is exempt, because it is written whenever a member's session expires, even in an idle cluster.
+    // The high watermark of the offsets topic may lag. Even an idle cluster writes to that topic when a member's
+    // session expires.
     assertInvariant(
       highWatermark === Math.max(model.end, watch.mirror.logStart) || model.state.topic === OFFSETS_TOPIC,
       'QuietIsEqual',

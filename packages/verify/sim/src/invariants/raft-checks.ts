@@ -16,7 +16,7 @@ export interface RaftChecksHost {
   mayForget(node: number): boolean
 }
 
-/** The first version of an entry that any member wrote, by index and term. */
+/** The first entry that any member wrote with a given index and term. */
 interface Written {
   readonly term: number
   /** The term of the preceding entry, or -1 if it is unknown. */

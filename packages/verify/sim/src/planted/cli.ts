@@ -7,8 +7,8 @@ import { createMutants, type Mutant } from './mutant.ts'
 import { type Finding, searchPlanted } from './search.ts'
 
 /**
- * The maximum for the median number of seeds needed to find a bug. A higher median means that the random plans are not
- * good enough at triggering bugs.
+ * The median number of seeds needed to find a bug must not exceed this. A higher median means that the random plans
+ * trigger bugs too rarely.
  */
 const MEDIAN_SEEDS = 50
 /** The seed that last found each bug. */

@@ -1,6 +1,6 @@
 import { bug, type PlantedBug, rare } from './bug.ts'
 
-/** Bugs in the client. Programs that use it must notice them. */
+/** Bugs in the client library. The programs that use the library must detect each bug. */
 export const CLIENT_BUGS: readonly PlantedBug[] = [
   bug('a record that may be written counts as refused', [
     'sdk/client/src/producer/failed-batches.ts',

@@ -36,8 +36,8 @@ const TOKEN =
 const KEYWORD =
   /^(as|async|await|break|case|catch|const|continue|delete|else|false|for|function|if|in|instanceof|let|new|null|of|return|switch|this|throw|true|try|typeof|undefined|void|while|yield)$/
 /**
- * The number of identifiers that must be unchanged if the code has both moved to another file and had identifiers
- * renamed. A lower number gives too many false matches.
+ * A match in another file may have renamed identifiers only if at least this many are unchanged. A lower number gives
+ * too many false matches.
  */
 const MIN_KEPT_NAMES = 3
 
@@ -103,7 +103,10 @@ function pairNames(pattern: readonly Token[], tokens: readonly Token[]): Map<str
   return new Set(Array.from(names.values(), ({ key }) => key)).size === names.size ? names : null
 }
 
-/** Applies a match's renames to the replacement. Other members of `this` are spelled as in the file. */
+/**
+ * Applies a match's renames to the replacement. Other members of `this` gain or lose their `#` prefix to match the
+ * source file.
+ */
 function rename(replacement: string, { names }: Match, source: string): string {
   return tokenize(replacement).reduceRight((text, token) => {
     const { key, start } = token

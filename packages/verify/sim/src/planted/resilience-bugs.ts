@@ -1,6 +1,6 @@
 import { bug, type PlantedBug, rare } from './bug.ts'
 
-/** Bugs that show only when a fault lasts, a name is odd, a backup is old, or work is held back. */
+/** Bugs that need an unusual condition: a long-lasting fault, an unusual name, an old backup, or delayed work. */
 export const RESILIENCE_BUGS: readonly PlantedBug[] = [
   rare(
     ['lasting-fault', 'lasting disk-hangs of the active controller'],

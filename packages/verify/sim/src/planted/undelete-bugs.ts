@@ -3,7 +3,7 @@ import { bug, type PlantedBug, rare } from './bug.ts'
 const UNDELETE = 'node/server/src/tiering/undelete.ts'
 const POSITIONS = 'node/server/src/tiering/undelete-positions.ts'
 
-/** Restricts the search to the plans with an accident whose description contains this text. */
+/** Restricts the search to the `undeletes` plans whose description contains `text`. */
 const withAccident = (text: string, planted: PlantedBug): PlantedBug => rare(['undeletes', text], planted)
 
 /** Bugs in deletions and undeletes, for the invariants of the scenario `undeletes`. */

@@ -44,7 +44,7 @@ import { Trace } from './trace.ts'
 import { finalizeRequest } from './operations/finalization.ts'
 
 const S = 1_000_000
-/** The deadline after the last write for all replicas to be equal. */
+/** All replicas must be equal within this time after the last write. */
 const QUIET_US = 3 * S
 /** The further time allowed for removing the directories of deleted partitions. */
 const DIRECTORY_CLEANUP_US = 10 * S

@@ -195,8 +195,8 @@ class LiveSourceScenario {
   }
 
   /**
-   * Sets a fetch quota for both users in the run. Together they cover the brokers' mirror readers, the commands and all
-   * consumers.
+   * Sets a fetch quota for the brokers' mirror readers, the commands and all consumers. Each of them connects as one of
+   * these two users.
    */
   throttle(bytesPerSecond: number | null): Promise<void> {
     const { migration } = this

@@ -116,9 +116,9 @@ export class Migration {
   }
 
   /**
-   * Promotes the mirror, retrying until the mirror has every record. `forgotten` stands for a program that is still
-   * writing when the promotion starts. That program writes to the mirror if `isWritten` is set, and to the source if
-   * not.
+   * Promotes the mirror, retrying until it has every record. If a program is still writing when the promotion starts,
+   * pass that program's promise as `forgotten`. Set `isWritten` if the program writes to the mirror instead of the
+   * source.
    */
   async promote(quietMs: number, forgotten: Promise<void> | null, { isWritten = false } = {}): Promise<void> {
     const { client, mover } = this

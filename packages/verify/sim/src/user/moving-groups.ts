@@ -42,7 +42,8 @@ export async function moveMember(migration: Migration): Promise<void> {
   await migration.retry('the group has an offset of its own', () =>
     client.admin.groups.alterOffsets(group, [{ topic: migration.copy, partition: 1 - PARTITION, offset: 0 }]),
   )
-  // Wait, so that a poll of the source that began before the member joined cannot see the next commit.
+  // The migration may have begun polling the source before the member joined. Let that poll finish, so that it cannot
+  // see the next commit.
   await migration.cluster.healed
   await mover.sleep(LOOKED_MS)
   await expectKept(migration, group)

@@ -93,9 +93,9 @@ async function finish(migration: Migration, trap: Hazard): Promise<void> {
     await moveConsumer(migration)
     await moveMember(migration)
   }
-  // Wait for the faults to end before setting up a hazard that depends on timing. A fault could stall the producer for
-  // the whole period in which the promotion watches the source for writes. A fault could also delay the promotion until
-  // the hazard has passed.
+  // These cases depend on timing, so wait for the faults to end. A fault could stall the producer for the whole time
+  // that the promotion watches the source for writes. It could also delay the promotion until the risk of losing
+  // records has passed.
   const [isSlow, isOpen, isLeft] = [has('copy is slow'), has('transaction is open'), has('producer is left behind')]
   if (isLeft || trap === 'copy is slow' || trap === 'transaction is open') await cluster.healed
   if (isSlow) await fallBehind(migration)

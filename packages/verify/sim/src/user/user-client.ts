@@ -95,7 +95,7 @@ export class UserClient {
       values: [{ value, offset: -1 }],
       acks: -1,
       copies: 0,
-      // A retried call may use another connection, so the order of calls is not guaranteed.
+      // Record no connection. A retry may use a different one, so calls have no guaranteed order.
       connection: -1,
       timestampMs: this.client.nowMs,
     }

@@ -280,7 +280,10 @@ export class Admin implements Role {
   }
 }
 
-/** Errors that guarantee that nothing was changed. A timeout or the loss of the controller does not. */
+/**
+ * Errors that guarantee that nothing was changed. After a timeout or the loss of the controller, the outcome is
+ * unknown.
+ */
 const REFUSED: ReadonlySet<number> = new Set([
   ErrorCode.OFFSET_OUT_OF_RANGE,
   ErrorCode.INVALID_PARTITIONS,

@@ -15,7 +15,7 @@ const NO_SESSION = 0
 const INITIAL = 0
 const FINAL = -1
 
-/** How a request uses its session, correctly or not. */
+/** What a request does with its session. `repeats` and `skips` deliberately send a wrong session epoch. */
 export type Step = 'goes on' | 'ends' | 'repeats' | 'skips'
 
 /** A partition in a session. */

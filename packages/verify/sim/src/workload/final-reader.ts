@@ -65,7 +65,7 @@ function drawOptions(client: SimClient): ConsumerOptions {
   return {
     final: true,
     maxBytes: 50_000_000,
-    // A small limit moves most records into the session's incremental responses.
+    // With a small limit, most records arrive in the session's incremental responses.
     partitionMaxBytes: client.draw.pick([50_000, 1_000_000]),
     minBytes: 1,
     maxWaitMs: 20,

@@ -9,7 +9,7 @@ export class FrameReader {
   /** The bytes of the next frame that have arrived so far. */
   private held: Uint8Array[] = []
   private heldBytes = 0
-  /** How many bytes are needed before the next step. */
+  /** How many bytes must be buffered before parsing can continue. */
   private wanted = LENGTH_BYTES
 
   constructor(deliver: (frame: Uint8Array) => void) {

@@ -115,7 +115,10 @@ export interface WorkloadRates {
   readonly deletingPercent: number
   /** The number of clients that write to and read from the repeatedly recreated topics. */
   readonly visitors: number
-  /** The mean intervals at which a client recreates topics and sends requests to the recreated topics. */
+  /**
+   * The mean time between a client's topic recreations (`changeMeanUs`), and between its requests to those topics
+   * (`visitMeanUs`).
+   */
   readonly changeMeanUs: number
   readonly visitMeanUs: number
 }

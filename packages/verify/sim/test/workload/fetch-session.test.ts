@@ -61,7 +61,7 @@ function said({ sessionId, sessionEpoch, topics, forgottenTopicsData }: FetchReq
   ]
 }
 
-/** Creates a fetch session for these partitions, to which the broker has assigned the ID 7. */
+/** Creates an established fetch session, with ID 7, for these partitions. */
 function granted(offsets: Readonly<Record<number, number>>, version = NAMES): ClientFetchSession {
   const session = new ClientFetchSession()
   session.buildRequest(request(offsets), version)

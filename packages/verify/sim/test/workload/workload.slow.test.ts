@@ -8,7 +8,7 @@ const TOPICS = [
   { name: 'topic-2', partitions: 1, replicas: 2, minInSync: 1 },
 ]
 
-/** Rates at which clients only produce with acks=all and consume. */
+/** A workload whose clients only consume, and produce with acks=all. */
 const PLAIN: Partial<WorkloadRates> = {
   thinkMeanUs: 20_000,
   requestTimeoutUs: 3_000_000,
@@ -24,7 +24,7 @@ const PLAIN: Partial<WorkloadRates> = {
   topicIdPercent: 0,
 }
 
-/** Rates at which clients use all their features. */
+/** A workload whose clients use all their features. */
 const EVERYTHING: Partial<WorkloadRates> = {
   thinkMeanUs: 20_000,
   acksAllPercent: 50,

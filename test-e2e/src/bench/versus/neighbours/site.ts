@@ -26,7 +26,10 @@ const LINES = [
 
 const run = promisify(execFile)
 
-/** Optional parts that only some workloads need. Kafka has neither a console nor restore points. */
+/**
+ * Additions to the test cluster that only some workloads need. `console` and `bucket` (for restore points) do not apply
+ * to Kafka.
+ */
 export type Feature = 'second node' | 'console' | 'bucket'
 
 export interface SiteOptions {

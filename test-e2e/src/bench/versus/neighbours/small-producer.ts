@@ -10,8 +10,8 @@ const INTERVAL_MS = 10
 const WARM_UP_MS = 3000
 const VALUE = 'v'.repeat(100)
 /**
- * Bulk data that is written during the warm-up to grow two journal files to their full size. With only the producer's
- * usual small records, that would take three minutes.
+ * Bulk data for the warm-up, enough to fill two files of the node's write-ahead journal. With the producer's usual
+ * small records, that would take three minutes.
  */
 const FILL = { bytes: 64 * 2 ** 20, value: 'v'.repeat(90_000) }
 

@@ -7,7 +7,10 @@ import { PROPERTIES } from '../settings.ts'
 
 const TIMEOUT_MS = 30_000
 
-/** Moves the group and transaction coordinators to other brokers. Only their in-memory state is lost. */
+/**
+ * Moves the group and transaction coordinators to other brokers. The coordinators lose their in-memory state, but keep
+ * their logs.
+ */
 const moveCoordinators = action({}, async (fixture) => {
   await moveLeader(fixture, '__consumer_offsets', partitionOf(fixture.group, 'offsets.topic.num.partitions'))
   await moveLeader(

@@ -14,7 +14,7 @@ export interface ReadingsCheck {
   readonly read: number
   /** Records of the log that no member has read, as `partition:offset`. */
   readonly skipped: readonly string[]
-  /** Acknowledged numbers that no member has read. */
+  /** The values of acknowledged records that no member has read. */
   readonly missing: readonly number[]
   /** How often records were read again. */
   readonly repeated: number

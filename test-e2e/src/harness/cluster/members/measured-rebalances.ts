@@ -16,7 +16,10 @@ export interface MeasuredRebalance extends LoggedRebalance {
 
 const AFTER_MS = 1_000
 
-/** Returns the rebalances that ended within the span. Call `refresh` before, so that the readings are complete. */
+/**
+ * Returns the rebalances that ended within the span. Call `refresh` first, to load everything that the members have
+ * read.
+ */
 export function measuredRebalances(
   cluster: ProcessCluster,
   scenario: GroupScenario,

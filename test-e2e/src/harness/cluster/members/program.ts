@@ -5,7 +5,7 @@ import { ReadingsWriter } from './readings.ts'
 const options = JSON.parse(process.argv[2] ?? '{}') as MemberOptions
 const readings = new ReadingsWriter(options.file)
 
-/** Sends a message to the test, if that is still running. */
+/** Sends a message to the test process, unless it has exited. */
 function send(report: MemberReport): void {
   if (process.connected) process.send?.(report)
 }

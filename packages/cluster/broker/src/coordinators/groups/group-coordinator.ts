@@ -64,14 +64,14 @@ export class GroupCoordinator implements Groups {
   private readonly runtime: CoordinatorRuntime<GroupRequest, GroupShard>
   private readonly memory: MemberMemory
   /**
-   * For each shard, the deleted partitions whose committed offsets have not been removed yet, for example because the
-   * shard is still loading. The removal must not be skipped: offsets written by older releases have no topic ID, so
-   * they would apply to a new topic with the same name.
+   * The deleted partitions whose committed offsets must still be removed, by shard (`__consumer_offsets` partition). A
+   * removal may have to wait, for example while the shard loads, but must never be skipped. Offsets from older releases
+   * have no topic ID, so they would apply to a new topic with the same name.
    */
   private readonly deleted = new WeakMap<LoadedShard, Map<string, MissingPartitions>>()
   /**
-   * The topics deleted by the last metadata change. If that change also moved a shard to this broker, the shard needs
-   * this list when it starts a few turns later.
+   * The topics deleted by the last metadata change. The same change may have moved a shard to this broker. That shard
+   * starts a few event loop turns later, and would otherwise miss the deletions.
    */
   private lastDeleted: readonly MissingPartitions[] = []
 
@@ -192,14 +192,14 @@ export class GroupCoordinator implements Groups {
   // Delivery state of share groups
 
   /**
-   * Recreates a share partition's delivery state if it is missing although the group considers it initialized. This can
-   * happen when a deletion request arrives very late.
+   * Recreates the missing delivery state of a share partition that the group has already initialized. The state can go
+   * missing if an old request to delete it arrives very late.
    */
   shareStateMissing({ groupId, topicId, partition }: SharePartitionKey): void {
     const fields = { group: groupId, topicId, partition }
     this.schedule(groupId, (machine, nowMs) => {
       const decision = machine.shareStateMissing(groupId, topicId, nowMs)
-      // Warn only if the state is being recreated. If it is not, the group may have just deleted the state on purpose.
+      // Warn only if the group decides to recreate the state. It may have just deleted the state on purpose.
       if (decision.records.length > 0)
         this.host.world.log.warn(fields, 'the delivery state of a share partition is missing: creating it again')
       return decision
@@ -260,9 +260,9 @@ export class GroupCoordinator implements Groups {
       const { records, responses, rebalances } = machine.partitionsDeleted([...deleted.values()])
       const gone = new Map<string, MissingPartitions>()
       for (const [key, one] of deleted) {
-        // Keep the entry until the removal has been written, so that a failed write is retried when the shard reloads.
-        // If the entry has no topic ID, give it ZERO_UUID, so that the retry cannot remove the offsets of a new topic
-        // with the same name.
+        // Keep the entry until the removal is written, so that a failed write is retried when the shard reloads. The
+        // topic may be recreated by then, and an entry without a topic ID would match the new topic's offsets too.
+        // Default to ZERO_UUID, which matches only offsets that have no topic ID.
         const again = { topicId: ZERO_UUID, ...one }
         gone.set(key, again)
         deleted.set(key, again)
@@ -278,8 +278,8 @@ export class GroupCoordinator implements Groups {
    * Removes committed offsets of partitions that do not exist. Such offsets remain if a topic was deleted while the
    * group had no coordinator. Older releases also accepted commits for nonexistent partitions.
    *
-   * A partition cannot be missing merely because our metadata is stale. The offsets were committed before we became the
-   * shard's leader, and our metadata already includes that election.
+   * Our metadata is recent enough to decide this. It includes our election as the shard's leader, and all these offsets
+   * were committed before that election.
    */
   private removeOffsetsOfMissing(shard: LoadedShard): void {
     const { image, world } = this.host

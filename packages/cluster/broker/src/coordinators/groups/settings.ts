@@ -28,8 +28,8 @@ export function groupsConfig(source: GroupSettingsSource, states: ShareStateStor
   const minSessionTimeoutMs = number('group.min.session.timeout.ms')
   return {
     minSessionTimeoutMs,
-    // Raise the maximum to at least the minimum. Earlier releases accepted settings with a lower maximum, which would
-    // keep every member from joining a classic group.
+    // Earlier releases accepted a maximum below the minimum. Raise such a maximum, or no member could join a classic
+    // group.
     maxSessionTimeoutMs: Math.max(minSessionTimeoutMs, number('group.max.session.timeout.ms')),
     initialRebalanceDelayMs: number('group.initial.rebalance.delay.ms'),
     maxSize: number('group.max.size'),

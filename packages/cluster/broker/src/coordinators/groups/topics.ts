@@ -12,7 +12,7 @@ export class ImageTopics implements TopicsView {
   private readonly image: () => ClusterImage
   /** The number of partitions of each topic after the last change. */
   private counts = new Map<Uuid, number>()
-  /** The name of the topic that changed in each recent version. */
+  /** The names of recently changed topics, one for each increment of `version`. */
   private recent: string[] = []
   /** Caches the last lookup of changed topics, because all groups make the same lookup. */
   private asked: { readonly since: number; readonly names: ReadonlySet<string> } | null = null
@@ -51,8 +51,8 @@ export class ImageTopics implements TopicsView {
       this.changed(name)
     }
     for (const id of changes.touchedTopics) {
-      // Skip the topic unless it has gained partitions. We test this by looking up a single partition, because once the
-      // whole topic has been read, the image must copy it on its next change.
+      // Skip the topic unless it has gained partitions. Look up only the first new partition, because the image is
+      // copy-on-write: reading the whole topic would force a copy on its next change.
       if (this.image().partition(id, this.counts.get(id) ?? 0) === null) continue
       const topic = this.image().topics.get(id)
       if (topic === undefined) continue

@@ -149,8 +149,8 @@ export class BrokerRequests {
   }
 
   /**
-   * Returns false if we have already received a newer request from the same broker. The older request was delayed, for
-   * example by a paused relay, and its sender has given up on it. It must not be executed: a late transaction marker
+   * Returns false if a newer request from the same broker has overtaken this one, for example because a relaying broker
+   * was paused. The sender has given up on the older request, so we must not execute it. A late transaction marker
    * could end the producer's next transaction in the same epoch.
    */
   private admit({ nodeId, incarnationId }: Hello, requestId: number): boolean {

@@ -7,8 +7,8 @@ import type { BrokerConfig, ControllerLink } from '../../types.ts'
 const VERSION = CreateTopicsApi.versions[1]
 const TIMEOUT_MS = 10_000
 /**
- * How long to delay creating the topic while there are fewer brokers than controllers. In a new cluster, some brokers
- * may still be starting, and creating the topic too early would leave it with too few replicas.
+ * How long to wait for more brokers before creating the topic. In a new cluster, some brokers may still be starting,
+ * and the topic would get too few replicas. We use the number of controllers to estimate how many brokers to expect.
  */
 const MAX_WAIT_US = 10_000_000
 

@@ -1,6 +1,8 @@
 import type { Timer, Timers } from '@millrace/base'
 
-/** Timer delays are capped, because the steady clock can drift slightly from the clock that timers use. */
+/**
+ * Timer delays are capped, because the shard's clock (`SteadyTime`) can drift slightly from the clock that timers use.
+ */
 const MAX_DELAY_MS = 60 * 60 * 1000
 /** How often to check whether a blocked shard can write again. */
 const BLOCKED_RETRY_MS = 250
@@ -29,8 +31,8 @@ export class ShardTimer {
   }
 
   /**
-   * Call this when the due time may have changed. The timer is rescheduled only if the due time has moved earlier.
-   * Every heartbeat moves it later, so it is cheaper to let the timer fire early and restart it then.
+   * Call this when the due time may have changed. Only an earlier due time reschedules the timer. For a later one, we
+   * let the timer fire early and restart it then, which is cheaper than rescheduling on every heartbeat.
    */
   update(): void {
     const { dueMs, nowMs } = this.shard

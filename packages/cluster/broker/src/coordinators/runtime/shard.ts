@@ -212,9 +212,8 @@ export class Shard<Request, Machine extends CoordinatorMachine<Request>> impleme
   // Decisions
 
   /**
-   * The reason why the log rejects appends (too few in-sync replicas, a full disk), or NONE. While appends are
-   * rejected, only read-only requests reach the state machine, because a failed write would discard its state and force
-   * all group members to rejoin.
+   * Why the log rejects appends (too few in-sync replicas, a full disk), or NONE. While it rejects them, we serve only
+   * read-only requests. A failed write would make the shard reload, and all group members would have to rejoin.
    */
   private get appendRejection(): ErrorCode {
     return this.replica.produced.appendRejection(-1)

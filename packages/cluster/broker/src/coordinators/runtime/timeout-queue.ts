@@ -6,7 +6,7 @@ export interface Waiter {
   timedOut(): void
 }
 
-/** A waiter that is pending while its key is in a set or map. A timeout removes the key. */
+/** A waiter that is done once `key` is removed from `open`. A timeout also removes the key. */
 export class KeyedWaiter<Key> implements Waiter {
   private readonly open: Set<Key> | Map<Key, unknown>
   private readonly key: Key

@@ -26,9 +26,9 @@ export interface TransactionCoordinatorDeps {
 }
 
 /**
- * How long a response waits for its records to commit. This is just below the clients' default request timeout. If
- * commits took longer than this timeout, producers could never start, because each InitProducerId retry writes a new
- * record and waits again.
+ * How long a response waits for its records to commit. It is just below the clients' default request timeout. A short
+ * limit could keep producers from ever starting while commits are slow: each InitProducerId retry would write a new
+ * record and time out again.
  */
 const COMMIT_TIMEOUT_MS = 25_000
 

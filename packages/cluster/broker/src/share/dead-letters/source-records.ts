@@ -13,7 +13,7 @@ import type { Replica } from '../../types.ts'
 
 /** If a batch decompresses to more than this, its records are not copied into dead letters. */
 const MAX_INFLATED_BYTES = 128 * 1024 * 1024
-/** Limits that read exactly one batch, since a read always returns at least one. */
+/** Options for reading exactly one batch. A read returns its first batch even if that exceeds `maxBytes`. */
 const ONE_BATCH = { maxBytes: 1, currentLeaderEpoch: -1, isolation: 0 } as const
 
 /** The records in a range of offsets, except those that were deleted or cannot be decoded. */

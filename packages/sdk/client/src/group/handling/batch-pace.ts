@@ -10,8 +10,8 @@ const LOOP_TARGET_MS = 5_000
  */
 const SHARED_TARGET_MS = 500
 /**
- * A batch may take at least this many times the fixed overhead of a handler call. Smaller batches would save little
- * time, because the overhead stays the same.
+ * The target duration of a batch is raised to at least this multiple of a handler call's fixed overhead. Smaller
+ * batches would save little time, because the overhead stays the same.
  */
 const CALL_COST_FACTOR = 4
 /** The maximum growth factor between batches, because a few fast records say little about the next ones. */

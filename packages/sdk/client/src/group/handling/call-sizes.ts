@@ -8,13 +8,13 @@ const TARGET_MS = 1_000
  */
 const QUICK = { ms: 40, records: 1_000 }
 /**
- * A handler call may exceed `TARGET_MS` as long as it takes less than this factor times the duration of a call with a
- * single record batch. Most of its duration is then fixed latency, so passing fewer records would not make it faster.
+ * Raises the target duration for handlers with a high fixed latency, which fewer records would not speed up. For
+ * example, if a call with a single record batch takes 2 s, the target is 3 s instead of `TARGET_MS`.
  */
 const LATENCY_FACTOR = 1.5
 /**
- * Even if a handler call's duration is mostly fixed latency, the number of records stops growing when a call takes this
- * fraction of the transaction timeout. The margin is needed because the next, larger call may take twice as long.
+ * `LATENCY_FACTOR` can raise the target duration to at most this fraction of the transaction timeout. The margin is
+ * needed because the next, larger call may take twice as long.
  */
 const TIMEOUT_FRACTION = 0.1
 

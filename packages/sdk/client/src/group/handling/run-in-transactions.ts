@@ -33,9 +33,7 @@ export interface TransactionDeps<K, V> {
 }
 
 const RETRY = { backoffMs: 50, backoffMaxMs: 1_000 }
-/**
- * For this long after a transaction has started, batches that are already buffered are added to the same transaction.
- */
+/** How long a new transaction accepts further batches. Only batches that are already buffered are added. */
 const JOIN_MS = 100
 /**
  * For this long after an abort, each batch runs in its own transaction, so that a failing batch cannot abort others.
@@ -94,9 +92,9 @@ export async function handleInTransactions<K, V, OutK, OutV>(
       failedAt = world.now()
       sizes.reset()
       for (const call of calls) attempts.aborted(call)
-      // If it is unknown whether this transaction committed, wait for the outcome. This does not apply if the handler
-      // itself threw the error. The error is then about another producer's transaction, and calling the handler again
-      // could duplicate that producer's records.
+      // If it is unknown whether this transaction committed, wait for the outcome. But an "outcome unknown" error from
+      // the handler refers to a separate transaction, which the handler ran on another producer. Calling the handler
+      // again could duplicate that transaction's records.
       if (isUndecided(error) && !hasHandlerFailed) {
         await awaitOutcome(producer, error, { world, signal: closed })
         continue

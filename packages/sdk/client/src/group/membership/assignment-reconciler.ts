@@ -10,7 +10,7 @@ export type ReconcileStep = 'revoked' | 'reconciled'
 
 /** Starts and stops reading partitions, like Java's `ConsumerRebalanceListener`. */
 export interface RebalanceListener {
-  /** Resolves once the partitions are read from the group's committed offsets. */
+  /** Starts reading the partitions at the group's committed offsets. */
   onPartitionsAssigned(partitions: readonly TopicPartition[]): Promise<void>
   /** Stops dispatching records, waits for those in progress, and commits them. */
   onPartitionsRevoked(partitions: readonly TopicPartition[]): Promise<void>

@@ -14,7 +14,8 @@ export interface AssignorMember extends Subscription {
 export type Assignments = Map<string, TopicPartition[]>
 export type AssignorName = 'cooperative-sticky' | 'range'
 /**
- * Returns the cost of moving a partition to a member. A partition that has an owner moves only if the cost is below 1.
+ * Returns the cost of moving a partition to a member. A cost of 1 or more forbids the move, unless the partition has no
+ * owner.
  */
 export type CostFunction = (partition: TopicPartition, member: AssignorMember, all: readonly AssignorMember[]) => number
 /** The partitions of a topic, in order. */

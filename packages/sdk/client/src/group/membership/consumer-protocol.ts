@@ -24,8 +24,8 @@ const JOIN = 0
 const LEAVE = -1
 const LEAVE_STATIC = -2
 /**
- * The assumed session timeout, because a KIP-848 coordinator does not report the real one. If three heartbeat intervals
- * are longer than this, that time is assumed instead.
+ * A KIP-848 coordinator does not report its session timeout. The client assumes this value or three heartbeat
+ * intervals, whichever is longer.
  */
 const MIN_SESSION_MS = 6_000
 /** The heartbeat interval until the first response reports the real one. */

@@ -14,8 +14,9 @@ interface AssignmentSnapshot {
   readonly topics: readonly string[]
   readonly partitions: string
   /**
-   * The partition counts that the metadata cache had at the time of the assignment. A custom assignor that reads the
-   * cache skips a topic that is briefly missing there, so the group must rebalance when one of these counts grows.
+   * The partition counts in the metadata cache at the time of the assignment. If a topic was briefly missing from the
+   * cache, a custom assignor may have left it unassigned. To correct that, the group rebalances when one of these
+   * counts grows.
    */
   readonly cachedCounts: readonly (readonly [topic: string, count: number])[]
 }

@@ -1,8 +1,8 @@
 import type { ClientTimer, ClientWorld } from '../../world.ts'
 
 /**
- * If a member gets no heartbeat response for this fraction of the session timeout, it gives up its work. It has then
- * stopped by the time that other members take over.
+ * If a member gets no heartbeat response for this fraction of the session timeout, it gives up its work. This leaves it
+ * time to stop before the session expires and other members take over.
  */
 const EXPIRY_FRACTION = 0.6
 const CHECKS_PER_SESSION = 20
@@ -13,7 +13,9 @@ const MAX_OPEN = 5
 
 export interface WatchedMember {
   readonly sessionTimeoutMs: number
-  /** Sends a heartbeat, and calls `confirmed` when the coordinator knows the member. */
+  /**
+   * Sends a heartbeat. Calls `HeartbeatWatch.confirmed` if the response shows that the member is still in the group.
+   */
   readonly heartbeat: () => Promise<unknown>
   /** Called when the coordinator has been unresponsive for so long that the member must drop its assignment. */
   readonly expired: () => void

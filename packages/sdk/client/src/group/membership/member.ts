@@ -95,8 +95,8 @@ export class Member {
   }
 
   /**
-   * Revokes all partitions and gives up the member ID. The coordinator then rejects any delayed commit that carries the
-   * old ID, before the partitions are assigned again. A new member epoch would not be enough, because a KIP-848
+   * Revokes all partitions and gives up the member ID. By the time the partitions are reassigned, the coordinator
+   * rejects any delayed commit that carries the old ID. A new member epoch would not be enough, because a KIP-848
    * coordinator can accept commits from earlier epochs. Resolves when the ID is released or the member leaves.
    */
   async replaceIdentity(): Promise<void> {

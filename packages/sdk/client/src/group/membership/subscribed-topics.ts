@@ -11,8 +11,8 @@ import { sleep } from '../../world.ts'
  */
 const CHECK_INTERVAL_MS = 2_000
 /**
- * The pause between topic listings is at least this many times as long as a listing takes, so that large clusters are
- * listed less often.
+ * The minimum pause between topic listings, as a multiple of a listing's duration. Large clusters are thus listed less
+ * often.
  */
 const INTERVAL_FACTOR = 50
 

@@ -13,7 +13,9 @@ const NOTHING: Subscription = { topics: [], owned: [], generation: -1 }
 export class Subscriptions {
   private readonly world: Pick<ClientWorld, 'warn'>
   private readonly group: string
-  /** The members of the last generation whose undecodable subscriptions have already caused a warning. */
+  /**
+   * The members whose subscriptions could not be decoded in the last generation. They do not cause a second warning.
+   */
   private unreadable: ReadonlySet<string> = new Set()
 
   constructor(world: Pick<ClientWorld, 'warn'>, group: string) {

@@ -24,7 +24,7 @@ interface Topic {
 /**
  * The topic partitions that the leader of a classic group assigns. The leader's metadata may be stale and lack a
  * partition that a member already owns. Such a partition is still assigned, until it has been missing from the metadata
- * for a while. Only the claimed partition is added: a claim to partition 7 does not add partitions 0 to 6.
+ * for a while. If a member reports that it owns partition 7, the leader does not infer that partitions 0 to 6 exist.
  */
 export class TopicPartitions implements SharedWork {
   readonly protocolType = CONSUMER_PROTOCOL

@@ -91,12 +91,13 @@ export class Committer {
   }
 
   /**
-   * Commits the start offsets of newly assigned partitions. A partition is skipped if another commit for it has
-   * succeeded first. By then its position may have moved past records whose offsets only a transaction may commit.
+   * Commits the start offsets of newly assigned partitions. A partition is skipped if another commit for it succeeds
+   * first, because records may have been handled since. Committing its position would then include those records, which
+   * in a transactional consumer only their transaction may do.
    */
   commitStartOffsets(owners: readonly OwnedPartition[], mode: 'handled' | 'manual'): Promise<void> {
-    // Remember how many commits have gone unanswered so far, so that `fenceLateStart` can tell whether this one did
-    // too. This matters only with transactions, which always use manual commits.
+    // Save the number of unanswered commits. If it has grown when `fenceLateStart` runs, an attempt of this commit may
+    // have gone unanswered. This matters only with transactions, which always use manual commits.
     if (mode === 'manual')
       for (const owner of owners)
         if (!this.unansweredAtStart.has(owner)) this.unansweredAtStart.set(owner, this.deps.offsets.unansweredCommits)
@@ -232,7 +233,8 @@ export class Committer {
       const name = partitionKey(pending)
       const result = refused.get(name)
       if (result === undefined) commit.done.add(name)
-      // The offset of an unknown topic stays uncommitted, in case the topic still exists.
+      // An unknown topic does not fail the commit. Its offset is not marked as committed either, because the topic may
+      // still exist.
       if (result === undefined || UNKNOWN_TOPIC_ERRORS.has(result.errorCode)) continue
       const code = result.errorCode
       // Retry ILLEGAL_GENERATION, because this member may be about to learn of a new generation. If the member was
@@ -256,9 +258,11 @@ function createCommit(derive: Commit['derive']): Commit {
 }
 
 /**
- * Merges the offsets of the pending commit calls for the next attempt. For each partition, the latest call wins. A call
- * with nothing to commit is resolved, a call that includes a lost partition is rejected, and both are removed from
- * `open`. If the call to reject is the only one left, its error is thrown instead.
+ * Merges the offsets of the pending commit calls for the next attempt. For each partition, the latest call wins. Two
+ * kinds of calls are settled here and removed from `open`:
+ *
+ * - A call with nothing to commit is resolved.
+ * - A call that includes a lost partition is rejected. If it is the only call left, its error is thrown instead.
  */
 function mergeOffsets(open: OpenCommits): ReadonlyMap<string, UncommittedOffset> {
   const merged = new Map<string, UncommittedOffset>()

@@ -26,7 +26,10 @@ export class ConsumerCommits {
     this.deps = deps
   }
 
-  /** Commits all handled records. Rejects if the partition of the loop's current record has moved to another member. */
+  /**
+   * Commits all handled records. Inside a `for await` loop, `current` holds the partition of the record being handled.
+   * The commit is rejected if that partition has moved to another member.
+   */
   async commitHandled(current: readonly OwnedPartition[]): Promise<void> {
     const { fetchLoop, committer } = this.deps
     return committer.commit([...new Set([...fetchLoop.owned, ...current])])

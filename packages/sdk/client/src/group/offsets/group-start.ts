@@ -10,7 +10,10 @@ import { withRetries } from '../../retry.ts'
 import type { GroupSettings } from '../options.ts'
 import type { GroupOffsets } from './group-offsets.ts'
 
-/** The format of the offset metadata in which members record the group's start. */
+/**
+ * The format of the offset metadata that `GroupStart.mark` writes: the topic's initial partition count, optionally
+ * followed by the group's start time and a checksum of the subscription.
+ */
 const MARK = /^partitions=(\d+)(?: since=(\d+) topics=(\w+))?$/
 
 interface InitialTopic {
@@ -95,7 +98,7 @@ export class GroupStart {
     return hasLeader ? 'latest' : { timestamp: Math.floor(this.cluster.world.wallMs()) }
   }
 
-  /** Whether the start offset in a topic is committed before the first record. */
+  /** Whether this topic's partitions must have their start offset committed before their first record is delivered. */
   mustCommit(topic: string): boolean {
     return this.settings.commitStart && this.from(topic) === 'latest'
   }

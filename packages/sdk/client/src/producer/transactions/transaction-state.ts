@@ -94,7 +94,10 @@ export class TransactionState {
     if (this.isWritable) this.moveTo('failed')
   }
 
-  /** Commits a transaction that has flushed, and aborts one that has failed. An earlier decision stands. */
+  /**
+   * Moves from `flushing` to `committing`, or from `failed` to `aborting`. If nothing was written, moves to `ready`
+   * instead. Does nothing in other phases, so an earlier decision stands.
+   */
   decide(): void {
     if (this.current !== 'flushing' && this.current !== 'failed') return
     if (this.requests.writes === 0) this.moveTo('ready')

@@ -27,7 +27,10 @@ import { TransactionState } from './transaction-state.ts'
 
 /** The APIs of one version of the transaction protocol. */
 interface TransactionProtocol {
-  /** Whether EndTxn returns a new epoch, and leaders add their partitions to the transaction (KIP-890). */
+  /**
+   * Whether this is the KIP-890 protocol, in which EndTxn returns a new epoch and the producer sends no
+   * AddPartitionsToTxn requests.
+   */
   readonly raisesEpoch: boolean
   readonly produce: typeof ProduceApi
   readonly endTxn: typeof EndTxnApi

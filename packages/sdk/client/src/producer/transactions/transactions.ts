@@ -142,8 +142,8 @@ export class Transactions<K, V> {
       return result
     } catch (error) {
       for (const consumer of transaction.consumers) consumers.add(consumer)
-      // Abort unless this transaction may have committed. The error's `maybeCommitted` cannot tell that, because the
-      // application's function may have thrown an error from another producer.
+      // Abort unless this transaction may have committed. Check the state rather than the error's `maybeCommitted`,
+      // because the application's function may have thrown an error from another producer.
       throw id.state.isUndecided ? error : await this.abort(transaction, error)
     } finally {
       this.current = null

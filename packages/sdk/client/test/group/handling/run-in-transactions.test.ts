@@ -65,7 +65,7 @@ describe('buffered batches', () => {
   })
 
   /**
-   * Returns the record count of each handler call, for a backlog of single-record batches in two partitions. `costMs`
+   * Consumes two partitions of single-record batches, and returns how many records each handler call received. `costMs`
    * gives each call's duration.
    */
   async function callsFor(costMs: (records: number) => number, failsAt = -1): Promise<readonly number[]> {

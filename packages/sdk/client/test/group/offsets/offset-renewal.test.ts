@@ -129,7 +129,7 @@ describe('the renewal of offsets', () => {
     const { group } = await join(cluster)
     await skipUntil(cluster, group, () => cluster.count(OffsetCommitApi) >= 1)
     const committing = commitInTransaction(cluster)
-    // Let other clients make more round trips than the transaction needs, to show that it is blocked.
+    // Give the transaction time to commit if it is not blocked: other clients make more round trips than it would need.
     for (let round = 0; round < 5; round++) await cluster.client().admin.listTopics()
     expect(cluster.count(TxnOffsetCommitApi)).toBe(0)
     release()

@@ -104,8 +104,8 @@ export class Application {
     const offsets = await (this.mode === 'Queue' ? shareGroups : groups).offsets(this.name)
     const found = offsets.find((entry) => entry.partition === partition)
     if (found === undefined) return 0
-    // Treat a lag of 0 as fully committed, because in Apache Kafka a share group's start offset can trail the finished
-    // records.
+    // Treat a lag of 0 as fully committed. In Apache Kafka, a share group's start offset can stay behind even though
+    // all records are finished.
     if (!('lag' in found) || found.lag !== 0) return Math.max(0, found.offset)
     return Math.max(found.offset, latest)
   }

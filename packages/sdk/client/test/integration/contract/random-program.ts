@@ -54,8 +54,8 @@ export type ProgramEvent = (typeof EVENTS)[number]
 /** The only events that may cause a record to be delivered twice. */
 const REDELIVERING: readonly ProgramEvent[] = ['error', 'seek', 'deadline', 'disconnect']
 /**
- * Events that do not apply to queues. A queue cannot pause or seek. And if a share group's offset is beyond the log
- * end, it is the broker that reacts, not the client.
+ * Events that do not apply to queues. A queue cannot pause or seek, and an offset beyond the log end is handled by the
+ * broker rather than the client.
  */
 const NOT_IN_QUEUES: readonly ProgramEvent[] = ['pause', 'seek', 'above the log']
 const RECORDS_PER_PARTITION = 30

@@ -5,7 +5,7 @@ import { type Application, type Instance, type InstanceOptions, outcome, UNDECOD
 export interface Row {
   /** Causes the event, and returns what the application saw. */
   readonly observe: (application: Application) => Promise<object>
-  /** The expected observation for each cell text in the row. */
+  /** Maps the text of a table cell to the result that `observe` must return. */
   readonly cells: Readonly<Record<string, object>>
 }
 
@@ -124,7 +124,7 @@ async function seek(application: Application): Promise<object> {
   return { refusal, next: await restart(application) }
 }
 
-/** Causes a rebalance with the range assignor, under which a member always releases its partition. */
+/** Causes a rebalance. The range assignor is eager, so every rebalance revokes the member's partition. */
 async function rebalance(application: Application): Promise<object> {
   const eager = { protocol: 'classic', assignor: 'range' } as const
   const mayEnd = Promise.withResolvers<void>()

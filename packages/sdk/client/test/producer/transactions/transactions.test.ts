@@ -82,7 +82,7 @@ const ends = (cluster: FakeCluster): string[] =>
   requests<EndTxnRequest>(cluster, EndTxnApi).map(
     ({ committed, producerEpoch: of }) => `${committed ? 'commit' : 'abort'} ${of}`,
   )
-/** Moves the script that `add` registers to the front, so that it takes precedence over the coordinator's scripts. */
+/** Calls `add`, which must register one script, and gives that script precedence over the coordinator's scripts. */
 function first(cluster: FakeCluster, add: () => void): void {
   const { scripts } = cluster as unknown as { scripts: unknown[] }
   add()
@@ -292,7 +292,7 @@ describe('a transaction', () => {
 })
 
 describe('a transaction that waits for its coordinator', () => {
-  /** Delays the first epoch until the returned function is called. */
+  /** Holds the first InitProducerId request. The returned function answers it with a retriable error. */
   function delayEpoch(cluster: FakeCluster): () => void {
     const { promise, resolve } = Promise.withResolvers<ReturnType<typeof refusal>>()
     first(cluster, () => cluster.script(InitProducerIdApi, () => promise))

@@ -11,7 +11,7 @@ export interface MembersOptions {
   readonly directory: string
   readonly standbys: number
   readonly stateful: () => readonly string[]
-  /** Returns how many changes this worker's copy of each task's state has applied. */
+  /** Returns, for each task, the number of changes applied to this worker's copy of the state. */
   readonly copies: () => Readonly<Record<string, number>>
 }
 
@@ -87,8 +87,8 @@ export class Members {
   }
 
   /**
-   * Returns the tasks for which this worker should keep a standby. `present` lists the standbys that it has now. Such a
-   * standby is also kept while its task is being reassigned and has no owner.
+   * Returns the tasks for which this worker should keep a standby. `present` lists its current standbys. A current
+   * standby is never dropped while its task is being reassigned and has no owner.
    */
   standbys(present: readonly string[]): ReadonlySet<string> {
     const stateful = this.options.stateful()

@@ -1,6 +1,9 @@
 /** What a worker reports to workers of other application versions. Earlier versions of this library do not send it. */
 export interface RolloutData {
-  /** The oldest version that assigns topics to the same tasks. See `History`. */
+  /**
+   * The oldest application version that assigns topics to tasks in the same way as this worker's version. See
+   * `History`.
+   */
   readonly sharesTasksFrom: number
   /** The number of tasks of each sub-topology. */
   readonly tasksOf: Readonly<Record<string, number>>
@@ -18,7 +21,7 @@ export interface MemberData extends Partial<RolloutData> {
   readonly directory: string
   /** An ID that changes each time the worker starts. Earlier releases do not send it. */
   readonly start?: string
-  /** How many changes the worker's copy of each task's state has applied. */
+  /** For each task, the number of changes applied to the worker's copy of the state. */
   readonly copies: Readonly<Record<string, number>>
 }
 
@@ -35,8 +38,8 @@ const MAX_LAG_RECORDS = 10_000
 const MAX_LAG_SHARE = 0.01
 
 /**
- * The cost of assigning a task to a worker that runs the wrong application version. It is higher than the cost for a
- * worker whose state lags, however far.
+ * The cost of assigning a task to a worker that runs the wrong application version. It is higher than any cost for
+ * lagging state.
  */
 const OTHER_VERSION = 3
 

@@ -4,9 +4,9 @@ import type { RunSettings } from '../options.ts'
 import type { World } from '../world.ts'
 
 /**
- * Keeps a series of unusually slow asynchronous calls from postponing a commit forever. The task keeps taking records
- * during such a call only if the call began soon after the commit became due: within this multiple of the longest
- * call's duration.
+ * Keeps a series of unusually slow asynchronous calls from postponing a commit forever. During a slow call, the task
+ * takes more records only if that call began before a cutoff. The cutoff is the time when the commit became due, plus
+ * `MAX_ROUNDS` times the duration of the longest call.
  */
 const MAX_ROUNDS = 3
 

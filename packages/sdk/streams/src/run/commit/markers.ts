@@ -15,8 +15,8 @@ export class MarkerWriter {
   private readonly counts: PartitionCounts
   private readonly written: Pick<WrittenTopics, 'limits'>
   /**
-   * The repartition topics in which this task's last marker said that the task is active. The set starts empty, because
-   * an earlier run of the task may have ended with an idle marker.
+   * The repartition topics in which this task's last marker was an "active" marker. A task that has just started
+   * assumes that it is marked idle in every topic, because its previous run may have ended that way.
    */
   private readonly active = new Set<string>()
 

@@ -129,13 +129,13 @@ export class WrittenTopics {
     const isRefused =
       error instanceof RefusedCommit || (error instanceof StepError && error.cause instanceof RefusedError)
     if (error instanceof SendAllError && error.outcomes.some(isAborted) && !error.outcomes.some(endsTransaction)) {
-      // Try smaller batches, because a transaction reports no more specific error for an oversized batch.
+      // Try smaller batches. The cause may be an oversized batch, which is reported only as an aborted transaction.
       this.learnedBatchBytes = this.maxBatchBytes / 4
       this.learnedAt = this.world.now()
     }
     if (!isUnstorable && !isRefused) return false
     if (isUnstorable && !this.checksState) return (this.checksState = true)
-    // Also retry if the settings cannot be read now, because the next attempt waits for the cluster.
+    // Retry if the settings have changed or cannot be read. If the cluster is unavailable, the retry waits for it.
     if (await this.read().catch(() => true)) return true
     return error instanceof RefusedCommit && error.refused().filter((rejected) => this.learn(rejected)).length > 0
   }

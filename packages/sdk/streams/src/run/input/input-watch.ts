@@ -11,7 +11,9 @@ export interface InputWatchDeps extends OutageWatchDeps {
   readonly client: Client
   /** The input topics, plus the topic that stores the topology. */
   readonly topics: readonly string[]
-  /** How many partitions of a topic the worker reads; infinite if new ones do not matter. */
+  /**
+   * Returns how many partitions of a topic the worker reads, or `Infinity` to ignore partitions added to that topic.
+   */
   readonly partitionCount: (topic: string) => number
   readonly log: Logger
   /**

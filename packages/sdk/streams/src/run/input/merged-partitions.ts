@@ -8,7 +8,7 @@ const PREFETCH_BYTES = 32 << 20
 /** Limits the size of a merged batch, which is applied and written without yielding to the event loop. */
 const MAX_BATCH_RECORDS = 10_000
 
-/** A partition, and the offset that a load must at least reach. */
+/** A partition that must be read at least up to the offset `end`. */
 export interface Backlog {
   readonly assignment: Assignment & { readonly partition: number }
   readonly end: number

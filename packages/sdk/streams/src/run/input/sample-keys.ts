@@ -11,7 +11,10 @@ export interface SampleKeysDeps extends TaskScope {
   readonly ending: AbortSignal
 }
 
-/** Reads the `sampleKeys` of a task: the first key in the topic of each table with JSON keys. */
+/**
+ * Reads the first key from the topic of each table that has JSON keys. Keys are stored with their fields sorted, so
+ * scans need this sample to restore the original field order.
+ */
 export async function readSampleKeys(deps: SampleKeysDeps): Promise<ReadonlyMap<string, unknown>> {
   const { client, topology, subTopology, partition, progress, ending: signal } = deps
   const samples = new Map<string, unknown>()

@@ -36,7 +36,10 @@ export interface CommittedStartOffsets {
   readonly startOffsets: ChangelogStartOffsets | null
   /** The stores of steps that were added after these commits. */
   readonly added?: readonly string[]
-  /** The stores that still lack rows emitted by an earlier release. See `StepContext.adopting`. */
+  /**
+   * The `EmittedRows` stores that still need a backfill, because an earlier library release did not record which rows a
+   * step had emitted. See `StepContext.adopting`.
+   */
   readonly adopting?: readonly string[]
 }
 
@@ -47,9 +50,9 @@ interface StoreFacts extends CommittedStartOffsets, TaskScope {
 }
 
 /**
- * Reads each store's changelog start offset from the metadata of the group's commits for one partition number. Stores
- * are looked up one by one. An earlier application version may have had them in different sub-topologies, so they can
- * be listed in different commits.
+ * Reads each store's changelog start offset from the metadata of the group's commits for one partition number.
+ * Different stores can be listed in different commits, because an earlier application version may have had them in
+ * separate sub-topologies.
  */
 export function committedStartOffsets(
   subTopology: SubTopology,
@@ -89,8 +92,8 @@ type TopicCommit = CommitMetadata & { readonly topic: string }
 
 /**
  * Returns the commit from which to take a store's changelog start offset. This is normally the newest commit that lists
- * the store. If no commit lists it, the result is a commit of the sub-topology's inputs, which shows that the store was
- * added later. `commits` must be sorted newest first.
+ * the store. The fallback is a commit for one of the sub-topology's inputs. The store's absence from that commit tells
+ * the caller that the store is new. `commits` must be sorted newest first.
  */
 function decidingCommit(
   subTopology: SubTopology,
@@ -115,11 +118,11 @@ function decidingCommit(
 }
 
 /**
- * Takes the stores in `ids` that `commit` lists, and returns the newest commit that lists any of them.
+ * Returns the newest commit that has a store in common with `commit`. Only the stores in `ids` are compared.
  *
- * The caller passes the tables that feed an `EmittedRows` store, to find out whether that store is stale. An old
- * commit, for a topic that is no longer read, may still list the store. If a newer commit lists the tables without the
- * store, the tables have since been updated without it.
+ * This detects a stale `EmittedRows` store, with `ids` naming the tables that feed it. An old commit, for a topic that
+ * is no longer read, may list both the store and the tables. If a newer commit lists only the tables, the store has
+ * missed their updates.
  */
 function latestCommit(
   ids: readonly string[],

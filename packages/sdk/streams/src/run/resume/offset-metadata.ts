@@ -36,7 +36,7 @@ export interface CommitMetadata {
   readonly version?: number | undefined
   /** A copy of the committed offset, which reveals when a tool has changed the offset but kept the metadata. */
   readonly offset?: number
-  /** Identifies the changelogs that the records of the topic reach. */
+  /** Identifies the changelogs downstream of this topic. */
   readonly changelogs?: ChangelogHashes | undefined
 }
 
@@ -73,8 +73,8 @@ export function encodeMetadata(own: SourceTimes, { startOffsets, ...others }: Co
   const forms = [
     () => own,
     () => own.map(([name, all]) => [SHORT, [name, deltaEncode(all)]]),
-    // As a last resort, keep only the combined watermark, which is enough to detect late records. The individual
-    // watermarks of the upstream tasks are dropped, and those tasks will send them again.
+    // As a last resort, keep only the combined watermark, which is enough to detect late records. Each upstream task
+    // will send its own watermark again.
     () => own.map(([name, { '': reached }]) => [name, reached === undefined ? {} : { '': reached }]),
   ]
   let metadata = ''

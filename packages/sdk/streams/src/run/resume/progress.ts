@@ -17,7 +17,7 @@ import {
 export interface Progress extends CommittedStartOffsets {
   readonly offsets: readonly InputPosition[]
   readonly times: TaskCommit['times']
-  /** The `TableSchemas` with which the stored rows were read. */
+  /** For each table's source topic, the ID of the reader schema that decoded the stored rows. */
   readonly schemas?: Readonly<Record<string, string | undefined>>
   /** The IDs of the task's input topics. */
   readonly topicIds: Readonly<Record<string, string>>

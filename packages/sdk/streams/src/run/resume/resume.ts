@@ -108,8 +108,8 @@ export function decideResumption(facts: ResumeFacts): Resumption {
     topicIds: Object.fromEntries(topics.map((topic) => [topic, ids.get(topic) ?? ''])),
     changelogs: Object.fromEntries(inputs.map(({ topic }) => [topic, changelogHashes(facts, topic)])),
     states: feedsState ? new Map(inputs.map(({ topic, steps }) => [topic, changelogIds(facts, steps)])) : null,
-    // After a migration, the commits still hold the old cluster's topic IDs. Commit again with the new IDs, because a
-    // second migration could trace the topics back only to this cluster.
+    // After a migration, the commits still hold the old cluster's topic IDs, so commit again with the new IDs. A topic
+    // remembers only its latest origin, so the old IDs would not be recognized after a second migration.
     isCommitMissing: migrated.length > 0 || inputs.some(({ isLost }) => isLost) || (feedsState && isOfEarlierRelease),
   }
 }
@@ -148,8 +148,8 @@ function describeInput(facts: ResumeFacts, topic: string): Input | undefined {
   const steps = facts.lineage.fedBy([topic])
   const own = steps.filter(({ name }) => facts.subTopology.steps.some((step) => step.name === name))
   const copy = facts.processed.get(topic)
-  // Use the backup of the committed offset only if the changelogs that it refers to still exist. Check the task's own
-  // changelogs, or those of downstream tasks if this input feeds none of its own.
+  // Use the backup of the committed offset only if a changelog that it refers to still exists. If this input feeds
+  // stateful steps in this task, check their changelogs. Otherwise check the changelogs of downstream tasks.
   const last = (own.length > 0 ? own : steps).some((step) => hasReached(facts, copy?.states, step)) ? copy : undefined
   return log && { ...log, topic, commit, steps, last, isLost: commit === undefined || wasSetManually(commit) }
 }
@@ -160,9 +160,11 @@ function describeInput(facts: ResumeFacts, topic: string): Input | undefined {
  */
 function localOffsets(facts: ResumeFacts, inputs: readonly Input[]): StatePosition['offsets'] {
   const { topology, subTopology, partition, position, since, ids, unapplied } = facts
-  // Decide whether this task may have run before and lost its offsets. It counts as new only if other tasks still have
-  // offsets, it has no local state, and all its stateful steps were added after the first application version. A new
-  // task skips the checks below, because its changelogs may hold records of dropped steps with the same names.
+  // A task without offsets has either lost them or is new. A new task skips the checks below, because its changelogs
+  // may hold records of dropped steps with the same names. A task is new only if all of these are true:
+  // - Other tasks still have offsets.
+  // - The task has no local state.
+  // - All its stateful steps were added after the first application version.
   const mayHaveRun =
     facts.committed.every((commit) => commit.partition !== partition) ||
     Object.keys(position.changelogs).length > 0 ||

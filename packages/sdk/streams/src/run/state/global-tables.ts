@@ -206,8 +206,8 @@ export class GlobalTables {
     const { signal } = this.closing
     const { topology, client } = this.deps
     const topics = topology.globals.sources.map(({ topic }) => topic)
-    // Clear the global tables that this application version no longer reads. There is a single `completeAt` time for
-    // all tables, so after a rollback a table that was not being updated would appear to be current.
+    // Clear the global tables that this application version no longer reads. They would go stale while `completeAt`,
+    // which all tables share, keeps advancing. After a rollback, they would then look up to date.
     for (const topic of Object.keys(state.position.changelogs)) if (!topics.includes(topic)) await state.clear(topic)
     const found: Backlog[] = []
     for (const described of await client.admin.describeTopics(topics, { signal })) {
@@ -245,8 +245,7 @@ export class GlobalTables {
         const others = Object.entries(offsets).filter(([name]) => !name.startsWith(`${topic}/`))
         state.position = { ...state.position, offsets: Object.fromEntries(others) }
       }
-      // A global table has no changelog. The dummy changelog offset written here only shows that any clearing of the
-      // table has completed.
+      // A global table has no changelog. The dummy changelog offset only records that the table is not partly cleared.
       await state.write([], { changelogs: { [topic]: 0 }, topicIds: ids, restores })
       for (const [at, topicPartition] of topicPartitions.entries()) {
         const offset = state.position.offsets[partitionKey(topicPartition)] ?? earliest[at] ?? 0

@@ -57,7 +57,10 @@ interface Changelog {
   readonly topic: string
   readonly topicId: string
   readonly earliest: number
-  /** The last stable offset, or for a table the offset at which the task resumes. */
+  /**
+   * Where the restore stops. This is normally the last stable offset. A table that is loaded from its source topic
+   * stops at the offset at which the task resumes.
+   */
   readonly end: number
 }
 
@@ -92,7 +95,7 @@ export async function isComplete(context: Omit<RestoreContext, 'signal' | 'progr
   return describeChangelogs({ ...context, logs }).every((changelog) => restoreLag(context, changelog, position) === 0)
 }
 
-/** Clears the stores whose state is inconsistent with what the changelogs still have. */
+/** Clears the stores that cannot catch up from their changelogs, and returns the range to replay for each store. */
 async function prepare(context: RestoreContext, now: number): Promise<Missing[]> {
   const { state } = context
   const { position } = state

@@ -177,7 +177,10 @@ export class Snapshots {
     return file
   }
 
-  /** Deletes older snapshots, and the objects that predate this one and that no snapshot references any more. */
+  /**
+   * Deletes all but the newest `KEPT` snapshots, and the objects in `stored` that the remaining snapshots do not use.
+   * `stored` lists the objects that existed before the current upload.
+   */
   private async deleteOld(stored: ReadonlySet<string>): Promise<void> {
     const { storage, directory } = this.options
     const names = await this.manifests()

@@ -49,7 +49,7 @@ export class StateCleaner {
     return copies
   }
 
-  /** How many changes the unused state of each task has applied. */
+  /** For each task with unused local state, the number of changes applied to that state. */
   get changes(): Readonly<Record<string, number>> {
     return Object.fromEntries(Array.from(this.unused, ([task, { changes }]) => [task, changes]))
   }

@@ -44,8 +44,8 @@ const REOPEN_TRIES = 50
 const REOPEN_MS = 20
 
 /**
- * A character used in the names of auxiliary directories, such as snapshot copies, to tell them apart from task
- * directories. Task directories are named after topics, and topic names cannot contain it.
+ * Marks the names of auxiliary directories, such as snapshot copies. A task directory is named after a topic, so its
+ * name never contains this character.
  */
 export const SUFFIX_SEPARATOR = '@'
 

@@ -161,9 +161,9 @@ export class TaskLoop implements Disposable {
   }
 
   /**
-   * Processes the tombstones from `lostTombstones`, which stand in for tombstones that disappeared from the input
-   * topics. Returns true if all were processed, and the next commit then records that the tables have been checked.
-   * Returns false if the task is stopping, in which case its next owner repeats the check.
+   * Processes the replacement tombstones from `lostTombstones`, and returns true when it has finished. The next commit
+   * then records that the tables have been checked. Returns false if the task has to stop first, in which case its next
+   * owner repeats the check.
    */
   async add(records: AsyncIterable<ConsumedRecord>): Promise<boolean> {
     for await (const record of records) {
@@ -292,7 +292,7 @@ export class TaskLoop implements Disposable {
   /** Processes records for one turn. Returns whether more may be available immediately. */
   private async process(): Promise<boolean> {
     const { client, topology } = this.deps
-    // Start a new turn, so that timers that used up the last one cannot starve the records.
+    // Start a new turn. Otherwise timers could use up every turn and leave no time for records.
     this.turn.begin()
     do {
       if (this.task.hasDue || this.task.pending.isFull) return true

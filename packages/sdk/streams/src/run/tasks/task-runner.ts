@@ -248,10 +248,10 @@ export class TaskRunner {
     })
     const storeStarts = await seedTables({ ...restoreContext, outputs, progress: found, signal })
     const progress = { ...found, startOffsets: startOffsetsById(subTopology, storeStarts) }
-    // If the task's committed offsets are missing, commit them before processing anything, in two cases:
+    // A task whose last commit is missing must commit its starting offsets before it processes anything, in two cases:
     //
-    // - The task has state and runs without transactions. A crash could leave changelog records but no offsets, which
-    //   the next start would mistake for expired offsets.
+    // - The task has state and runs without transactions. A crash could leave changelog records but no offsets, and the
+    //   next start would conclude that the offsets had expired.
     // - The offsets have expired, and were recovered from the local disk. The task's next owner may not have that disk.
     //   The next application version cannot rely on the disk either, because it may read a different input.
     const mustCommit = (!isTransactional && found.states !== null) || found.offsets.some(({ offset }) => offset > 0)

@@ -19,7 +19,7 @@ import {
 import { checkTopics } from '../topics.ts'
 import { WarningLog } from '../worker-log.ts'
 
-/** What would happen if a version of an application replaced the one that a cluster has stored. */
+/** What would happen if this application version replaced the version that is stored in the cluster. */
 export interface VersionCheck {
   readonly application: string
   /**

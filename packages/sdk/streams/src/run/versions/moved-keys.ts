@@ -7,12 +7,11 @@ import { unsortedTopics } from '../../task/sorted-keys.ts'
 import { findTopics } from '../topics.ts'
 
 /**
- * Finds the steps that would lose their state because a new join changes how object keys are partitioned. A key's
- * fields are normally sorted before its partition is chosen. In a topic that is joined with an input topic they are not
- * sorted, so adding such a join can move keys to other partitions.
+ * Finds the steps that would lose their state because a new join moves their keys to other partitions. If a key is an
+ * object, its fields are normally sorted before its partition is chosen. Joining a repartition topic with an input
+ * topic turns that sorting off.
  *
- * Only object keys are affected. The key format does not show whether keys are objects, so this samples the first keys
- * of each changelog.
+ * The key format does not show whether keys are objects, so this samples the first keys of each changelog.
  */
 export async function findMovedKeys(
   client: Client,

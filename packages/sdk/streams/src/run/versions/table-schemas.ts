@@ -22,7 +22,7 @@ export function tableSchemas({ sources }: SubTopology): TableSchemas {
   )
 }
 
-/** Loads the schemas to which stored values are resolved. */
+/** Loads the reader schemas for the values of a stateful sub-topology's sources and stores. */
 export async function loadReaderSchemas({ name }: Topology, { sources, stores }: SubTopology): Promise<void> {
   if (stores.length === 0) return
   const stored = stores.map((store) => ({ topic: changelogTopic(name, store), value: store.value }))

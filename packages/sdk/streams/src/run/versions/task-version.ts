@@ -54,15 +54,15 @@ export async function checkTask(deps: TaskVersionDeps, fence: (task: string) => 
   }
 }
 
-/** The newest application version that has committed an input of the task; 0 if the offsets do not record it. */
+/** The newest application version named in the task's committed offsets, or 0 if they name none. */
 function lastCommittedVersion({ subTopology, partition }: TaskVersionDeps, committed: readonly NewOffset[]): number {
   const own = committed.filter((commit) => commit.partition === partition && readsTopic(subTopology, commit.topic))
   return Math.max(0, ...own.map((commit) => readCommitMetadata(commit).version ?? 0))
 }
 
 /**
- * Returns the names of other sub-topologies that were reading this task's input topics under the application version
- * that committed last. Their tasks must be fenced, because a stalled task may still have an open transaction.
+ * Under the application version that committed last, other sub-topologies may have read this task's input topics.
+ * Returns their names. Their tasks must be fenced, because a stalled task may still have an open transaction.
  */
 function otherReaders({ subTopology, history }: TaskVersionDeps, last: number, newer: StoredVersion | null): string[] {
   const readers =

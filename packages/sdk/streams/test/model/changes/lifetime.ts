@@ -13,7 +13,7 @@ export interface Report {
   /** A log of the actions and their outcomes. */
   readonly story: string[]
   readonly faults: string[]
-  /** How many starts after a change were accepted, and how many were refused. */
+  /** The number of changes after which the application started. `refused` counts those after which it refused to. */
   accepted: number
   refused: number
 }
@@ -61,7 +61,7 @@ class Lifetime {
   /** The version that was started last, even if it was rolled back. */
   private stored: Program
   private time = FIRST_TIME
-  /** The disk of the single worker that runs between events. */
+  /** Identifies the disk of the current worker. Except during a rollout, there is only one worker. */
   private disk = 0
   private disks = 0
 
@@ -149,7 +149,8 @@ class Lifetime {
     const error = await deployment.settle()
     if (!this.isRefused(error)) return void report.accepted++
     if (how === 'set to where they were') throw new Fault(`nothing has changed, but: ${error?.message}`)
-    // Follow the advice in the error message. Other tasks may have made progress in the meantime.
+    // Restore the earlier offsets, as the error message advises. Skip the partitions that have caught up in the
+    // meantime.
     await deployment.stop()
     const now = await deployment.offsets()
     const isBehind = ({ topic, partition, offset }: (typeof before)[number]): boolean =>

@@ -51,7 +51,7 @@ export interface Version {
   readonly groupKeys: 'text' | 'json'
   /** Whether a filter reads record headers. That filter comes last, because lookups have no headers. */
   readonly readsHeaders: boolean
-  /** Whether the aggregate of the stream, which has object keys, is joined with a table. */
+  /** Whether the stream's aggregate is joined with a table. The aggregate's keys are objects. */
   readonly isLimited: boolean
   /** Whether the `views` stream is joined with the `items` table, which adds an input to that table's tasks. */
   readonly hasViews: boolean

@@ -5,7 +5,7 @@ import type { TestCluster } from '@millrace/testing'
 import { expect, it, vi } from 'vitest'
 import { startCluster, startWorker, stateFolder } from '../workers.ts'
 
-// Tests cases in which the group's offsets do not show which input records the state contains.
+// Tests cases in which the group's committed offsets do not match the records that were applied to the state.
 
 const order = { key: 'ada', value: '1' }
 

@@ -8,7 +8,7 @@ it('keeps reading when a task consumes a batch in the microtask after it has arr
   }
   const client = { consumer: () => ({ batches }) } as unknown as Client
   const input = new Input(client, { topic: 'orders', partition: 0, offset: 0 }, () => undefined)
-  // Consume from microtasks, like a task that has been awaiting the schema of another input's record.
+  // Consume from microtasks, as a task does when it resumes after loading a schema for another input.
   for (let turn = 0; turn < 1000; turn++) {
     await Promise.resolve()
     if (input.head !== undefined) input.consume()

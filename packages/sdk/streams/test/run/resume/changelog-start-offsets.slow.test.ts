@@ -151,7 +151,7 @@ it('a table deletes all keys with lost tombstones, even if the task fails partwa
   await using cluster = await startCluster({ topics: { users: { records } } })
   let left = Infinity
   const prepareEncode = async (): Promise<void> => {
-    // Wait until a commit is due, so that the deletions before this key are committed.
+    // Wait until a commit is due, so that the deletions of the earlier keys are committed.
     await sleep(5)
     if (--left === 0) throw Object.assign(new Error('no answer'), { retriable: true })
   }

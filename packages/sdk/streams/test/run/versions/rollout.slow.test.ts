@@ -142,8 +142,8 @@ it.each(['separates', 'joins'])(
   },
 )
 
-// The new version merges two sub-topologies into one, which is named after its first topic. Test the topics in both
-// orders, because in one order the merged sub-topology's only task stays with the old worker.
+// The new version merges two sub-topologies. The test needs the merged task to stay with the old worker. Whether it
+// does depends on its name, which comes from its first topic, so try the topics in both orders.
 it.each([
   ['orders', 'refunds'],
   ['refunds', 'orders'],

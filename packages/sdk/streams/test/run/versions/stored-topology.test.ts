@@ -16,7 +16,7 @@ it('a version keeps its number and history when the cluster is restored to a poi
   const running = await start('first', 'added')
   await cluster.send('app-topology', [{ key: 'topology', value: backup?.value ?? null }])
   await storeAgain(cluster.client, running)
-  // The topology must still be version 2. A worker that started as version 1 would write commits that make the running
-  // workers discard the state of `added`.
+  // The topology must still be version 2. If this worker committed as version 1, the running workers would discard the
+  // state of `added`.
   expect(await start('first', 'added')).toMatchObject({ version: 2, history: { since: { added: 2 } } })
 })

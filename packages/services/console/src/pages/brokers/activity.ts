@@ -31,7 +31,7 @@ export function visibleActivity(broker: number, { history, snapshot }: PageReque
   return { spanMs: activity.spanMs, phases: activity.phases, traffic: traffic.slice(0, MAX_ROWS) }
 }
 
-/** Draws the mean time of a write in each phase. The phase that is now the longest is highlighted. */
+/** Charts the mean latency of each phase of a produce request, and highlights the phase that is currently slowest. */
 export function phaseChart(broker: number, { history, snapshot }: PageRequest): Markup {
   const nowMs = snapshot.takenMs
   const phases = PRODUCE_PHASES.map((phase) => ({ phase, series: history.produceMs(broker, phase) })).filter(

@@ -35,7 +35,7 @@ export interface ReadOptions {
   readonly signal: AbortSignal
 }
 
-/** Reads the newest changes, or returns why there are none. */
+/** Reads the newest changes from the audit log, or returns the reason why the log is unavailable. */
 export async function readChanges(
   client: Client,
   options: ReadOptions,

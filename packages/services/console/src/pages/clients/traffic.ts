@@ -5,13 +5,16 @@ import type { ConsoleCluster } from '../../cluster.ts'
 const PREFIX = 'millrace_traffic_client'
 /** The window over which rates are computed. */
 const SPAN_MS = 600_000
-/** The minimum spacing of retained readings. Few are kept, because each holds every client of every node. */
+/**
+ * The minimum interval between stored readings of the nodes' traffic counters. Few are stored, because each reading
+ * covers every client of every node.
+ */
 const KEPT_MS = SPAN_MS / 10
 /** The min interval between readings, however many users view the page. */
 const PAUSE_MS = 5_000
 /** The short interval between the first two readings, both of which are needed to compute rates. */
 const FIRST_PAUSE_MS = 2_000
-/** How many attempts a newly started console makes to take its first readings. */
+/** How many times a newly started console tries to read the nodes' traffic counters. */
 const FIRST_TRIES = 60
 const TRY_MS = 500
 /** How long a page waits for the nodes' metrics. Slower results appear with the next refresh. */

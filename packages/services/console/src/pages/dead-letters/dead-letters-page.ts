@@ -81,7 +81,7 @@ async function readChosen(request: PageRequest, source: Source, { causes }: Dead
   return { source, cause, records, open, opened, dryRun: dryRun?.selection.cause === cause.id ? dryRun : null }
 }
 
-/** Renders the progress or error of a scan that has no result. */
+/** Renders the progress of a running scan, or the error of a failed one. */
 function pending(job: DeadLetterJob<unknown>, request: PageRequest): Markup {
   if (job.error !== null) return html`<div class="gap">${problemNote(job.error, 'read', request)}</div>`
   return html`<p class="gap" role="status">Reading dead letters. ${renderProgress(job)}</p>`

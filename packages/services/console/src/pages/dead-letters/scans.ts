@@ -6,7 +6,10 @@ import { type PageRequest, PageError } from '../page.ts'
 import { type Call, DeadLetterJob } from './job.ts'
 import { userRegistry } from '../schemas/user-schemas.ts'
 
-/** The page reads at most this many of a topic's newest offsets, divided among its partitions. */
+/**
+ * The maximum number of offsets that the page scans in a topic. The limit is divided among the partitions, and the
+ * newest offsets are read.
+ */
 const MAX_OFFSETS = 100_000
 const MAX_ROWS = 100
 /** Records larger than this have no preview, because rows are kept in memory. */
@@ -24,7 +27,10 @@ export interface Source {
   readonly name: string
   readonly topicId: string
   readonly partitions: number
-  /** When the user last finished sending records back. Earlier scans have outdated states. */
+  /**
+   * When the user last finished sending records back. A scan from before that time may still show those records as
+   * waiting.
+   */
   readonly sentMs: number | null
 }
 
@@ -117,7 +123,7 @@ export async function getOrStart<T>(
     scan = new Scan(call, freshMs)
     scans.add(visitor, name, scan)
   } else if (scan.isStale && scans.canStart(visitor)) scan.repeat()
-  // A caller that accepts older results does not wait for a repeated scan.
+  // A caller that passes `freshMs` accepts an older result, so it does not wait while the scan is being refreshed.
   await (freshMs === undefined ? scan.job : scan.shown).awaitBriefly()
   return scan
 }

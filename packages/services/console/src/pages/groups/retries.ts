@@ -9,7 +9,7 @@ import { buildUrl, type Change, PageError, type PageRequest } from '../page.ts'
 import { READ_LIMITS, scanSchedule } from '../topic/scheduled/schedule-scan.ts'
 import type { GroupDetails } from './group-reading.ts'
 
-/** A form releases records for at most this long, so that its request does not time out. */
+/** The time limit for releasing records in one form submission, so that the HTTP request does not time out. */
 const RELEASE_MS = 20_000
 
 /**

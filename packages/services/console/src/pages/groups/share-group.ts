@@ -1,4 +1,5 @@
-// The parts of the group page that are specific to share groups: jobs in flight, delivery attempts and dead letters.
+// The parts of the group page that are specific to share groups: records (jobs) in flight, delivery attempts and dead
+// letters.
 import { countText, durationText, html, type Markup, pluralize } from '@millrace/base'
 import { BatchError } from '@millrace/client'
 import type { GroupDeliveries } from '@millrace/diagnostics'

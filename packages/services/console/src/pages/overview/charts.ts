@@ -37,7 +37,7 @@ export function throughput({ history: { written, read }, snapshot }: PageRequest
     ${lineChart({ says, ...span, nowMs, scale, lines: shown, marks: marks.filter(({ atMs }) => atMs > span.fromMs && atMs <= span.toMs) })}`
 }
 
-/** Charts the fullest disks, with a one-day forecast when available. */
+/** Charts the fullest disks. Adds a one-day forecast if their growth rate is known. */
 export function diskChart(brokers: readonly BrokerState[], { history, snapshot }: PageRequest): Markup {
   const nowMs = snapshot.takenMs
   const toMs = nowMs + FORECAST_MS
@@ -77,7 +77,7 @@ function diskLine(broker: BrokerState, used: Series, { nowMs, toMs }: Times): Ch
   const share = usedRatio(broker)
   const isFull = fullAtMs !== null && fullAtMs <= toMs
   const growth = growthBytesPerHour === null ? null : growthBytesPerHour / total
-  // Before the second reading there is only the present value.
+  // If there is no history of disk usage yet, chart only the current value.
   const values = used.values.length === 0 ? [share] : Array.from(used.values, (bytes) => bytes / total)
   return {
     series: used.values.length === 0 ? { startMs: nowMs, stepMs: 1, values } : { ...used, values },

@@ -4,7 +4,7 @@ import { buildUrl } from '../page.ts'
 
 const DAY_MS = 86_400_000
 
-/** Renders text with the subject's name linked to its page. */
+/** Renders a finding's text. The name of its subject, such as a topic or broker, becomes a link. */
 export function linkSubject(text: string, subject: Subject | null): Markup {
   const name = subject === null ? '' : subject.type === 'broker' ? `broker ${subject.name}` : subject.name
   const at = name === '' ? -1 : wholeWord(text, name)

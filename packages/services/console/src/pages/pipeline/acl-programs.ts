@@ -31,8 +31,8 @@ export async function recentAcls({ visitor }: Pick<PageRequest, 'visitor'>): Pro
 }
 
 /**
- * Infers the topics that programs write from literal topic ACLs. If a user may join exactly one group, the topics that
- * the user may write become that group's outputs. A user without a group is shown as a producer.
+ * Uses literal topic ACLs to infer which topics each program writes to. If a user may join exactly one group, the
+ * user's writable topics become that group's outputs. A user without a group is shown as a producer.
  *
  * Users whose ACLs cover several groups (such as Connect workers) or a group pattern are ignored.
  */
@@ -74,8 +74,8 @@ function names(acls: readonly Acl[]): readonly string[] {
 }
 
 /**
- * Represents a user as a producer in the pipeline. A topic that the user both reads and writes is not shown as an
- * output. Such a topic is assumed to hold the program's own state, such as its progress in sending dead letters back.
+ * Represents a user as a producer in the pipeline. A topic that the user both reads and writes is assumed to hold the
+ * program's own state, such as its progress. Such topics are shown as outputs only if there are no other outputs.
  */
 function producer(principal: string, reads: readonly string[], writes: readonly string[]): Program {
   const name = principal.replace(/^User:/, '')

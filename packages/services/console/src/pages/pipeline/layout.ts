@@ -89,7 +89,7 @@ function assignPositions(
 }
 
 interface Block {
-  /** The sum of the positions that the block's points would each prefer for the block. */
+  /** The sum of (preferred position - `offset`) over all points in the block. */
   sum: number
   readonly points: { readonly id: string; readonly offset: number }[]
 }

@@ -7,7 +7,7 @@ import { recentAcls, withAclWrites } from './acl-programs.ts'
 import { connectorUrl, connectorsFor, type FoundConnector } from './connectors.ts'
 import type { Program } from './program.ts'
 
-/** Returns all known programs, worst first, with notes on what missing permissions hide. */
+/** Returns all known programs, worst first. `gaps` lists the applications whose topology the user may not read. */
 export async function programsFor(
   request: PageRequest,
 ): Promise<{ readonly programs: readonly Program[]; readonly gaps: readonly Gap[] }> {
@@ -35,7 +35,7 @@ function sortWeight({ tone, kind }: Program): number {
   return (tone === 'err' ? 4 : tone === 'warn' ? 2 : 0) + (kind === 'readers' ? 0 : 1)
 }
 
-/** Combines the state of workers, topologies and groups. */
+/** Builds the list of programs from the connectors, stream topologies and groups. */
 export function buildPrograms(
   snapshot: ClusterSnapshot,
   connectors: readonly FoundConnector[],

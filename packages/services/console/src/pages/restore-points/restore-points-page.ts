@@ -13,7 +13,7 @@ import { undeletePanel, undeleteUrl } from './undelete.ts'
 const TITLE = 'Restore points'
 const MAX_CHANGES = 1_000
 const MAX_DELETED = 20
-/** The page refreshes rarely, because each view lists the bucket. */
+/** The page refreshes rarely, because every page load has to list the objects in the bucket. */
 const REFRESH_MS = 60_000
 
 /** The page that lists the restore points in the bucket, and the deleted topics that can be restored. */

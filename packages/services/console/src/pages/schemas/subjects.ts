@@ -75,8 +75,8 @@ async function readLatest(registry: SchemaRegistry, nowMs: number, keptMs: numbe
 
 /**
  * Returns the topic of a subject named `TOPIC-key`, `TOPIC-value` or `TOPIC-RECORD`, or null if that topic is unknown.
- * Only the part after the last hyphen is removed. For example, `shop-bank-value` is never attributed to the topic
- * `shop`, even if the user cannot see `shop-bank`.
+ * The topic name is everything before the last hyphen. For example, `shop-bank-value` belongs to `shop-bank`. If the
+ * user cannot see that topic, the result is null, never `shop`.
  */
 export function topicOfSubject(subject: string, { topics }: Pick<ClusterSnapshot, 'topics'>): string | null {
   const topic = subject.slice(0, Math.max(0, subject.lastIndexOf('-')))

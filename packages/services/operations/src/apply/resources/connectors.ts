@@ -107,8 +107,8 @@ function planConnector(
     result: compare(stored?.get(key), value),
   })).filter(({ result }) => result !== 'same')
   if (stored !== undefined && changed.length === 0) return
-  // If the worker hides a setting whose value is written directly in the file, rewrite that setting on every apply. A
-  // user who edits such a value would not expect to need --update-secrets.
+  // A value that the worker hides cannot be compared. If the file gives it as a literal rather than a secret reference,
+  // rewrite it on every apply. A user who edits a literal would not expect to need --update-secrets.
   const hidden = changed.filter(({ value, result }) => result === 'unknown' && !isSecret(value))
   for (const { key } of hidden)
     planning.warn(`The worker hides ${key} of connector ${name}, so it cannot be compared. Each apply writes it.`)

@@ -69,7 +69,8 @@ export function findLockouts({
       : [principal]) {
       const allows = (acl: Acl): boolean => acl.permission === 'allow' && applies(acl, user, operation)
       const denies = (acl: Acl): boolean => acl.permission === 'deny' && applies(acl, user, operation)
-      // If the current ACLs do not allow the user, the user is either a super user or has no access to lose.
+      // A user whom the current ACLs do not allow cannot be locked out: that user is a super user, or has no access to
+      // lose.
       if (!isOpen && (!before.some(allows) || before.some((acl) => denies(acl) && acl.host === '*'))) continue
       const isStillAllowed = [...kept, ...added].some((acl) => allows(acl) && acl.host === '*')
       const causes = [...added.filter(denies), ...(isStillAllowed ? [] : isOpen ? added : removed.filter(allows))]
@@ -137,8 +138,8 @@ function indexByResource(acls: Iterable<Acl>): (permission: Permission) => reado
     )
   return ([, type, name]) => {
     if (type !== 'subject') return find(type, name)
-    // The registry authorizes a subject with topic ACLs. For the subject `orders-value`, it uses the ACLs of the topics
-    // `orders` and `orders-value`.
+    // The registry uses topic ACLs to control access to subjects. For the subject `orders-value`, it checks the ACLs of
+    // the topics `orders` and `orders-value`.
     const subject = name.replace(/^:\.[^:]*:/, '')
     return [...find('topic', subject), ...find('topic', subject.replace(/-(key|value)$/, ''))]
   }

@@ -66,7 +66,8 @@ export async function readReplicationFactors(
 }
 
 /**
- * Returns the declaration that sets a topic's replication factor. A companion topic uses its main topic's declaration.
+ * Returns the declaration that sets a topic's replication factor. A companion topic, such as a schedule topic, uses the
+ * declaration of the topic that it belongs to.
  */
 function specOf(declared: ReadonlyMap<string, TopicSpec>, topic: string): TopicSpec | undefined {
   return declared.get(authorizingTopic(topic))

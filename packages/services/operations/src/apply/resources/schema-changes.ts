@@ -43,7 +43,7 @@ function namedParts(part: unknown): ReadonlyMap<string, unknown> | null {
 const PROTOBUF_TOKEN = /\/\/.*|\/\*[^]*?\*\/|"(?:[^"\\]|\\.)*"|'(?:[^'\\]|\\.)*'|[\w.-]+|\S/g
 
 /**
- * Maps each statement of a .proto file from its path, such as `Order.id`, to its text. Comments and formatting are
+ * Returns the text of each statement in a .proto file, keyed by a path such as `Order.id`. Comments and formatting are
  * removed.
  */
 function protobufStatements(text: string): Readonly<Record<string, string>> {

@@ -119,8 +119,9 @@ function readReferenced(
 }
 
 /**
- * Finds the schemas in the file that the registry considers equal to an existing version, for example because they
- * inline that version's references. Registering such a schema would not create a new version.
+ * Finds the schemas in the file that the registry considers equal to an existing version despite different text. For
+ * example, a schema may define a type inline that the existing version imports by reference. Registering such a schema
+ * would not create a new version.
  */
 async function findEquivalents(
   registry: RegistryAdmin,
@@ -203,8 +204,8 @@ class VersionPlanner {
     }
     const history = getOrInsert(this.#histories, subject, () => [...stored])
     // A reference without a version is unpinned. In the subject's last schema, it means the latest version of the
-    // referenced subject. In earlier schemas it matches any version, because otherwise every change to the referenced
-    // subject would register them all again.
+    // referenced subject. In earlier schemas it matches any version. Otherwise the earlier schemas would be registered
+    // again whenever the referenced subject changed.
     const unpinned = new Set(
       references.filter((reference) => (reference.version ?? reference.entry) === undefined).map(({ name }) => name),
     )

@@ -1,5 +1,5 @@
-// Finds ACLs and quotas that a cluster accepts but that never match. These cause warnings rather than errors, because
-// any cluster's export must be valid, and Kafka plugins can define other principal types.
+// Finds ACLs and quotas that a cluster accepts but that never match. These cause warnings rather than errors, for two
+// reasons: a file exported from a cluster must always be valid, and Kafka plugins can define other principal types.
 import type { Acl, QuotaEntity } from '@millrace/client'
 
 /** The operations that brokers check on a type of resource, besides `all`. */

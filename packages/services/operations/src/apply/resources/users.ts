@@ -80,7 +80,8 @@ function planPasswords(existing: State, planning: Planning): void {
     const isSelf = principal === `User:${name}`
     if (updateSecrets && isSelf)
       warn(`The password of ${name}, who applies the file, is not rewritten. Use millrace user add.`)
-    // A rotation includes unlisted mechanisms, or the old password would still work.
+    // Rotate every mechanism that the user has, even if the file does not list it. Otherwise the old password would
+    // still work.
     const mechanisms = MECHANISMS.filter((mechanism) =>
       current.includes(mechanism)
         ? (updateSecrets || rotatePasswords.includes(name)) && !isSelf

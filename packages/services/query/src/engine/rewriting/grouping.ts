@@ -8,14 +8,17 @@ const CONSTANT = /^(?:true|false|current_(?:date|time|timestamp))$/
  * SQLite silently takes their values from one row of each group.
  */
 export class Grouping {
-  /** Each use of a column, in the order of the statement. A use that needs no grouping becomes null. */
+  /**
+   * The column references, in statement order. An entry is set to null if it need not be grouped, for example inside an
+   * aggregate.
+   */
   private readonly uses: (string | null)[] = []
   /** The expressions that refer to columns. `start` and `end` give the range of each expression's entries in `uses`. */
   private readonly expressions: { readonly term: Term; readonly start: number; readonly end: number }[] = []
   private readonly keys = new Set<string>()
   private hasAggregate = false
 
-  /** Marks the start of an expression for the methods that take a `start`. */
+  /** The next index in `uses`. Read it before parsing an expression, and pass it as `start` afterwards. */
   get position(): number {
     return this.uses.length
   }

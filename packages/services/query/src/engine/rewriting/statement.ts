@@ -144,7 +144,7 @@ class StatementRewriter implements StatementContext {
     return last.find((item) => item?.isNamed === true && item.name === name && item.term.column !== name)
   }
 
-  /** Reads a keyword with its expressions, or copies a token. */
+  /** Reads and rewrites the next clause, such as `where …`. Any other token is passed through unchanged. */
   private clause(query: Query): string {
     const { cursor, expressions } = this
     const word = cursor.word()
@@ -291,8 +291,8 @@ function itemAt(items: readonly Item[], number: string): Item | undefined {
 }
 
 /**
- * Returns the sort key for the select item that `term` refers to. The key evaluates the item's expression a second
- * time, so for a non-deterministic item `term` is returned unchanged.
+ * Returns the sort key for the select item that `term` refers to. If the item is non-deterministic, returns `term`
+ * unchanged, because the sort key would evaluate the item a second time.
  */
 function keyOfItem(term: Term, item: Item | undefined): string {
   if (item === undefined || item === null) return term.sql

@@ -108,8 +108,8 @@ export function hasDecimal(terms: readonly Term[]): boolean {
 
 export function arithmeticSql(a: Term, operator: ArithmeticOperator, b: Term): string {
   if (operator === '/' && hasDecimal([a, b])) return `${FUNCTIONS.divideDecimals}(${withSqlNull(a)}, ${withSqlNull(b)})`
-  // Divide record fields with a function that warns about integer division. Users do not expect truncation here, but a
-  // record's double 5.0 becomes the integer 5 in JSON.
+  // A record's double 5.0 becomes the integer 5 in JSON, so dividing fields can truncate unexpectedly. Use a function
+  // that warns about this.
   if (operator === '/' && /->>|json_extract\(/.test(a.sql + b.sql))
     return `${FUNCTIONS.divideFields}(${withSqlNull(a)}, ${withSqlNull(b)})`
   return `${FUNCTIONS.calculate}(${withSqlNull(a)}, '${operator}', ${withSqlNull(b)})`
@@ -196,8 +196,8 @@ export function inQuery(term: Term, query: string): string {
 const MAX_COLUMNS = 5
 
 /**
- * Rewrites `(a, b) in (select …)`. Each column can match either by `sortKey` or by `crossKey`, which matches text with
- * numbers. Trying all combinations of the two is costly, so that is done only for rows whose join keys match.
+ * Rewrites `(a, b) in (select …)`. Each column can match by `sortKey`, or by `crossKey` if text is compared with a
+ * number. Trying both keys for n columns takes 2^n lookups, so that is done only for rows whose join keys match.
  */
 function rowInQuery(row: Term, width: number, query: string): string {
   const among = (left: KeyOf, right = left): string =>
@@ -299,8 +299,8 @@ export function callSql({ name, isDistinct, values, rest, clauses }: Call): stri
   if (name === 'cast' && /\bstring\b/i.test(rest)) return `cast(${asText(first)} as text)`
   if (name === 'cast') return call([castOperand(first, rest)])
   if (READS_TEXT.test(name)) return call(values.map(asText))
-  // SQLite returns null for invalid arguments, so pass the arguments of any call that returns null to a reporting
-  // function. A call with a null argument is not reported: the concatenated argument text is then null too.
+  // SQLite silently returns null for invalid arguments. So if the result is null, call `report` with the arguments
+  // joined as text. A null argument makes that text null too, in which case nothing is reported.
   const checked = (sql: string, report: string): string =>
     `coalesce(${sql}, ${report}('${name}', (${plain.join(") || ', ' || (")})))`
   if (HAS_DOMAIN.test(name)) return checked(call(values.map(asNumber)), FUNCTIONS.outOfDomain)

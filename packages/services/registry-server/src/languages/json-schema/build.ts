@@ -58,9 +58,9 @@ const UNCOMPARED = {
 export type Interpretation = 'registry' | 'validator' | 'validator of its draft'
 
 /**
- * Converts a JSON schema to `Part`s. A schema is rejected only if it cannot be interpreted, so unknown keywords are
- * ignored. A limit or pattern whose value has the wrong type is ignored too, except that its keyword is still used to
- * infer a missing `type`.
+ * Converts a JSON schema to `Part`s. A schema is rejected only if it cannot be interpreted. Unknown keywords are
+ * ignored. A limit or pattern of the wrong type, such as `minLength: "a"`, constrains nothing, but still helps to infer
+ * a missing `type`.
  */
 export class PartBuilder {
   private readonly documents: Documents
@@ -178,8 +178,8 @@ export class PartBuilder {
           parts,
         )
       })
-    // An `unevaluated*` keyword's meaning depends on all its sibling keywords and on the schemas that those refer to,
-    // so include them all in its condition.
+    // The meaning of an `unevaluated*` keyword depends on its sibling keywords and the schemas they refer to. Pass
+    // those to `condition` too, so that they are compared along with the keyword.
     const open = UNEVALUATED.filter((keyword) => keyword in schema && unevaluated(schema, keyword) === undefined)
     const beside = (): readonly Part[] => [
       ...this.references(schema, location),

@@ -121,8 +121,8 @@ function compareBranches(
   if (reader.kind !== 'oneOf') return NONE
   const overlapping = read.findIndex((candidate, at) => {
     const own = branches[readers.indexOf(at)]
-    // If the writer's branches were mutually exclusive, a branch that the reader has not widened cannot overlap the
-    // others.
+    // `candidate` accepts the same values as the writer's branch `own`. If the writer's branches are mutually
+    // exclusive, no value of another branch can match it.
     if (isExclusive && own !== undefined && allows(own, candidate)) return false
     if (within !== undefined && areDisjoint(comparison, within, candidate)) return false
     return branches.some((branch, index) => readers[index] !== at && !areDisjoint(comparison, branch, candidate))

@@ -58,7 +58,8 @@ export interface ObjectPart {
   readonly properties: ReadonlyMap<string, Part>
   readonly required: ReadonlySet<string>
   /**
-   * The required properties that a writer may omit. For Confluent's registry, these are the properties with a default.
+   * Properties that are listed in `required`, but whose absence does not count as an incompatibility. Confluent's
+   * registry makes this exception for properties with a default.
    */
   readonly defaulted: ReadonlySet<string>
   /** Whether to compare required properties that neither schema describes. Confluent's registry ignores them. */

@@ -14,7 +14,7 @@ import {
   withoutIndexes,
 } from '@millrace/schema-model'
 
-/** The maximum total indentation of a file: twice the size of the largest record. */
+/** The most spaces that indentation may add to a file, summed over all lines. This is twice the maximum record size. */
 const MAX_INDENTATION = 2 << 20
 
 /** Formats a file as Confluent's registry stores it: declarations in a fixed order, indented by two spaces. */
@@ -68,10 +68,7 @@ function section<T>(parts: readonly T[], text: (part: T) => string): string {
   return parts.length === 0 ? '' : `\n${parts.map(text).join('')}`
 }
 
-/**
- * Like `section`, but indents the declarations for use inside a block. At the start of a block, the leading newline
- * only ends the line with the opening brace, so no blank line appears there.
- */
+/** Like `section`, but indented for use inside a block. Directly after the opening brace, it leaves no blank line. */
 function members<T>(parts: readonly T[], text: (part: T) => string): string {
   return parts.length === 0 ? '' : `\n${indent(parts.map(text).join(''))}`
 }

@@ -24,7 +24,10 @@ export class AsyncWork {
   syncUs: number
   /** The member whose syncs never complete. */
   hanging: Member | null = null
-  /** The percentage of inputs whose outputs wait for the end of the turn. */
+  /**
+   * The chance, in percent, that the state machine's output is processed at the end of the turn instead of right after
+   * the input.
+   */
   private laziness: number
   private readonly sim: RaftSimulation
   private readonly random: Random

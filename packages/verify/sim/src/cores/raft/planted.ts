@@ -26,7 +26,10 @@ function mutateOutput(change: (output: RaftOutput, inner: RaftMachine) => RaftOu
     })(createRaft(config, start))
 }
 
-/** Fault weights for bugs that need a rare combination of faults. */
+/**
+ * Some planted bugs show only under a rare combination of faults. For each of them, this sets how likely each kind of
+ * fault is.
+ */
 export const FAULT_WEIGHTS: Readonly<Record<string, Readonly<Record<string, number>>>> = {
   'a vote is lost in a crash': { brokenElection: 60 },
 }

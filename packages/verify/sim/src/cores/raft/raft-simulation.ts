@@ -10,7 +10,7 @@ import { Links } from './links.ts'
 import { Nemesis } from './nemesis.ts'
 import { ReadIndexChecks } from './read-index-checks.ts'
 
-/** The invariant that is reported if the members do not converge. */
+/** The invariant name under which a failure to converge is reported. */
 export const RAFT = 'raft core'
 
 export interface RaftSimulationOptions {
@@ -211,8 +211,8 @@ export class RaftSimulation {
   }
 
   /**
-   * Manages membership as a real node does. Unknown members become learners, and a learner that has caught up replaces
-   * its previous incarnation as a voter.
+   * Manages membership as a real node does. A member that is not a voter becomes a learner, and is promoted once it has
+   * caught up. If a voter with the same node ID remains from before a disk wipe, it is removed first.
    */
   private reconfigureVoters(): void {
     const leader = this.group.leader()

@@ -223,7 +223,10 @@ export class Checks {
     this.committed.length = Math.min(kept, this.committed.length)
   }
 
-  /** After an accepted loss, marks the records below the new leader's high watermark as committed again. */
+  /**
+   * An unclean election shortens `committed`. This extends it again from the new leader's log, up to the high
+   * watermark.
+   */
   private adopt(survivor: ModelLog, highWatermark: number): void {
     for (let offset = this.committed.length; offset < highWatermark; offset++)
       this.committed[offset] = survivor.record(offset) as ModelRecord

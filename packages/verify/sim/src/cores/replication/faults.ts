@@ -121,8 +121,8 @@ export class Faults {
 
   private crash(broker: SimBroker, keep: number): void {
     if (!broker.up) return
-    // In page-cache mode, do not crash the last running replica that has all committed records. The resulting data loss
-    // would not be a bug, but should be rare in the simulation.
+    // In page-cache mode, do not crash the last running replica that has all committed records. That could lose data
+    // even without a bug, and the simulation keeps such losses rare.
     if (!this.group.fsync && this.isLastEligible(broker)) return
     this.group.crash(broker, keep)
   }

@@ -130,7 +130,10 @@ export class Group {
     this.connect(broker)
   }
 
-  /** Connects the broker to the controller, registers a new process, and responds to pending requests. */
+  /**
+   * Connects the broker to the controller, and registers it if it has just started. Requests that were still unanswered
+   * are reported to the broker as lost.
+   */
   private connect(broker: SimBroker): void {
     broker.controlStream = 0
     const { incarnation } = broker

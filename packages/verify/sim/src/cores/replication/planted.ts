@@ -46,7 +46,10 @@ class OwnEnd {
   }
 }
 
-/** Fault weights for bugs that need a rare combination of faults. */
+/**
+ * Some planted bugs show only under a rare combination of faults. For each of them, this sets how likely each kind of
+ * fault is.
+ */
 export const PROVOKED: Readonly<Record<string, Readonly<Record<string, number>>>> = {
   'an acknowledgement of an old session counts': {
     every: 30_000,
@@ -68,7 +71,7 @@ export const PROVOKED: Readonly<Record<string, Readonly<Record<string, number>>>
   'a lost answer to an ISR change is not requested again': { changeController: 20, breakStream: 20 },
 }
 
-/** The first seed of the search, for bugs that few seeds find. */
+/** For planted bugs that only a few seeds expose: the seed to try first. */
 export const FOUND_BY: Readonly<Record<string, number>> = {
   'an acknowledgement of an old session counts': 268,
   'the checkpoint contains a high watermark that is not durable': 51,

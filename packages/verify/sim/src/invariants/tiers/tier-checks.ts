@@ -21,7 +21,7 @@ export class TierChecks implements PartitionObserver, TierContext {
   private readonly committedKeys = new Set<string>()
   private readonly wallMs: () => number
 
-  /** `wallMs` returns the latest current time that retention may legitimately use. */
+  /** `wallMs` returns an upper bound on the time that retention may use as "now". */
   constructor(objects: ReadonlyMap<string, Uint8Array>, wallMs: () => number) {
     this.objects = objects
     this.wallMs = wallMs

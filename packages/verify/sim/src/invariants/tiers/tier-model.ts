@@ -57,7 +57,7 @@ export class TierModel {
    * readable.
    */
   deletedBelow = 0
-  /** The offset below which a client has seen that records are permanently deleted. */
+  /** A client has seen that the records below this offset are permanently deleted. */
   goneBelow = 0
   isDeleted = false
   private readonly facts: TierContext

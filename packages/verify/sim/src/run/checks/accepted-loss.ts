@@ -72,7 +72,10 @@ function ofGroup({ kind }: Operation): boolean {
   return kind === 'commit' || kind === 'committed' || kind === 'expelled'
 }
 
-/** Separates claims made before and after a loss of group state, because generations then restart at 1. */
+/**
+ * Renames the group in a `claim` operation, so that the checker sees a new group after each loss of group state. This
+ * is needed because a loss restarts the generations at 1.
+ */
 function scopeClaimToLoss(claim: Operation, offsetsLostUs: readonly number[]): Operation {
   const losses = offsetsLostUs.filter((atUs) => atUs < claim.endedUs).length
   return losses === 0 ? claim : { ...claim, group: `${claim.group} after ${losses} losses` }

@@ -42,8 +42,8 @@ function findOrigins(history: readonly Operation[]): ReadonlyMap<string, Origin>
 }
 
 /**
- * Whether a misdirected write explains this value: it was sent to another partition, at the same offset or an unknown
- * offset.
+ * Whether a misdirected write can explain a value read at `offset`. The value must have been sent to another partition,
+ * and its offset there must be the same or unknown.
  */
 function isMisplaced(origin: Origin, log: string, offset: number): boolean {
   return origin.log !== log && (origin.offset === offset || origin.offset === -1)

@@ -41,7 +41,7 @@ export class RecoveryPhase {
     const sinceUs = nowUs()
     await driver.waitUntil('liveness', () => whyNoProgress(nodes, lost, { topics, history, sinceUs }))
     if (recurring !== null) await driver.waitUntil('liveness', () => this.unvisited(recurring, lost, sinceUs))
-    // Skip the group checks while nodes are lost, because they may hold the only copy of the committed offsets.
+    // Skip the group checks if any node is lost, because that node may hold the only copy of the committed offsets.
     if (lost.length > 0) return
     await driver.waitUntil('group-liveness', () => workload.lagging(sinceUs))
     const { ledger } = workload

@@ -6,8 +6,8 @@ import { LOG_MESSAGES } from '../checks/rare-paths.ts'
 
 const KILL_PERCENT = 30
 /**
- * The cause of a multi-entry decision that unfences a broker. The controller is always killed partway through such a
- * decision, to test that its successor completes the remaining leader elections.
+ * The cause that the controller logs for a decision that unfences a broker. If that decision spans several entries, the
+ * controller is always killed partway, to test that its successor completes the remaining leader elections.
  */
 const UNFENCING = 'heartbeat'
 /**

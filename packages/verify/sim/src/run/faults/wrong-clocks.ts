@@ -5,7 +5,7 @@ const S = 1_000_000
 const DAY_MS = 86_400_000
 const PERCENT = 25
 
-/** Whether no clock in the plan is ever wrong by a day. */
+/** Whether every clock jump in the plan is smaller than a day. */
 export function hasGoodClocks({ acts }: { readonly acts: readonly Action[] }): boolean {
   return !acts.some((action) => action.kind === 'clock-jump' && Math.abs(action.byMs) >= DAY_MS)
 }

@@ -20,8 +20,8 @@ export interface OperationsDeps {
 }
 
 /**
- * Performs routine operator tasks. It follows the manual, so a majority of the controllers and enough replicas always
- * keep their data.
+ * Performs routine operator tasks within the limits that the manual sets: a majority of the controllers and enough
+ * replicas always keep their data.
  */
 export class Operations {
   readonly membership: Membership
@@ -63,7 +63,7 @@ export class Operations {
   }
 
   /**
-   * Stops any duplicate node before a fault, because it cannot detect the ID conflict while the original is
+   * Stops any duplicate node before a fault. A duplicate cannot detect the ID conflict while the original is
    * unresponsive.
    */
   beforeFault(): void {

@@ -7,7 +7,7 @@ const ELECT_AFTER_US = 10_000_000
 
 export interface OperatorDeps {
   readonly nodes: readonly SimNode[]
-  /** Whether an unclean election is justified, because no more complete replica can come back. */
+  /** Whether an unclean election is justified, because no replica with more data can come back. */
   mayForce(partition: PartitionImage): boolean
   /** Elects any replica as leader, whatever data it has. */
   elect(topic: string, partition: number): void

@@ -287,7 +287,7 @@ function drawProperties(draw: Draw): Readonly<Record<string, string>> {
     'controlled.shutdown.timeout.ms': '5000',
     // The smaller sizes cause journal files to be reused within a run.
     'journal.file.bytes': String(draw.pick([8_192, 65_536, 33_554_432])),
-    // Use the minimum, because nodes often rewrite a reserve file of a quarter of this size.
+    // Use the minimum. Nodes reserve a quarter of this amount in a file, and rewrite that file often.
     'log.dir.min.free.bytes': '1048576',
     'offsets.retention.check.interval.ms': '1000',
     'offsets.topic.num.partitions': String(draw.between(1, 3)),
@@ -345,7 +345,7 @@ function drawLost(draw: Draw, nodes: readonly NodePlan[]): readonly number[] {
   return [draw.pick(nodes).id]
 }
 
-/** The weights of the kinds of clusters for a seed. */
+/** Returns the relative probability of each cluster size for this seed and scenario. */
 function shapeWeights(seed: number, scenario?: ScenarioName): typeof SHAPES {
   if (scenario === 'migration' && losesElection(seed)) return ONLY_THREE
   if (scenario === 'queues' && lastingKindForSeed(seed) !== null) return ONLY_THREE

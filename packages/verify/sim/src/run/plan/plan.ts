@@ -188,7 +188,7 @@ export interface Plan {
   readonly holdsBack?: true
   /** Whether a client commits offsets while its coordinators are killed. */
   readonly commitsOffsets?: true
-  /** A fault that affects one node until the rest of the cluster has shown that it works without that node. */
+  /** A fault on one node. It lasts until the run has verified that the cluster works without that node. */
   readonly lasting?: LastingPlan
   /** Random consumer programs, which have faults of their own. */
   readonly consumers?: ConsumersPlan

@@ -4,8 +4,8 @@ import type { Plan, SmallLimits } from './plan.ts'
 
 const SMALL_PERCENT = 50
 /**
- * The choices for what percentage of the limits a plan lowers. Some plans lower only a few limits, because one small
- * limit can keep another limit from ever being reached.
+ * A plan picks one of these percentages and lowers that share of the limits. Some plans lower only a few, because one
+ * small limit can keep another from ever being reached.
  */
 const SHARES_PERCENT = [15, 40, 80]
 const SMALL_STACK_PERCENT = 50
@@ -64,13 +64,13 @@ export function withSmallLimits(plan: Plan): Plan {
   return { ...plan, clients, limits: { ...limits, stackFrames: STACK_FRAMES } }
 }
 
-/** Returns the largest value of a limit that a run can still reach. */
+/** Returns the highest useful value for a limit. A simulated run is too small to hit a higher limit. */
 function maxReachable(name: string): number {
   if (name.endsWith('Us')) return 30_000_000
   return /Bytes(PerLog)?$/.test(name) ? 65_536 : 8
 }
 
-/** Draws a small limit. Each order of magnitude is equally likely, and so is `min` itself. */
+/** Draws a small limit on a logarithmic scale. `min` itself is as likely as each power-of-two range above it. */
 function drawSmall(draw: Draw, min: number, max: number): number {
   const bounds = [min]
   for (let bound = Math.max(2 * min, 1); bound <= max; bound *= 2) bounds.push(bound)

@@ -37,7 +37,7 @@ const RANDOM_PLAN_VARIATIONS: readonly (readonly [percent: number, Variation])[]
   [40, withFinalization],
 ]
 
-/** The variations that half of the `disks` plans combine with their replica moves. */
+/** Half of the `disks` plans apply one of these variations in addition to their replica moves. */
 const DISK_BASES: readonly Variation[] = [
   withTiers,
   withLargeAppends,

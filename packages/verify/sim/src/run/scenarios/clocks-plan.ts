@@ -19,7 +19,8 @@ export function withWrongClocks(basic: Plan): Plan {
   const { tiered } = plan
   const draw = new Draw(new SeededRandom(`clocks/${plan.seed}`))
   const ids = plan.nodes.map(({ id }) => id)
-  // Skew only a minority of clocks at bootstrap, because a new cluster has no earlier time to compare with.
+  // Skew only a minority of the clocks at bootstrap. A new cluster has no recorded time that could expose a wrong
+  // majority.
   const skewedNode = draw.pick(ids)
   const initialErrorMs = ids.length > 1 && draw.chance(70) ? drawLargeError(draw) : 0
   const restarted = draw.chance(50) ? ids : [draw.pick(ids)]

@@ -33,8 +33,8 @@ const CATCH_UP_US = 45 * S
  */
 const PROGRESS_US = 20 * S
 /**
- * For each kind of blocker, how many partitions it blocks (starting with the second partition) and how many records of
- * backlog they get. The backlog is many times larger than a small `prefetchBytes` setting.
+ * For each way of blocking partitions: the number of blocked partitions (starting with the second one) and the size of
+ * their backlog in records. The backlog is many times larger than a small `prefetchBytes` setting.
  */
 const OBSTRUCTED = {
   busy: { partitions: Number.POSITIVE_INFINITY, records: 300 },
@@ -287,7 +287,7 @@ export class ConsumersRun {
     return results[0] as T
   }
 
-  /** Runs `work` as an event, and lets some time pass. */
+  /** Schedules `work` to run now, and advances the simulation by `forUs`. */
   private act(work: () => unknown, forUs = 1): Promise<void> {
     this.deps.driver.after(0, work)
     return this.deps.driver.drive(this.nowUs + forUs)

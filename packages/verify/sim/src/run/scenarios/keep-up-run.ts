@@ -128,7 +128,7 @@ export class KeepUpRun implements ScenarioRun {
     await producer.sendAll(Array.from({ length }, (_, at) => ({ ...first, partition: at % partitions })))
   }
 
-  /** Sends the records that cause the blockage, which must not delay any other record. */
+  /** Sends the records for the plan's retried key, slow partition or backlog. They must not delay any other record. */
   private async sendBlocker(producer: Producer): Promise<void> {
     const { situation, partitions, backlogPartitions } = this.plan
     const value = 'x'.repeat(BACKLOG.valueBytes)

@@ -31,8 +31,9 @@ export interface ProgramsDeps {
 }
 
 /**
- * The real-client programs of a lasting fault run. In each round, a long-running program and newly started programs
- * must write and read every partition. The new programs also use a group, a transaction and the controller.
+ * Programs that use the real client while one node has a lasting fault. In each round, a long-running program and newly
+ * started programs must write and read every partition. The new programs also use a group, a transaction and the
+ * controller.
  */
 export class LastingPrograms {
   private readonly deps: ProgramsDeps

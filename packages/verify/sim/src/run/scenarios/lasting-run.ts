@@ -130,7 +130,7 @@ export class LastingRun {
     trace.add('programs', `the round took ${(env.schedule.nowUs - sinceUs) / S} s`)
   }
 
-  /** Runs `work` as an event, and lets some time pass. */
+  /** Schedules `work` to run now, and advances the simulation by `forUs`. */
   private act(work: () => unknown, forUs = 1): Promise<void> {
     const { driver, env } = this.deps
     driver.after(0, work)

@@ -68,7 +68,10 @@ export function compactedMigrationTopics({ seed, isMoving }: Run): readonly stri
   return isMoving === true && isCompacted ? [source, copy] : []
 }
 
-/** Extends the clients' deadline after the last fault for migrations, which can be slow under a quota. */
+/**
+ * Returns how long clients may take to finish after the last fault, or undefined for the default. Migrations get
+ * longer, because a quota can slow them down.
+ */
 export function clientsEndUs({ isMoving }: Run): number | undefined {
   return isMoving === true ? 500_000_000 : undefined
 }

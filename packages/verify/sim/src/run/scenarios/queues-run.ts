@@ -264,7 +264,7 @@ export class QueuesRun {
     this.process.run(work).then(() => (this.missing = null), failed)
   }
 
-  /** Starts `work`, if given, and waits for the running work to end. */
+  /** Runs `work` and waits for it to finish. Without `work`, waits for the task that was launched earlier. */
   private waitFor(work?: () => Promise<void>): Promise<void> {
     if (work !== undefined) this.launch(work)
     return this.deps.driver.waitUntil('queue-progress', () => this.missing?.() ?? null, this.deps.plan.boundUs)

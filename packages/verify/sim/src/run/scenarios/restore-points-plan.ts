@@ -58,8 +58,8 @@ export function withUndeletes(plan: Plan): Plan {
   const { restores: _, ...base } = withRestorePoints(plan)
   const draw = new Draw(new SeededRandom(`undeletes/${plan.seed}`))
   const topic = draw.pick(['plain', 'tiered', 'copies', ...STEP_TOPICS])
-  // If consumer groups read the deleted topic, never create a new topic with the same name. The undelete would then
-  // require stopping the consumers, and this scenario keeps them running.
+  // Never reuse the name of a deleted topic that consumer groups read. Undeleting a topic whose name was reused
+  // requires stopping its consumers, but this scenario keeps them running.
   const hasGroups = GROUP_TOPICS.includes(topic)
   const accidents = Array.from({ length: draw.between(1, 2) }, (): Accident => ({
     isSafe: topic === 'copies' || draw.chance(50),

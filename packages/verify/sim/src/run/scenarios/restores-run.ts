@@ -17,7 +17,7 @@ import type { SimNode } from '../cluster/sim-node.ts'
 
 const S = 1_000_000
 
-/** A restore point that the operator has asked for, with what was acknowledged before and after the call. */
+/** A restore point that the operator requested, and what had been acknowledged before and after that request. */
 interface Backup {
   readonly takenAt: number
   readonly before: Acknowledged

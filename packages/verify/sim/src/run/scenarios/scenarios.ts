@@ -41,8 +41,8 @@ function powerCutOfAll(draw: Draw, nodes: readonly number[], atUs: number): Acti
 }
 
 /**
- * Pauses one node during writes, then cuts the power of a second node and pauses the rest. The first two nodes must
- * continue alone. This sequence caused data loss in NATS.
+ * Pauses one node during writes, then cuts the power of a second node and pauses the rest. The first two nodes come
+ * back while the rest are still paused. This sequence caused data loss in NATS.
  */
 function pausesInTurn(draw: Draw, nodes: readonly number[], atUs: number): Action[] {
   const first = draw.pick(nodes)

@@ -15,7 +15,7 @@ const HORIZON_US = 18 * S
  */
 const FAILOVERS = ['rapid-failovers', 'isolated-leaders', 'power-cut-of-all', 'restored-replica'] as const
 
-/** Whether the seed causes unclean elections, as every fifth seed does. */
+/** Whether this seed's plan causes unclean elections. */
 export function electsUncleanly(seed: number): boolean {
   return seed % 5 === 0
 }

@@ -139,7 +139,10 @@ export class TieredRun {
     return Math.max(...this.brokers.map(({ running }) => running?.broker?.status().clock.uncertaintyMs ?? 0))
   }
 
-  /** Returns the true time, or the time of a broker whose clock is ahead but still within the tolerance. */
+  /**
+   * Returns the latest time on any broker's clock. A clock that is off by more than `CLOCK_TOLERANCE_MS` counts as
+   * showing the true time.
+   */
   private latestTimeMs(): number {
     const trueMs = new SimClock(this.deps.env.schedule).wallMs()
     const times = this.brokers.map(({ machine }) => machine.clock.wallMs())

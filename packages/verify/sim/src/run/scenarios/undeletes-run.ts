@@ -33,7 +33,7 @@ export class UndeletesRun implements ScenarioRun {
   private readonly bucket: SimBucket
   private readonly operator: SiteOperator
   private readonly applications: ClientProcess
-  /** The operator's current step, or null once it has finished. */
+  /** What the operator is doing now, or null after the last step. */
   private step: string | null = 'creates the topics'
 
   constructor(plan: Plan, { bucket, topic, accidents }: UndeletesPlan, deps: ScenarioDeps) {
@@ -144,8 +144,8 @@ export class UndeletesRun implements ScenarioRun {
         forUs: 3 * S,
       })
     await operator.retry(async () => {
-      // A failed deletion can leave the topic closed for a while. Retry only after the topic has reopened, because an
-      // immediate retry would hide a bug that keeps it closed forever.
+      // A failed deletion can leave the topic closed to writes for a while. Wait for it to reopen, because an immediate
+      // retry would hide a bug that keeps it closed forever.
       if (topicClosure(this.deps.invariants.image, topic) !== null) throw new Error(`${topic} is still closed`)
       if (this.deps.invariants.image.topicByName(topic) === null) return
       if (!isSafe) return admin.deleteTopic(topic)

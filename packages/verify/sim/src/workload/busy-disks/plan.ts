@@ -5,7 +5,7 @@ export const MIB: number = 2 ** 20
 export const NEIGHBORS = ['replay', 'bulk-load', 'compaction', 'catch-up', 'disk-move'] as const
 export type Neighbor = (typeof NEIGHBORS)[number]
 
-/** The workloads that share the disks of a broker with a small producer. */
+/** The workloads that compete with a low-volume producer for a broker's disks. */
 export interface BusyDisksPlan {
   readonly speed: DiskSpeed
   readonly neighbors: readonly Neighbor[]

@@ -68,7 +68,7 @@ export class CompactedTopic extends TransactionalRole {
     view.invalidate()
     if (connection === null) return
     const retains = draw.chance(30) ? { 'cleanup.policy': 'compact,delete', 'retention.ms': '3000' } : null
-    // With retention, any record may be missing. An older value must still never reappear.
+    // Retention may delete any record. Even so, a key's older value must never reappear.
     if (retains !== null) values.deletable = Infinity
     const configs: Record<string, string> = {
       ...CONFIGS,

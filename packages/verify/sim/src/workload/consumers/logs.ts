@@ -32,7 +32,7 @@ export class Log {
    * offset is known.
    */
   start: number | null
-  /** The highest offset that a member has tried to commit, and the member. */
+  /** The highest offset that any member has tried to commit. `by` names that member. */
   committed = { offset: 0, by: '' }
   /** One past the highest offset delivered to a handler. */
   reached = 0

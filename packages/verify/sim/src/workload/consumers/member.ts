@@ -75,7 +75,7 @@ export class Member {
     void this.consumer.close({ timeoutMs }).then(() => this.end(false))
   }
 
-  /** Pauses the blocked partitions when the plan's `paused` blocker begins, and resumes them when it ends. */
+  /** If the plan blocks partitions by pausing them, pauses or resumes those partitions to match the current phase. */
   followBlocker(): void {
     if (this.context.plan.blocker !== 'paused') return
     for (const topicPartition of this.consumer.assignment)
@@ -135,8 +135,8 @@ export class Member {
     // that error is retriable.
     const isUnknown = plan.reads === 'transactions' && String(failure?.error).includes('unknown server error')
     const hasReason = this.closing !== null || failure?.error instanceof ProgramError || isUnknown
-    // The consumer may also stop if faults prevented it from ever joining the group, because the client reports a
-    // failure to join as an error to the application.
+    // Also tolerate a stop if faults kept the consumer from ever joining the group. The client reports that to the
+    // application as an error.
     if (!hasReason && (this.hasJoined || !this.isDisturbed))
       context.fail('partition-progress', `${process.name} has stopped reading by itself: ${String(failure?.error)}`)
     await this.consumer.close()

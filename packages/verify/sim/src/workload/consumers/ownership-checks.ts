@@ -21,7 +21,10 @@ const MAX_TURN_MS = 2_000
  * broker.
  */
 const BUDGETS = 3
-/** Records handled at least this long before a close times out must be committed. */
+/**
+ * Even if a close times out, it must have committed the records that were handled at least this long before the
+ * timeout.
+ */
 const COMMITTED_MS = 1_500
 
 /** An uninterrupted read of a partition. A seek or a recreated topic starts a new run. */

@@ -60,8 +60,8 @@ export interface Step {
 export type Blocker = 'busy' | 'paused' | 'retried' | 'stuck' | 'schema'
 
 /**
- * A node fault. It starts with the plan's first step if `isEarly` is set, and otherwise together with the `Blocker`. It
- * always ends with the blocker.
+ * A node fault. It starts when the `Blocker` starts, or at the plan's first step if `isEarly` is set. It ends when the
+ * blocker ends.
  *
  * With `unclean-election`, the node dies while it is the only in-sync replica, so the blocked partition loses records
  * that the group has already handled.

@@ -10,8 +10,8 @@ interface Delivery {
   readonly to: number
   readonly bytes: number
   /**
-   * When the batch arrived (`arrived`), and when the application last received one of its records (`used`). Both times
-   * are measured by counting fetched batches.
+   * When the batch arrived (`arrived`), and when the application last received one of its records (`used`). Both are
+   * logical times: the number of batches fetched so far.
    */
   readonly arrived: number
   used: number

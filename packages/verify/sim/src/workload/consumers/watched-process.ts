@@ -19,7 +19,7 @@ interface Open {
 /** A process whose requests and responses can be observed, and whose application can block the event loop. */
 export class WatchedProcess extends ClientProcess {
   private readonly schedule: Schedule
-  /** Owns the events that must still fire while the process is paused. */
+  /** A separate simulated process for the events that must still fire while this process is paused. */
   private readonly outside: Incarnation
   private readonly watchers = new Map<number, readonly Watcher<unknown, unknown>[]>()
   private busyUntilUs = 0

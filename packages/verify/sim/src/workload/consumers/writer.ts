@@ -110,7 +110,7 @@ export class Writer {
         ?.offset ?? 0
   }
 
-  /** Returns the input record behind each dead letter and each committed result, including duplicates. */
+  /** Reads the dead letters and committed results, and maps each to its input record. Duplicates are kept. */
   async results(): Promise<readonly Written[]> {
     const results: Written[] = []
     for await (const { value } of this.client.consumer({ assign: [{ topic: RESULTS }], until: 'end' }))
@@ -178,8 +178,8 @@ export class Writer {
   }
 
   /**
-   * Retries a call until it succeeds. `done` names an error code that shows that an earlier attempt already succeeded.
-   * On that error, resolves with null.
+   * Retries a call until it succeeds. If the call fails with the error code `done`, an earlier attempt has already
+   * succeeded, and the result is null.
    */
   private async retry<T>(call: () => Promise<T>, done?: string): Promise<T | null> {
     for (;;) {

@@ -104,8 +104,8 @@ export class ClassicMember extends Member {
       this.led = []
       this.assignments = leader === memberId ? this.computeAssignments(members) : []
       if (!response.skipAssignment) return
-      // The coordinator keeps the assignment from before this member restarted, so send no new assignment. Use -1
-      // because the member does not know how many partitions the old assignment covered.
+      // The coordinator keeps the assignment from before this member restarted, so send no new one. The partition count
+      // of that assignment is unknown (-1).
       this.assignments = []
       this.divided = -1
     }

@@ -43,8 +43,8 @@ const SLACK_MS = 100
 const MAX_SENDS_PER_SECOND = 200
 const MAX_TRAFFIC_MS = 40_000
 /**
- * After the consumer has recovered from the pause, traffic continues for this long plus twice the allowed lag. That
- * gives a steadily growing lag time to exceed the limit.
+ * After the consumer has recovered from the pause, traffic continues for this long plus twice the allowed lag. If the
+ * lag grows steadily, this is long enough for it to exceed the limit.
  */
 const TAIL_MS = 3_500
 

@@ -10,7 +10,7 @@ export interface ModeTraits {
   readonly roundTrips: number
 }
 
-/** The modes of the consumer contract, and two variants that the manual recommends. */
+/** The ways in which a program can consume records, including two variants that the manual recommends. */
 export const MODES = {
   'for await': { order: 'partition', isBatched: false, isConcurrent: false, roundTrips: 0 },
   run: { order: 'partition', isBatched: false, isConcurrent: true, roundTrips: 0 },
@@ -30,9 +30,9 @@ export type Situation = 'live traffic' | 'one busy partition' | 'a retried key' 
 const ALL_MODES = Object.keys(MODES) as readonly Mode[]
 
 /**
- * The combinations of consumer mode and situation that the seeds cycle through. Combinations that cannot keep up are
- * omitted: a slow handler blocks all records in a mode without concurrency, and can occupy all handler slots of a
- * queue.
+ * The combinations of consumer mode and traffic pattern that the seeds cycle through. Those that cannot keep up are
+ * omitted. In a mode without concurrency, a slow handler blocks all records. In a queue, slow handlers can occupy every
+ * slot.
  */
 export const CASES: readonly (readonly [Mode, Situation])[] = [
   ...ALL_MODES.map((mode) => [mode, 'live traffic'] as const),
@@ -136,9 +136,9 @@ export function fixedCostMs({ mode, callMs, roundTripMs }: KeepUpPlan): number {
 }
 
 /**
- * Returns the fraction of all handler work that can delay the busiest key or partition. That work consists of the
- * records of that key or partition, plus other records whenever they occupy all handler slots. Backlogged partitions
- * compete for the handlers too, so the fraction is multiplied by `1 + backlogPartitions`.
+ * Returns the share of all handler work that the busiest key or partition must wait for. It always waits for its own
+ * records. It also waits for other records when they occupy all handler slots. Backlogged partitions compete for the
+ * slots too, so the share is multiplied by `1 + backlogPartitions`.
  */
 function serialShare({ mode, partitions, hotPercent, concurrency, backlogPartitions }: KeepUpPlan): number {
   const { order } = MODES[mode]

@@ -88,7 +88,7 @@ export type ProcessStep = Step &
         readonly what: 'client' | 'part'
         /** The timeout of the close, or null for no timeout. */
         readonly timeoutMs: number | null
-        /** Whether this is a second close, made after starting a close without a timeout. */
+        /** Whether the program first starts a close without a timeout, and then calls close again. */
         readonly again: boolean
       }
     | { readonly do: 'kill' }

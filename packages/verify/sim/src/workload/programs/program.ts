@@ -15,7 +15,7 @@ export interface ProgramDeps {
   /** Callbacks that record the start and the outcome of an operation. */
   readonly begun: (operation: Operation) => void
   readonly ended: (operation: Operation) => void
-  /** The owner of events that must still run after a program's process is killed. */
+  /** A separate simulated process for the events that must still run after the program's process is killed. */
   readonly incarnation: Incarnation
   readonly ledger: Ledger | null
   /** The values that each group has handled. */

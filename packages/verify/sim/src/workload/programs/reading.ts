@@ -132,7 +132,7 @@ export class ReadingProgram extends Program<MemberPlan> {
   }
 
   private async seekBack(consumer: GroupConsumer, topicPartition: TopicPartition, back: number): Promise<void> {
-    // Seek relative to the handled offset, so that records that failed or are still being handled are not skipped.
+    // Count back from the handled offset. Otherwise the seek could skip failed or unfinished records.
     const handled = this.client?.metrics().lag.find((entry) => nameOf(entry) === nameOf(topicPartition))?.handled
     if (handled === undefined) return
     const offset = Math.max(0, handled - back)

@@ -52,8 +52,8 @@ export class RecreatingProgram extends Program<RecreatorPlan> {
   }
 
   /**
-   * Retries a call until it succeeds. `done` names an error code that shows that an earlier attempt succeeded although
-   * it seemed to fail. On that error, resolves with null.
+   * Retries a call until it succeeds. If the call fails with the error code `done`, an earlier attempt has already
+   * succeeded, and the result is null.
    */
   private async retry<T>(done: string | null, call: (client: Client) => Promise<T>): Promise<T | null> {
     for (;;) {

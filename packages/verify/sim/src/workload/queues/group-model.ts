@@ -201,7 +201,8 @@ export class GroupModel {
       this.context.fail('acquired-is-sent', `${call.session.name} gets ${records} records, and allows ${maxRecords}`)
     for (const delivery of deliveries) {
       const { log, offset, job } = delivery
-      // Whichever offset `latest` resolved to, the group must not skip any record after a delivered one.
+      // With `latest`, the start offset is unknown. Use the lowest delivered offset: the group must not skip any later
+      // record.
       period.starts.set(log, Math.min(offset, period.starts.get(log) ?? offset))
       this.checkContent(period, delivery)
       if (job === null) continue

@@ -121,7 +121,8 @@ export class RecordState {
     if (this.nowUs >= untilUs || session.generation !== call.generation) return false
     if (call.terms.get(log) !== call.termOf(log) || [...session.connections].some(({ isOpen }) => !isOpen)) return false
     const ends = (ack: Ack): boolean => ack.log === log && ack.offset === offset && ack.type !== 'renew'
-    // A pending acknowledgement for an earlier delivery of the record would also end this lock.
+    // Any pending acknowledgement except `renew` may end this lock, even if it was meant for an earlier delivery of the
+    // record.
     return ![...session.calls].some((other) => other !== call && other.acks.some(ends))
   }
 

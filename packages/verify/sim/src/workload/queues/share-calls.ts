@@ -35,10 +35,7 @@ export interface Delivery {
 /** The share session of a member on a broker. */
 export interface Session {
   readonly name: string
-  /**
-   * A counter that is incremented by every event that allows the broker to release the member's records without an
-   * acknowledgement.
-   */
+  /** Incremented whenever an event allows the broker to release the member's records without an acknowledgement. */
   generation: number
   readonly connections: Set<TappedConnection>
   /** The in-flight requests. */
@@ -54,8 +51,8 @@ export interface ShareCall {
   readonly generation: number
   readonly acks: readonly Ack[]
   /**
-   * Identifies this broker's period of leadership for each partition, as of when the broker read the request. `termOf`
-   * returns the current value. If the two differ, leadership has changed and the partition's locks have been released.
+   * For each partition, an ID of this broker's leadership period at the time it read the request. If `termOf` now
+   * returns a different ID, leadership has changed and the partition's locks have been released.
    */
   readonly terms: ReadonlyMap<JobLog, string>
   termOf(log: JobLog): string

@@ -7,7 +7,7 @@ import { WireWorker } from './wire-worker.ts'
 import type { Worker } from './worker.ts'
 
 const S = 1_000_000
-/** How long the connections of a vanished worker stay open. */
+/** How long a worker's connections stay open after it disappears without closing them. */
 const VANISHED_US = 8 * S
 
 /** The members of the share group. Each is started again when it exits. */

@@ -39,8 +39,8 @@ export interface Acknowledged {
 }
 
 /**
- * The contents of a cluster, read while no application is running. Offsets are indexed by partition of the topic
- * `plain`.
+ * The contents of a cluster, read while no application is running. The offset arrays have one entry per partition of
+ * the topic `plain`.
  */
 export interface Content {
   /** Committed records. */

@@ -12,8 +12,8 @@ export type OperatorStep =
   /** Another replica becomes the leader of the schedule topic. */
   | { readonly kind: 'move-leader'; readonly atUs: number }
   /**
-   * Toggles whether the target topic stores batches uncompressed. Some records that are already scheduled fit the size
-   * limit only when compressed, so the topic then rejects them.
+   * Toggles whether the target topic stores batches uncompressed. Without compression, some already scheduled records
+   * exceed the size limit and are rejected.
    */
   | { readonly kind: 'switch-codec'; readonly atUs: number }
   /** Makes the target topic compacted, so that it rejects records without a key. */

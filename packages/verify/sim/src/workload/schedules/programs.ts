@@ -6,8 +6,8 @@ import { type Change, type Content, type ScheduleLedger, SERIAL_HEADER } from '.
 import { MAX_MESSAGE_BYTES, type SchedulesPlan, TARGET, TARGET_PARTITIONS } from './plan.ts'
 
 /**
- * The minimum delay for records that must never become due during a run. These records expose a broker that trusts a
- * clock that is far ahead, because such a broker would deliver them.
+ * The minimum delay for records that must never become due during a run. If one is delivered, a broker has trusted a
+ * clock that is far ahead.
  */
 export const DISTANT_MS = 3_600_000
 const PRODUCER = { lingerMs: 0, requestTimeoutMs: 2_000, deliveryTimeoutMs: 5_000 }

@@ -247,8 +247,8 @@ export class Episodes {
   }
 
   /**
-   * Adds a partition to the global table's topic while a worker is paused. When the worker resumes, it fetches the
-   * values from before and after the change together.
+   * Adds a partition to the global table's topic while a worker is paused. Values are written before and after the
+   * change, and the worker fetches them all at once when it resumes.
    */
   private async growGlobalWhileFollowed(machine: WorkerMachine): Promise<void> {
     const { writer, judge } = this.deps

@@ -19,7 +19,7 @@ export interface JudgeDeps {
 
 const POLL_MS = 500
 const TIMEOUT_MS = 40_000
-/** A clock jump that is long enough to close any chain of windows in a program. */
+/** A clock jump that is long enough to close all windows of a program, even if one window feeds another. */
 const IDLE_MS = 48 * 3_600_000
 
 /** Compares what the workers have computed with what the topics of the cluster contain. */

@@ -10,8 +10,8 @@ export const WORKER_FAULTS = ['kill', 'power-cut', 'wipe', 'stop', 'close-client
 const BROKER_FAULTS = ['kill-broker', 'power-cut-of-brokers'] as const
 const GLOBAL_CHANGES = ['grow-global', 'grow-global-during-load', 'recreate-global', 'cut-for-days'] as const
 /**
- * Alternative plans, by theme, in which a topic, a disk or a machine is temporarily unavailable. Every eighth seed of a
- * theme uses the alternative.
+ * Plan overrides that make a topic, a disk or a machine temporarily unavailable. Each belongs to one kind of plan in
+ * `THEMES`, and applies to every eighth seed of that kind.
  */
 const LOSSES: Partial<Record<Theme, Partial<StreamsPlan>>> = {
   faults: { pattern: 'window', episodes: ['undelete-after-restart'] },
@@ -91,7 +91,7 @@ const THEMES = {
   restore: (draw: Draw) => ({ episodes: drawEpisodes(draw, WORKER_FAULTS, 2).toSpliced(1, 0, 'restore') }),
 }
 
-/** The themes that consecutive seeds cycle through. */
+/** The kinds of plan that consecutive seeds cycle through. */
 export const THEME_NAMES = Object.keys(THEMES) as readonly Theme[]
 
 export function drawStreams(seed: number, draw: Draw): StreamsPlan {

@@ -112,8 +112,8 @@ export class WorkerMachine {
   }
 
   /**
-   * Resolves after `count` writes to the databases that `counts` selects. If this method is called again in the
-   * meantime, the earlier promise never resolves.
+   * Resolves after `count` database writes. The predicate `counts` selects the databases to watch. If this method is
+   * called again in the meantime, the earlier promise never resolves.
    */
   afterWrites(count: number, counts: (database: string) => boolean): Promise<void> {
     let left = count

@@ -47,7 +47,7 @@ export class Writer {
   private client: Client
   private producer: Producer | null = null
   private eventTime: number
-  /** The number of the oldest key of `PRICES`. A deleted key never returns. */
+  /** The oldest remaining key in `PRICES` is `p` followed by this number. Deleted keys are never reused. */
   private firstPrice = 0
 
   constructor(deps: WriterDeps) {
@@ -97,7 +97,9 @@ export class Writer {
     }))
   }
 
-  /** Sends the records. Table versions for `asOf` go first, ahead of the records that look them up. */
+  /**
+   * Sends the records. Updates to the versioned table go first, so that `asOf` lookups for the other records find them.
+   */
   async send(records: readonly InputRecord[]): Promise<void> {
     const producer = (this.producer ??= this.client.producer({ lingerMs: 0 }))
     const versions = records.filter(({ topic }) => topic === 'versions')

@@ -110,8 +110,8 @@ export class TieredAdmin {
   }
 
   /**
-   * Toggles uploads. Disabling uploads requires local retention to equal total retention, which is what the value -2
-   * means.
+   * Toggles uploads. They can be disabled only if local retention equals total retention. The value -2 makes the two
+   * equal.
    */
   private switchCopying(model: TierModel): Promise<boolean> {
     return model.settings.get(COPY_DISABLED) === 'true'

@@ -37,7 +37,7 @@ export class Copier extends TransactionalRole {
     const { client, producer, ledger, options } = this
     const accounts = client.view.partitionsOf(TRANSFERS_TOPIC).length
     if (accounts === 0 || client.view.partitionsOf(COPIES_TOPIC).length < accounts) return client.view.invalidate()
-    // Refetch the offsets after fencing the previous instance, which could commit until then.
+    // The previous instance may have committed just before it was fenced, so fetch the offsets again.
     if (await producer.prepare()) this.positions = null
     this.positions ??= await stableOffsets(client, this.group, accounts)
     if (this.positions === null) return

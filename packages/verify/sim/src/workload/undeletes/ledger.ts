@@ -78,8 +78,9 @@ export class WriteLedger {
   }
 
   /**
-   * Checks the final value of each key in the compacted topic. The allowed values are the last acknowledged write that
-   * cannot have been lost, any later write, and any write with an unknown outcome, whose request may have arrived late.
+   * Checks the final value of each key in the compacted topic. It must come from one of these writes:
+   * - The last acknowledged write that cannot have been lost, or any later write.
+   * - Any write with an unknown outcome, because its request may have arrived late.
    */
   private checkTable(rows: readonly Row[]): void {
     const table = this.writes.filter(({ topic }) => topic === COMPACTED_STEPS)

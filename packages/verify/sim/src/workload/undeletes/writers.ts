@@ -32,7 +32,10 @@ export class Writers {
     this.client = deps.process.client(TIMEOUTS)
   }
 
-  /** Runs the producers. Resolves once each has written successfully after `stop` and all scheduled records are due. */
+  /**
+   * Runs the producers until `stop` is called. Then waits until each producer has made one more successful write, and
+   * until all scheduled records are due.
+   */
   async run(topic: string): Promise<void> {
     const input = topic === 'copies' ? 'plain' : topic
     const writers = [this.send(input)]

@@ -12,7 +12,7 @@ function operation(
   return { client: 'c', kind, invokedUs: 0, endedUs: 1, outcome: 'ok', topic: 't', partition, values: seen }
 }
 
-/** Returns the values of the only poll that remain after damaged data is filtered out. */
+/** Filters damaged data out of the history, and returns the polled values that remain. */
 function read(history: readonly Operation[], damage = true): readonly string[] {
   const polls = withoutDamage(history, damage).filter(({ kind }) => kind === 'poll')
   return polls.flatMap(({ values }) => values.map(({ value }) => value))

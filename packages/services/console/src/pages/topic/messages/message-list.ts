@@ -84,7 +84,7 @@ async function offsetsAt(
 /** Entries that are not requested for this long are evicted. */
 const KEPT_MS = 10_000
 
-/** Caches live lists, so that each refresh reads only the new records. */
+/** Caches the auto-refreshing lists of newest records, so that each refresh reads only the new records. */
 class LiveLists {
   private readonly lists = new WeakMap<
     Client,
@@ -106,7 +106,7 @@ class LiveLists {
 
 const live = new LiveLists()
 
-/** Whether any record on the page has been deleted from its partition since the page was read. */
+/** Whether any of these previously read records has since been deleted from its partition. */
 async function hasDeleted({ admin }: Client, topic: string, { records }: RecordPage): Promise<boolean> {
   const topicPartitions = [...new Set(records.map(({ partition }) => partition))].map((partition) => ({
     topic,

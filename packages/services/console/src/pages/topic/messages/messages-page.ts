@@ -19,7 +19,7 @@ import { userRegistry } from '../../schemas/user-schemas.ts'
 
 const LIVE_MS = 250
 const SEARCHING_MS = 500
-/** The number of ordinary rows shown below search results. */
+/** The number of rows in the unfiltered record list when it appears below search results. */
 const FEW_ROWS = 15
 
 /** Lists a topic's records, with the selected record in a side pane. */

@@ -14,9 +14,11 @@ import { type PageRequest, PageError } from '../../page.ts'
 import type { MessagesUrl } from './messages-url.ts'
 
 const MAX_FOUND = 1_000
-/** The size of the matches is checked after this many records. */
+/** A search checks the total size of its results each time it has found this many more matches. */
 const MATCHES_PER_RUN = 20
-/** The longest expected gap between automatic refreshes. A later request is assumed to come from the user. */
+/**
+ * The longest expected gap between automatic refreshes. A request after a longer gap is assumed to be a user action.
+ */
 const MAX_REFRESH_MS = 30_000
 
 /** A search through a topic, which runs while its page is being viewed. */
@@ -204,7 +206,8 @@ export function searchFor(request: PageRequest, decoder: RecordDecoder, wanted: 
   const job = known ?? new SearchJob(request, decoder, wanted)
   if (known === null) searches.add(visitor, name, job)
   if (isStopped) job.stop()
-  // Report the job limit as a note, so that the matches so far stay visible.
+  // Too many searches are running to resume this one. Show a note instead of throwing, so that the matches found so far
+  // stay visible.
   else if (job.canResume(found) && !searches.canStart(visitor)) job.problem = FULL
   else job.resume(found)
   return job

@@ -109,8 +109,8 @@ async function planDeletions({ admin }: Client, topic: string, timeMs: number | 
     admin.partitionOffsets(topicPartitions, 'earliest'),
     admin.partitionOffsets(topicPartitions, 'latest'),
   ])
-  // Use `offsetsAt`, which waits for leaders. Otherwise a partition that just lost its leader would appear to have only
-  // older records, and would be emptied.
+  // Use `offsetsAt`, because it waits for leaders. A partition for which no offset is found is emptied, and that must
+  // not happen just because it has lost its leader.
   const kept = timeMs === null ? [] : await admin.offsetsAt(topic, Math.max(0, timeMs))
   return topicPartitions.map((topicPartition, at) => {
     const [first, end] = [firsts[at] ?? null, ends[at] ?? null]

@@ -91,7 +91,7 @@ async function startSafeDeletion(
   const progress = new EventEmitter<{ progress: [string] }>()
   const onProgress = (text: string): void => void progress.emit('progress', text)
   const deletion = visitor.client.admin.backUpAndDeleteTopic(name, { topicId: id, onProgress })
-  // A progress report proves that the cluster has a bucket, so there is no need to wait for the deletion to finish.
+  // Only a cluster with a bucket reports progress, so there is no need to wait beyond the first progress report.
   const hasBucket = await Promise.race([
     deletion.then((report) => report.hasBucket),
     once(progress, 'progress').then(() => true),

@@ -7,7 +7,7 @@ import { VisitorJobs } from '../../jobs/visitor-jobs.ts'
 import type { PageRequest } from '../../page.ts'
 import { userRegistry } from '../../schemas/user-schemas.ts'
 
-/** Limits a scan. The index of 500,000 records takes 20 MB. */
+/** The limits of a scan. Indexing 500,000 records takes 20 MB of memory. */
 export const READ_LIMITS = { timeoutMs: 30_000, maxRecords: 500_000 }
 const MAX_ROWS = 50
 /** Records larger than this have no preview, because rows are kept in memory. */

@@ -81,8 +81,8 @@ function details(schedule: Schedule): Markup {
 }
 
 /**
- * Whether the scan read the schedule topic as far as currently possible. A scan that stopped earlier may have missed
- * deliveries, which makes delivered records look overdue.
+ * Whether the scan reached the end of the schedule topic, or was stopped only by an open transaction. A scan that
+ * stopped earlier may have missed deliveries, which makes delivered records look overdue.
  */
 function isCurrent({ unread }: Schedule): boolean {
   return unread === null || unread.reason === 'open-transaction'
