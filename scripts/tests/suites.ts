@@ -54,10 +54,23 @@ interface CoverageMap {
   fileCoverageFor(path: string): { getLineCoverage(): Record<number, number> }
 }
 
+const PREVIEW_LENGTH = 3_000
+
 class FailuresOnly extends MinimalReporter {
   override onInit(vitest: Vitest): void {
     vitest.logger.printBanner = () => {}
     super.onInit(vitest)
+  }
+
+  /** Prints the start of each error right away, because Vitest reports errors only when the whole suite has ended. */
+  override onTestModuleEnd(module: TestModule): void {
+    super.onTestModuleEnd(module)
+    const errors = [
+      ...[module, ...module.children.allSuites()].flatMap((suite) => suite.errors()),
+      ...Array.from(module.children.allTests('failed')).flatMap((test) => test.result().errors ?? []),
+    ]
+    for (const { message, stack, diff } of errors)
+      this.log(`${stack ?? message}\n${diff ?? ''}`.slice(0, PREVIEW_LENGTH))
   }
 
   override reportTestSummary(): void {}
