@@ -70,7 +70,7 @@ class FailuresOnly extends MinimalReporter {
       ...Array.from(module.children.allTests('failed')).flatMap((test) => test.result().errors ?? []),
     ]
     for (const { message, stack, diff } of errors)
-      this.log(`${stack ?? message}\n${diff ?? ''}`.slice(0, PREVIEW_LENGTH))
+      this.log(`${stack ?? message}\n${typeof diff === 'string' ? diff : ''}`.slice(0, PREVIEW_LENGTH))
   }
 
   override reportTestSummary(): void {}
