@@ -1,8 +1,8 @@
 // Builds the published packages: `millrace` (the root package.json) and every non-private package in `packages/`.
 //
-// A published package bundles the internal packages that it needs, because Node spends most of an import on finding and
-// opening files. Third-party packages remain dependencies (except in `s3-bundle.ts`). Each library is emitted both as
-// an ES module and as CommonJS.
+// A published package bundles the internal packages that it needs. That speeds up loading, most of which Node spends
+// finding and opening files. Third-party packages remain dependencies (except in `s3-bundle.ts`). Each library is
+// emitted both as an ES module and as CommonJS.
 import { execFileSync } from 'node:child_process'
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { isBuiltin } from 'node:module'
@@ -330,8 +330,8 @@ export class PackageBuilder {
   }
 
   /**
-   * Returns the version range for the dependency `name`. The parameter `of` is the dependent package. For a third-party
-   * dependency, the root manifest takes precedence over that package's manifest.
+   * Returns the version range of `name`, a dependency of the package `of`. A third-party range comes from the root
+   * manifest if it is listed there, and otherwise from the package's own manifest.
    */
   private version(name: string, of: string): string {
     const directory = workspaceName(name)
@@ -341,7 +341,7 @@ export class PackageBuilder {
     return found
   }
 
-  /** Writes the manifest, the README and the license. The command line is published with the root's manifest. */
+  /** Writes the manifest, the README and the license. The CLI package uses the root package.json as its manifest. */
   private describe(name: string, to: string, changes: object): void {
     const { directory, manifest: own } = this.packages.get(name) as Package
     const source = name === COMMAND_LINE ? readManifest(this.root) : own

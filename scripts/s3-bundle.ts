@@ -1,6 +1,6 @@
 // Bundles the S3 client and the required parts of the AWS SDK into one file, for the packages that can run a Millrace
-// node. Depending on the full SDK would make up a fifth of the install size, although few nodes use S3. Packages that
-// call the SDK directly keep the SDK as a regular dependency.
+// node. The full SDK would account for a fifth of their install size, and few nodes use S3. Packages that call the SDK
+// directly keep it as a regular dependency.
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type Plugin, rolldown } from 'rolldown'

@@ -54,8 +54,8 @@ function lostMembers(old: Report, now: Report): string[] {
   return [...old.items.values()].flatMap((item) => {
     const current = counterpart(now, item)
     if (current === undefined) return []
-    // A missing member may only have moved to a base type, or from an inline type to a named type. So also search the
-    // types that the declaration refers to now but did not in the release.
+    // A member that seems to be missing may have moved to a base type, or from an inline type to a named type. So also
+    // search the types that the declaration has started referring to since the release.
     const known = new Set(targets(old, item).map(({ name }) => name))
     const holders = new Set([current])
     for (const holder of holders)

@@ -13,8 +13,8 @@ const COPIES: Readonly<Record<string, RegExp>> = {
 
 /**
  * Returns the version under which a package is published. Only `@millrace/kafkajs` gets a different version. It is
- * installed under the name `kafkajs`, and tracing libraries and peer dependencies accept only kafkajs 2.x. For example,
- * 0.2.1 becomes 2.4.1, and 1.0.0 becomes 2.102.0.
+ * installed under the name `kafkajs`, and tracing libraries and peer dependencies accept only kafkajs 2.x. So its major
+ * version is always 2, and its minor version is 100 * major + minor + 2: Millrace 0.2.1 becomes 2.4.1.
  */
 export function packageVersion(name: string, version: string): string {
   if (name !== 'kafkajs') return version

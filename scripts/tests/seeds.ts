@@ -35,7 +35,7 @@ const worker = await bundled(ROOT, 'packages/verify/sim/src/run/seeds/worker.ts'
 using pool = new WorkerPool(2, pathToFileURL(worker))
 const results: string[] = []
 for (const whole of RUNS) {
-  // Disable the rare-path check for a sample, which is too small to reach every path.
+  // `--sample` runs too few seeds to reach every rare code path, so disable the check that requires this (`probes`).
   const run = values.sample ? { ...whole, count: Math.ceil(whole.count / 10), probes: false } : whole
   const name = `seeds ${run.first} to ${run.first + run.count - 1} of ${run.scenario ?? 'random plans'}`
   process.stdout.write(`\nRunning ${name}\n`)

@@ -37,9 +37,9 @@ export interface SuitesResult {
 
 export interface SuitesOptions {
   readonly suites: readonly string[]
-  /** Only files whose path contains one of these strings run. An empty list runs all files. */
+  /** Runs only the files whose path contains one of these strings. An empty list runs all files. */
   readonly filters: readonly string[]
-  /** Only tests whose names match this regular expression run. */
+  /** Runs only the tests whose names match this regular expression. */
   readonly namePattern: string | undefined
   readonly workers: number | undefined
   readonly coverage: boolean

@@ -26,7 +26,7 @@ if (['server', '--service-process'].includes(process.argv[2] ?? ''))
 if (typeof MILLRACE_COMMIT === 'undefined')
   globalThis.MILLRACE_COMMIT = (await import('./source-commit.js')).findSourceCommit()
 
-// The service process, which runs the console and the registry, also starts here. It uses this file because every kind
-// of installation has it.
+// This file is also the entry point of the service process (the console and the registry), because it exists however
+// Millrace was installed.
 if (process.argv[2] === '--service-process') (await import('./services/program.ts')).runServiceProcess()
 else await (await import('./command-line.ts')).runCommandLine(process.argv)

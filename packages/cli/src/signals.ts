@@ -34,7 +34,7 @@ const isDetached = (() => {
   }
 })()
 
-/** Lets a process that `nohup` has started keep running when its terminal is closed. */
+/** Ignores SIGHUP under `nohup`, so that the process keeps running when its terminal is closed. */
 export function keepAfterHangup(): void {
   if (isDetached) process.on('SIGHUP', () => {})
 }

@@ -96,8 +96,8 @@ async function countRecords(
 
 /**
  * Describes the scheduled records that would be deleted with the topic. They are stored in a separate schedule topic,
- * which Millrace deletes too but Kafka does not. We can tell the two apart because only Millrace marks that topic as
- * internal.
+ * which Millrace deletes too but Kafka does not. Only Millrace marks schedule topics as internal, so that flag tells us
+ * whether the records would be deleted.
  *
  * We list all topics, because requesting the schedule topic by name would auto-create it.
  */

@@ -39,8 +39,8 @@ export async function reportedRetries(
 }
 
 /**
- * Reports groups whose pending retries suggest an outage, because consecutive records are failing. Returns no result if
- * no group uses delayed retries.
+ * Reports groups in which several records in a row have failed, which suggests an outage. Returns no result if no group
+ * uses delayed retries.
  */
 export async function checkRetries(
   client: Client,

@@ -113,7 +113,7 @@ export function failUploads(cluster: TestCluster, directory: string): { mockRest
     )
 }
 
-/** Makes the first node's pack downloads hang. */
+/** Stalls the first node's downloads of backup data (`.pack` files). */
 export function stallPacks(cluster: TestCluster): void {
   const store = tieringOf(cluster).unguardedStore
   const get = store.get.bind(store)

@@ -128,8 +128,8 @@ const failures = new Map<string, unknown>()
 
 function attach(name: string, member: Member): void {
   members.set(name, member)
-  // Keep the queue on a rebalance, or its records would be lost. Although the stream rewinds to the committed offsets,
-  // a fetch that is already in flight moves it past the queued records again.
+  // Do not clear `member.queue` on a rebalance, because its records may not be delivered again. The stream does rewind
+  // to the committed offsets, but a fetch that is already in flight undoes the rewind.
   member.stream.on('data', (message) => {
     if (!owned(member).includes(message.partition)) return
     member.queue.push({ ...read(message), leaderEpoch: message.leaderEpoch })

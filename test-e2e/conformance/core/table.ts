@@ -2,7 +2,7 @@ import type { Cell } from './run.ts'
 
 const MARK = { ok: 'ok', FAIL: 'FAIL', 'n/a': 'n/a', 'not installed': '-' } as const
 
-/** Formats the results as a table of features and clients, followed by the reasons of failed and missing tests. */
+/** Formats the results as a table of features and clients, followed by the reasons why tests failed or did not run. */
 export function table(cells: readonly Cell[]): string {
   const clients = [...new Set(cells.map(({ client }) => client))]
   const features = [...new Set(cells.map(({ feature }) => feature))]
@@ -34,7 +34,7 @@ function reasons(cells: readonly Cell[]): string[] {
   return [...texts].map(([text, features]) => (features.length === 0 ? text : `${text} (${features.join(', ')})`))
 }
 
-/** Formats the number of tests by result, and the time of each client. */
+/** Formats the number of tests with each result, and how long each client's tests took. */
 export function summary(cells: readonly Cell[], tookMs: number): string {
   const count = (outcome: Cell['outcome']): number => cells.filter((cell) => cell.outcome === outcome).length
   const clients = [...new Set(cells.map(({ client }) => client))].map((client) => {

@@ -15,7 +15,7 @@ export interface Limitations {
   readonly noTimestamps?: boolean
   /** The client cannot choose the partition, so topics must have only one. */
   readonly noPartitionChoice?: boolean
-  /** The test records that the client cannot write unchanged, by their names in `SHAPES`. */
+  /** The names of the sample records in `SHAPES` that the client cannot write unchanged. */
   readonly cannotWrite?: readonly string[]
 }
 
@@ -92,7 +92,10 @@ export class TestContext {
   }
 }
 
-/** Creates `count` records for each partition, with the partition and the position in the key and the value. */
+/**
+ * Creates `count` records per partition. Each key and value contains the record's partition and its index in that
+ * partition.
+ */
 export function sampleRecords(partitions: number, count: number, label = 'r'): PlainRecord[] {
   return Array.from({ length: partitions * count }, (_, at) => {
     const partition = at % partitions

@@ -211,7 +211,10 @@ async function resumes(context: TestContext, protocol: GroupProtocol): Promise<v
   await group.leave('second')
 }
 
-/** Lets a member that uses the other group protocol join and leave, and checks how the group's type changes. */
+/**
+ * Starts a group with the protocol `stays`. A member with the other protocol then joins and leaves. Checks the group's
+ * type at each stage.
+ */
 async function migrates(context: TestContext, stays: GroupProtocol): Promise<void> {
   const goes = stays === 'classic' ? 'consumer' : 'classic'
   const group = await createGroup(context, stays)

@@ -181,7 +181,7 @@ async function survivesBrokers(context: TestContext): Promise<void> {
   const test = await ShareTest.open(context, 3, 5)
   await test.configure({ 'share.delivery.count.limit': 10 })
   await test.join('only')
-  // The acknowledgement of a record whose leader has died fails, and the record is delivered again.
+  // If the partition leader has died, the acknowledgement fails and the record is delivered again.
   const tryToAccept = (jobs: readonly Job[]): Promise<void> =>
     test.acknowledge('only', jobs, accept).catch((error: unknown) => {
       if (!(error instanceof ClientError)) throw error

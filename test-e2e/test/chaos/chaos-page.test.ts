@@ -9,8 +9,8 @@ import { CHROMIUM, startBrowser } from '../../src/harness/browser/chromium.ts'
 
 const S = 1_000_000
 /**
- * Builds a report with one write per second for a minute. Write number `lost` is acknowledged but missing, and the next
- * write reuses its offset.
+ * Builds a report with one write per second for a minute. The write at index `lost` is acknowledged but missing, and
+ * the next write reuses its offset.
  */
 function reportOf(lost: number): ChaosReport {
   const history = Array.from({ length: 60 }, (_, at): Operation => {

@@ -18,8 +18,8 @@ const cluster = await createTestCluster({
 afterAll(() => cluster.close())
 
 /**
- * The client periodically commits its offsets again to keep them from expiring. Returns a `ClientWorld` in which that
- * timer fires only when `renew` is called.
+ * The client recommits its offsets on a timer to keep them from expiring. Returns a `ClientWorld` in which that timer
+ * fires only when `renew` is called.
  */
 function controlRenewals(): { world: ClientWorld; renew: () => void } {
   const { promise, resolve: renew } = Promise.withResolvers<void>()

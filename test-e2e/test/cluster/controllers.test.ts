@@ -1,4 +1,4 @@
-// Adds and removes the controllers of running processes with Kafka's own tool.
+// Adds and removes controllers in a running cluster with Kafka's own tool, kafka-metadata-quorum.
 import { readFileSync, writeFileSync } from 'node:fs'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { ClusterView } from '../../src/harness/cluster/cluster-view.ts'

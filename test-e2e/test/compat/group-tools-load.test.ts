@@ -1,5 +1,6 @@
 // Compares Kafka's kafka-consumer-groups with `millrace group describe` for twenty groups under load. The offsets keep
-// changing, so the tools run in the order A, B, A. B's values must lie between A's two results.
+// changing, so one tool runs both before and after the other. The values from the middle run must lie between those
+// from the first and last runs.
 import { execFile } from 'node:child_process'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { promisify } from 'node:util'

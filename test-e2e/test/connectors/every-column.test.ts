@@ -73,7 +73,7 @@ async function changesFrom(name: string, topic: string, count: number): Promise<
   return changesIn(topic)
 }
 
-/** Returns the columns whose values differ in a table that the sink wrote. */
+/** Compares a table that the sink wrote with the source table, and returns the columns whose values differ. */
 async function differences(server: Server, table: 'copied' | 'created'): Promise<readonly string[]> {
   const all = server.columns.filter(({ created, isUnread }) => table === 'copied' || (created !== null && !isUnread))
   const differing: string[] = []

@@ -91,7 +91,7 @@ describe('a node in a cluster of three', () => {
     const identity = JSON.parse(readFileSync(join(directory, 'quorum-identity.json'), 'utf8')) as { store?: string }
     return join(directory, identity.store ?? 'raft')
   }
-  /** The directory of the latest log of the raft store. */
+  /** Returns the newest `log-N` directory in the node's Raft data. */
   const store = (data: string): string => {
     const newest = readdirSync(raft(data))
       .filter((name) => /^log-\d+$/.test(name))
@@ -113,7 +113,8 @@ describe('a node in a cluster of three', () => {
     ['half a batch at the end', (data) => appendFileSync(log(data), readFileSync(log(data)).subarray(0, 100))],
     ['noise at the end', (data) => appendFileSync(log(data), Buffer.alloc(3_000, 0x5a))],
   ])('truncates %s of a log', async (_name, damage) => {
-    // Wait until all records are in the segment file, or replaying the journal would overwrite the damage.
+    // Wait until all records are in the segment file. Otherwise the node would rewrite them from its write-ahead
+    // journal at startup, overwriting the damage.
     await expectWhole()
     const lines = await comeBack(damage)
     expect(lines.map(({ event }) => event)).toContainEqual(expect.stringContaining('torn tail truncated'))

@@ -1,4 +1,5 @@
-// Tests a node with one of several log directories on a disk that fails, is not mounted, and returns.
+// Tests a node with several log directories, one of which is on a separate disk. That disk fails, is unmounted, and is
+// finally mounted again.
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { createClient } from '@millrace/client'

@@ -150,7 +150,7 @@ async function withDev<Result>(
   }
 }
 
-/** Runs the examples of streams. Returns the first line of each. */
+/** Runs the streams examples, and returns the first line that each one prints. */
 function runExamples(examples: Examples): Promise<readonly string[]> {
   return withDev(examples.project, { bin: node22, args: [] }, (bootstrap) =>
     Promise.all(['revenue', 'word-count', 'fraud'].map((name) => runExample(examples, name, bootstrap))),

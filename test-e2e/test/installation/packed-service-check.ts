@@ -11,7 +11,7 @@ const command = [process.execPath, '.checked/service.mts']
 const report = await checkService({ command, inputs: { orders }, outputs: ['invoices'], scenarios: ['kill-before-output'] })
 process.stdout.write(report.verdict)`
 
-/** Checks a service in a project that has installed the tarballs. */
+/** Defines a test of `millrace chaos service` and `checkService`, in a project that has installed the tarballs. */
 export function testPackedServiceCheck(install: () => Promise<string>, timeout: number): void {
   it('finds a bug with the command, and passes the correct service with the library', { timeout }, async () => {
     const cwd = await install()

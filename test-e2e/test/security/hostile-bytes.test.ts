@@ -170,7 +170,7 @@ describe('the port for clients', () => {
   it('ApiVersions in a future version returns UNSUPPORTED_VERSION in version 0', async () => {
     const wire = await Wire.open(node.port)
     const answer = wire.rawAnswer(7)
-    // From version 3 on the header has tagged fields. The body is ignored.
+    // Since version 3, the header ends with tagged fields, hence the leading 0. The node ignores the body.
     wire.write(frame(API_VERSIONS, 99, bytes(0, 9, 9, 9, 9)))
     expect(decodeResponse(ApiVersionsApi, 0, await answer).value.errorCode).toBe(35)
     wire.close()

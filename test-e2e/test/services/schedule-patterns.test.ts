@@ -1,5 +1,5 @@
-// Tests that schedule topics are writable but do not match subscription patterns. Clients match patterns against the
-// list of all topics, so brokers must hide schedule topics from that list.
+// Tests that schedule topics, which hold records for delayed delivery, are writable but do not match subscription
+// patterns. Clients match patterns against the list of all topics, so brokers must hide schedule topics from that list.
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
 import { Kafka } from '@millrace/kafkajs'

@@ -109,7 +109,9 @@ async function writeTo(id: number, topic: string, value: string): Promise<void> 
   await waitFor(`a write to node ${id}`, 30_000, write)
 }
 
-/** Restarts these nodes with a program, one at a time, while records are written. */
+/**
+ * Performs a rolling restart of these nodes while records are written. `program` is the version that they restart with.
+ */
 async function roll(ids: readonly number[], program: NodeProgram): Promise<void> {
   for (const id of ids) {
     await cluster.node(id).kill('SIGTERM')

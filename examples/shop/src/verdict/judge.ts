@@ -119,8 +119,8 @@ function checkEmails(placed: readonly LedgerOrder[], { emailsSent, deadLetters, 
   const [sent, failed, returned] = [counter(emailsSent), counter(deadLetters), counter(sentBack)]
   const unsent = [...ids].filter((id) => sent(id) === 0)
   const unfounded = emailsSent.filter((id) => !ids.has(id))
-  // Each dead letter may be sent back only once. We compare counts, because at-least-once delivery can create several
-  // dead letters for one e-mail.
+  // At-least-once delivery can create several dead letters for one e-mail, and each may be sent back once. So we report
+  // an e-mail only if it was sent back more times than it has dead letters.
   const repeated = [...new Set(sentBack)].filter((id) => returned(id) > failed(id))
   return [
     ...report('orders without an e-mail', unsent),

@@ -24,7 +24,7 @@ export interface LedgerOrder {
 export interface Payment {
   readonly orderId: string
   readonly invoicedAt: number
-  /** When the cancellation of the reminder was acknowledged. */
+  /** The time of the payment, taken when the cluster acknowledged the cancellation of the payment reminder. */
   readonly paidAt: number
 }
 

@@ -3,7 +3,7 @@ import { MoveProgress } from '@millrace/operations'
 import { commandProcess } from '../command-process.ts'
 import { printJson } from '../output.ts'
 
-/** How often progress is printed as JSON or on a terminal. Other output uses `LOGGED_MS`. */
+/** The interval between progress updates on a terminal or in JSON. Plain text to a file or pipe uses `LOGGED_MS`. */
 const SHOWN_MS = 1_000
 const LOGGED_MS = 10_000
 

@@ -1,7 +1,7 @@
 import { parseDuration } from '@millrace/base'
 import { type Command, InvalidArgumentError, Option } from 'commander'
 
-/** Adds the name that Kafka's tools use for an option as an alias. */
+/** Adds `flags` as a hidden alias of `option`, so that the option names of Kafka's tools work too. */
 export function alias(
   command: Command,
   flags: string,

@@ -58,7 +58,7 @@ export interface NodePorts {
    * may be unable to reach the main listener's advertised address.
    */
   readonly spare?: number
-  /** Overrides for the default settings, which make the node listen on 127.0.0.1. */
+  /** Settings that override the node's defaults. By default, the node listens on 127.0.0.1. */
   readonly settings?: Readonly<Record<string, string>>
 }
 

@@ -66,8 +66,8 @@ export async function openSource(file: string): Promise<Client> {
 }
 
 /**
- * Returns the mirror topics that match the patterns (all by default), with their related topics. Throws if none match,
- * so that a command with nothing to do does not appear to succeed.
+ * Returns the mirror topics that match the patterns (all by default), plus the topics that must migrate with them, such
+ * as retry topics. Throws if none match, so that a command with nothing to do does not appear to succeed.
  */
 export async function matchMirrorTopics(target: Client, patterns: readonly string[]): Promise<readonly MovedTopic[]> {
   const all = await movedTopics(target)

@@ -22,8 +22,8 @@ export interface MachineNode {
  * Derives the settings of `count` nodes on this machine from one node's settings.
  *
  * The first node keeps the configured ID, ports and data, so that an existing single node keeps working. The added
- * nodes are never controllers. All nodes get the same rack, so that a partition's replicas are placed on different
- * machines.
+ * nodes are never controllers. The nodes of one machine form one rack, so that rack-aware placement spreads a
+ * partition's replicas across machines.
  */
 export function machineNodes(config: NodeConfig, count: number): readonly MachineNode[] {
   const { nodeId, http } = config

@@ -147,7 +147,10 @@ export function toCliError(error: unknown): unknown {
 
 const FLAGS: Readonly<Record<string, string>> = { avro: 'avro', protobuf: 'protobuf', json: 'json-schema' }
 
-/** Rewrites a hint that suggests a `registry.…()` format to suggest the matching command-line option. */
+/**
+ * Rewrites an error's hint for the command line. For example, `registry.avro()` becomes
+ * `--value-format or --key-format avro`.
+ */
 function withFlags(error: SchemaError): { readonly cause: unknown; readonly fix: string } {
   const fix = error.fix.replace(
     /^Use the format registry\.(\w+)\(\)/,

@@ -73,8 +73,8 @@ export function nodeProperties({ layout, layouts, keys, ca, administrator }: Sec
 }
 
 /**
- * Returns the existing properties text `present` with the certificates from the newly generated text `fresh`. All other
- * settings are kept. Returns null if `present` stores its private key in a separate file.
+ * Copies the certificates and private key from the new properties text (`fresh`) into the existing text (`present`).
+ * All other settings are kept. Returns null if `present` stores its private key in a separate file.
  */
 export function withNewCertificates(present: string, fresh: string): string | null {
   if (KEYSTORE.some((key) => findSetting(present, key) === '')) return null

@@ -41,8 +41,8 @@ function application(cluster: TestCluster) {
 }
 
 /**
- * Leaves one transaction in each of four states. Only the records of `committed` and `decided` should be visible after
- * a restore.
+ * Leaves four transactions: `committed`, `aborted`, `open` and `decided` (committed, but its markers are not written).
+ * Only the records of `committed` and `decided` should be visible after a restore.
  */
 async function transact(cluster: TestCluster, topics: readonly string[]): Promise<void> {
   const client = application(cluster)

@@ -59,7 +59,7 @@ describe('damage', () => {
     await next.advance('3d')
     const report = await admin.restoreCluster(site.url, { at })
     expect(report.notes).toContainEqual(expect.stringContaining('logs-0 is not in the point'))
-    // Take two restore points, to be sure that garbage collection has run in between.
+    // Take two restore points, to be sure that the cleanup of expired points has run in between.
     for (const _ of [1, 2]) await admin.backUpCluster()
     expect(site.files('points/*.point')).toEqual(expect.arrayContaining(points))
     await next.advance('25h')

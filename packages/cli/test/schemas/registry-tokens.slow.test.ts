@@ -62,7 +62,7 @@ it.each(['azp', 'service'])(
     expect(await register('orders-value', token({ [claim]: 'bob', sub: 'ada' }))).toBe(403)
     expect(await register('orders-value', token({ sub: 'ada' }))).toBe(401)
     // The registry normally asks the brokers to confirm a token's user name, but cannot do so if the name contains a
-    // comma. It then relies on the claim that held the name in earlier tokens.
+    // comma. It then reads the name from the same JWT claim as in earlier tokens.
     expect(await register('bills-value', token({ [claim]: 'CN=bob,O=shop' }))).toBe(200)
   },
 )

@@ -47,8 +47,8 @@ export class EventLoopLag {
    * busy loop adds delay because it notices completed I/O only in its next turn.
    *
    * A write takes about two turns, and a timer is late by half a turn on average. The estimate is therefore four times
-   * the average timer lag. If a longer stall occurred during the wait, we use its length instead, even if no tick has
-   * detected it yet.
+   * the average timer lag. If the loop stalled for longer than that during the wait, we return the length of the stall.
+   * A tick that is overdue right now also counts as a stall.
    */
   shareOf(fromUs: number, nowUs: number): number {
     const stalledUs = this.stallEndedUs - Math.max(fromUs, this.stallBeganUs)

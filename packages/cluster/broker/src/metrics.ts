@@ -85,7 +85,7 @@ export interface DirectoryStatus {
 /** The state of a broker, for health checks and metrics. */
 export interface BrokerStatus {
   readonly phase: 'new' | 'opening' | 'starting' | 'running' | 'draining' | 'stopped'
-  /** Whether the broker serves clients: it is registered, and its process was not just paused. */
+  /** Whether the broker serves clients: it is registered, and is not recovering from a process pause. */
   readonly serving: boolean
   /** The broker epoch, or -1 before the first registration. */
   readonly brokerEpoch: number

@@ -82,7 +82,7 @@ export class PeriodicTasks {
     this.every('transactions', () => TRANSACTIONS_CHECK_US, checkTransactions)
   }
 
-  /** Applies retention now, and more often than usual, because a disk is full. */
+  /** Applies retention now, and shortens the interval between retention checks while a disk is full. */
   expediteRetention(): void {
     if (!this.timers.has('retention')) return
     this.timers.get('retention')?.cancel()

@@ -39,7 +39,7 @@ export class Turn {
   }
 }
 
-/** The batches that a replica has staged, as leader or as follower. */
+/** The batches that a leader or follower has queued in memory, but not yet written to its log. */
 interface StagedAppends {
   writeAdmitted(): void
 }

@@ -31,7 +31,7 @@ export const SETTINGS = {
  */
 export const ATTENTIVE = { sessionTimeoutMs: SETTINGS.sessionTimeoutMs }
 
-/** The clock of the machine. Setting it ahead looks like a pause to the process. */
+/** A system clock that a test can move forward, to simulate a process pause. */
 export class JumpingClock implements Clock {
   private readonly inner = new SystemClock()
   private aheadUs = 0
@@ -85,7 +85,7 @@ export class TestBroker {
     return this.broker
   }
 
-  /** Starts the broker; resolves when it serves. */
+  /** Starts the broker, and resolves once it is ready for requests. */
   start(change: Partial<BrokerConfig> = {}, faults: Partial<Faults> = {}): Promise<void> {
     const { cluster } = this
     this.faults = { ...noFaults(), ...faults }
@@ -166,7 +166,7 @@ export class TestBroker {
     return this.append(topic, batchOf(values), acks, partition)
   }
 
-  /** The values that a consumer reads from an offset up to the watermark. */
+  /** Reads the record values from offset `from` up to the high watermark, as a consumer would. */
   async read(topic: string, from = 0, partition = 0): Promise<string[]> {
     const values: string[] = []
     for (let offset = from; ;) {

@@ -9,7 +9,7 @@ const CONFIGS = {
   'file.delete.delay.ms': '0',
 }
 const PROPERTIES = { 'log.retention.check.interval.ms': '5000', 'log.cleaner.backoff.ms': '1000' }
-/** An idle period that is long enough to checkpoint, compact and erase the journal. */
+/** An idle period that is long enough for a checkpoint and for log compaction, and for the journal to be erased. */
 const REST_MS = 100_000
 
 /** Writes and deletes records in a compacted partition while brokers fail and lagging replicas are elected. */

@@ -40,8 +40,8 @@ interface PartitionChange {
 }
 
 /**
- * A controller without consensus: it makes the real decisions and commits them at once. Tests can delay and refuse its
- * answers.
+ * A controller without Raft: it runs the real state machine and commits each change at once. Tests can make it delay
+ * responses or reject requests.
  */
 export class FakeController {
   readonly name: string
@@ -68,7 +68,7 @@ export class FakeController {
   term = TERM
   /** Handles forwarded requests. The response's index defaults to that of the last decision. */
   onForward: ((frame: FrameOf<'forward'>) => { error: number; body: Uint8Array; index?: number } | null) | null = null
-  /** Called before an ISR change is decided; may ignore it. */
+  /** Called for each ISR change request. Return 'ignore' to make the controller drop the request. */
   onAlter: ((frame: FrameOf<'alterPartitions'>) => 'ignore' | null) | null = null
   private readonly entries: { index: number; payload: Uint8Array }[] = []
   private index = 0

@@ -228,7 +228,7 @@ describe('a disk', () => {
     await cluster.topic('t', [1, 2, 3])
     const { faults } = cluster.broker(1)
     faults.append = new IoError('ENOSPC', '/data', 'no space left')
-    // acks=1 needs the leader's disk, so it fails at once.
+    // The leader cannot write the record, so an acks=1 request fails at once.
     expect((await cluster.broker(1).produce('t', ['a'], 1)).error).toBe(KAFKA_STORAGE_ERROR)
     // The controller decides whether the leader may leave the ISR. Here it stays, and refuses writes.
     await sleep(100)

@@ -191,7 +191,7 @@ describe('a consumer that reads from a follower', () => {
     await eventually(() => expect(follower.fetchState(9, anywhere).error).toBe(OFFSET_OUT_OF_RANGE))
     expect(follower.fetchState(0, { ...anywhere, currentLeaderEpoch: 1 }).error).toBe(UNKNOWN_LEADER_EPOCH)
     expect(follower.fetchState(0, LIMITS).error).toBe(NOT_LEADER_OR_FOLLOWER)
-    // The leader epoch is checked before the role.
+    // A stale leader epoch gets FENCED_LEADER_EPOCH, even though this replica is not the leader either.
     cluster.controller.force('t', { leader: 1 })
     await eventually(() =>
       expect(follower.fetchState(0, { ...LIMITS, currentLeaderEpoch: 0 }).error).toBe(FENCED_LEADER_EPOCH),
@@ -205,7 +205,7 @@ describe('a consumer that reads from a follower', () => {
     const errorsAt = (...offsets: number[]) =>
       offsets.map((offset) => follower.fetchState(offset, { ...LIMITS, leaderOnly: false }).error)
     await cluster.broker(1).produce('t', ['a'])
-    // The follower redirects an offset below its log, because only the leader knows the real log start.
+    // A fetch below the follower's log start is redirected, because only the leader knows the real log start.
     expect(errorsAt(-1)).toEqual([NOT_LEADER_OR_FOLLOWER])
     cluster.network.cut('b1', 'b2', 'broken')
     cluster.controller.force('t', { isr: [1] })

@@ -41,8 +41,8 @@ describe('followers', () => {
     await cluster.broker(3).start()
     await cluster.isr('t', [1, 2, 3])
     expect((await same(cluster, 't', [1, 2, 3])).length).toBe(40)
-    // Everything sent to the late follower was already committed, so it counts as catch-up traffic even if it came from
-    // the cache.
+    // `catchUpBytes` counts records that were already committed when they were sent, even from the cache. That includes
+    // everything sent to broker 3.
     const { counters } = cluster.broker(1).running.status()
     expect(counters.catchUpBytes).toBeGreaterThan(40_000_000)
     expect(counters.tailBytes).toBeGreaterThan(40_000_000)

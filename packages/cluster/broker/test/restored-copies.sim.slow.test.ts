@@ -36,9 +36,9 @@ class Outages {
       backups.set(id, { disk: partition.cluster.backup(id), keys: this.keys })
     }
     await this.write()
-    // Kill either the intact brokers or those to be restored, but never both. A restored disk can be detected only if
-    // one of the two groups shuts down cleanly. A clean shutdown saves the evidence: the final generation number of the
-    // disk that will be restored, or the high watermark of an intact replica.
+    // A restored disk can be detected only after a clean shutdown, either of its own broker or of an intact one. The
+    // first saves the disk's final generation number, and the second saves the high watermark. So kill either the
+    // brokers to be restored or the intact ones, but never both.
     const killed =
       restored.length === BROKERS.length ? 'none' : (['none', 'intact', 'restored'] as const)[this.below(3)]
     for (const id of this.shuffled()) await this.stop(id, killed === (backups.has(id) ? 'restored' : 'intact'))

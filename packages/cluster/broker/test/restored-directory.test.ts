@@ -16,7 +16,7 @@ async function restored(
   const write = async (value: string): Promise<void> =>
     expect((await cluster.leader('t').produce('t', [value])).error).toBe(ErrorCode.NONE)
   await write('a')
-  // Wait for the first directory generation, which is written shortly after startup.
+  // Wait until the broker has written its generation file, shortly after startup, so that the copy includes it.
   await eventually(async () => expect(await namesIn(cluster.broker(1).disk, '/data')).toContain('directory-stamp'))
   const copy = await copiedDisk(cluster.broker(1).disk, '/data')
   await write('b')

@@ -24,8 +24,8 @@ async function restart(cluster: VirtualCluster, id: number): Promise<void> {
 }
 
 /**
- * Makes a journal write in `/data` fail by appending to `t`. It modifies `hanging` in place, because installing a new
- * fault would let the blocked disk calls complete.
+ * Makes journal writes in `/data` fail, and triggers one by appending to `t`. The existing fault `hanging` is edited in
+ * place, because replacing it would release the disk calls that it is blocking.
  */
 async function failJournal(cluster: VirtualCluster, hanging: PersistentFault): Promise<void> {
   Object.assign(hanging, { affects: (path: string) => path.startsWith('/data/journal'), extraUs: 0, fails: 'append' })

@@ -5,7 +5,7 @@ import type { BrokerReplica } from '../src/replicas/replica.ts'
 import { batchOf, Cluster, eventually, type Produced, type TestBroker } from './cluster.ts'
 import { contents, logOf } from './contents.ts'
 
-/** Starts a cluster with a tiered topic. Nothing is uploaded, because the tests set the tier heads directly. */
+/** Starts a cluster with a tiered topic. The tests fake uploads by writing `tierHead` metadata records. */
 async function tiered(seed: string, replicas = [1, 2, 3]): Promise<Cluster> {
   const cluster = await Cluster.started(seed, replicas.length)
   for (const brokerId of replicas)

@@ -39,7 +39,10 @@ export interface ActiveControllerDeps {
   readonly rejected: Rejected
 }
 
-/** The active controller for one term: its decisions, and the brokers and requests that wait for them. */
+/**
+ * Runs this node as the active controller for one Raft term. It owns the broker sessions and the pending metadata
+ * changes.
+ */
 export class ActiveController {
   readonly term: number
   private readonly deps: ActiveControllerDeps
@@ -69,8 +72,8 @@ export class ActiveController {
       machine,
       index: committed.index,
       rejected: deps.rejected,
-      // Assume that a disconnected controller runs an older release. Otherwise we might enable split decisions (those
-      // that span several entries) too early, which cannot be undone.
+      // Count a disconnected controller as an older release. Older releases cannot handle a change that is split across
+      // several log entries, and enabling such splits cannot be undone.
       hasOlderNodes: () =>
         !supports(metadataLevel(image), 'splitDecisions') &&
         ([...quorum.controllerLevels.values()].includes(null) ||

@@ -4,11 +4,14 @@ import type { ClusterImage, ResponseOf } from '@millrace/metadata'
 import { brokerConfigValue, parseBoolean, type Properties } from '@millrace/settings'
 import type { Proposals } from './proposals.ts'
 
-/** The pause between the steps of a search for moves, which leaves most of the time for other controller work. */
+/**
+ * The pause between steps while the balancer is looking for replicas to move. It leaves most of the time for other
+ * controller work.
+ */
 const SEARCH_US = 10_000
 /**
- * The pause after a step that made changes, and while moves are running. It limits leader changes to a few hundred per
- * second.
+ * The pause between steps if the last step changed something or replicas are still moving. It limits leader changes to
+ * a few hundred per second.
  */
 const MOVING_US = 200_000
 const IDLE_US = 1_000_000

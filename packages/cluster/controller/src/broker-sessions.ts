@@ -227,8 +227,8 @@ export class BrokerSessions implements SessionHandler {
     const { proposals, world } = this.deps
     for (const { topicId, partition, reason, blank } of frame.partitions) {
       const fields = { broker: session.brokerId, topicId, partition, blank }
-      // Log an empty replica only at info level, because it usually never had records. The broker itself logs a missing
-      // log as an error.
+      // An empty replica has usually lost nothing, so the info level is enough. If a log has gone missing, the broker
+      // itself logs an error.
       if (blank) world.log.info(fields, `a replica on broker ${session.brokerId} has no records: ${reason}`)
       else world.log.warn(fields, `broker ${session.brokerId} quarantined a replica: ${reason}`)
     }

@@ -77,8 +77,8 @@ export class CommittedMetadata {
    * Returns a snapshot to send to a broker. Brokers share a cached snapshot as long as the history has all entries
    * after it.
    *
-   * Once that snapshot has no readers, only a starting broker may reuse it. A running broker gets a new one, because it
-   * may already have newer metadata and would keep rejecting the cached snapshot.
+   * If no broker is currently receiving the cached snapshot, it is reused only for a broker that is starting. A running
+   * broker may already have newer metadata and would keep rejecting it, so that broker gets a fresh snapshot.
    */
   joinSnapshot({ isStarting }: { readonly isStarting: boolean }): SharedSnapshot {
     if (!isStarting) this.sharedUntilUs = -Infinity

@@ -54,7 +54,7 @@ export interface Controller {
   readonly status: QuorumStatus
   /** The controllers that should be voters according to the metadata log. Empty if the log has no such list yet. */
   readonly controllers: readonly VoterAddress[]
-  /** The state of this node's Raft machine, for checks; null before the node belongs to a cluster. */
+  /** A view of this node's Raft state, for invariant checks. Null until the node belongs to a cluster. */
   readonly raft: RaftView | null
   /** Whether this node is the active controller. */
   readonly active: boolean

@@ -20,7 +20,7 @@ const QUICK_CHECK_US = 5_000_000
  */
 export class LeaderBalance {
   private readonly deps: LeaderBalanceDeps
-  /** The brokers found to be missing many of their leaderships since the last full check. */
+  /** The brokers that have been seen to lead far fewer partitions than they should. Each full check resets this set. */
   private readonly returning = new Set<number>()
   private periodic: Timer | null = null
   private quick: Timer | null = null

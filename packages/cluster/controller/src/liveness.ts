@@ -15,11 +15,11 @@ export interface LivenessActions {
   readonly image: ClusterImage
   /** Fences a broker, because this incarnation is dead or unreachable. */
   fence(brokerId: number, brokerEpoch: number, reason: string): void
-  /** Closes the connection of a broker that was silent for a whole session. */
+  /** Closes the connection of a broker whose session has timed out. */
   closeSession(brokerId: number, reason: string): void
   /**
-   * Called once every initially unfenced broker has either connected or been found dead, which takes at most a session
-   * timeout.
+   * Called when the new controller has heard from every unfenced broker that it inherited, or has found it dead. This
+   * takes at most one session timeout.
    */
   allAccountedFor(): void
 }

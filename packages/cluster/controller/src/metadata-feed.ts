@@ -25,8 +25,8 @@ export class MetadataFeed {
   /** The index of the last sent entry; null before the broker registered, and -1 while it needs a snapshot. */
   private sent: number | null = null
   /**
-   * The snapshot being sent. While a snapshot has readers, the entry history has a higher size limit. We therefore stay
-   * registered as a reader until the entries after the snapshot have been sent too.
+   * The snapshot being sent. We release it only when the broker has also been sent the entries after it. Holding a
+   * snapshot raises the history's size limit, which helps to keep those entries available.
    */
   private snapshot: SharedSnapshot | null = null
   private sentChunks = 0
@@ -50,8 +50,9 @@ export class MetadataFeed {
   /** Starts sending metadata after the broker's `appliedIndex`, which is negative if it has none. */
   start({ appliedIndex, version }: Register): void {
     this.readsCompressed = supports(version, 'compressedMetadata')
-    // Send a snapshot if the broker has no metadata or is ahead of our image. It can be ahead after loading another
-    // controller's snapshot: a snapshot's index counts entries without records, but our image's index does not.
+    // Send a snapshot if the broker has no metadata or is ahead of our image. Our image's index stops at the last entry
+    // with metadata records. The broker may have loaded another controller's snapshot that also covers later, empty
+    // entries.
     const known = appliedIndex >= 0 && appliedIndex <= this.committed.index
     this.sent = known ? appliedIndex : -1
     this.pump()
@@ -137,8 +138,8 @@ export function hasUnknownEntry(frame: Register, quorum: Quorum, history: Histor
   const { appliedIndex, appliedTerm, appliedChecksum } = frame
   const { commitIndex, term } = quorum.status
   if (appliedIndex < 0) return false
-  // Compare with the commit index, because a healthy broker can be ahead of our image. Entries without records do not
-  // advance our image's index, but they do count in a snapshot that the broker loaded from another controller.
+  // Compare with the Raft commit index, not our image's index, which stops at the last entry with metadata records. A
+  // healthy broker can be past that entry if it loaded another controller's snapshot.
   if (appliedIndex > commitIndex) return true
   if (appliedTerm === null) return false
   const entry = history.at(appliedIndex)

@@ -156,8 +156,9 @@ export class Proposals {
   }
 
   /**
-   * Processes a request after the earlier ones. The response comes at the end of that event loop turn or later. If
-   * processing starts immediately, this can throw {@link DecisionTooLarge} or a state machine error.
+   * Processes a request after the earlier ones. `callback` runs no sooner than the end of the event loop turn in which
+   * the request is processed. If processing starts immediately, this can throw {@link DecisionTooLarge} or a state
+   * machine error.
    */
   submit<K extends RequestKind>(
     request: RequestOf<K>,

@@ -3,7 +3,10 @@ import { expect, test } from 'vitest'
 import { LIMITS } from '@millrace/base'
 import { DecisionQueue, type TaskKind } from '../src/decision-queue.ts'
 
-/** Queues all tasks at once, and returns their names in completion order. A task with 0 turns is a short task. */
+/**
+ * Queues all tasks at once, and returns their names in completion order. `turns` is the number of event loop turns that
+ * a task fills with work. With 0, it does no work.
+ */
 function orderOf(tasks: readonly (readonly [name: string, kind: TaskKind, turns: number])[]): string {
   const time = new VirtualTime({ startMs: 0 })
   const ended: string[] = []

@@ -433,7 +433,8 @@ describe('a controller that loses leadership', () => {
       ErrorCode.NOT_CONTROLLER,
       ErrorCode.NOT_CONTROLLER,
     ])
-    // Index 0 tells the broker that a retry is safe. Older releases send -1 even if the outcome is unknown.
+    // Index 0 tells the broker that a retry is safe. -1 cannot mean that, because older controllers also send -1 when
+    // the outcome is unknown.
     expect(broker.last('forwardReply')?.index).toBe(0)
   })
 

@@ -259,7 +259,7 @@ describe('brokers are informed', () => {
     const three = cluster.broker(3).join()
     expect(lostBrokers(three)).toEqual([])
     expect(two.image.brokers.get(1)?.fenced).toBe(true)
-    // Broker 1 was reported as lost once, when its connection broke. Its fencing is conveyed only through the metadata.
+    // Broker 2 got one list of lost brokers, when broker 1's connection broke. The fencing must not trigger another.
     expect(lostBrokers(two)).toEqual([[1]])
   })
 

@@ -38,7 +38,7 @@ describe('three nodes with a real quorum', () => {
           .topicByName('t')
           ?.partitions.every((partition) => partition.leader !== leader.id && partition.leader !== -1),
       )
-    // This limit is below the 3 s session timeout, so only a refused probe can have fenced the node in time.
+    // Wait less than the 3 s session timeout. The controller must notice the death sooner, from a refused connection.
     await trio.until(moved, 'leaderships among the survivors', 2500)
     expect(survivors.every((node) => node.image.brokers.get(leader.id)?.fenced)).toBe(true)
     for (const node of survivors)

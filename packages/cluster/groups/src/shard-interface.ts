@@ -115,7 +115,7 @@ export interface GroupView {
   offset(topic: string, partition: number): CommittedOffset | null
   /** The members and their assignments, as in DescribeGroups and ConsumerGroupDescribe. */
   describeMembers(): Iterable<GroupMemberView>
-  /** The partitions for which a share group has delivery state, in place of committed offsets. */
+  /** The partitions for which a share group has delivery state. Share groups have no committed offsets. */
   sharePartitions(): readonly NamedPartitions[]
   /** The last completed rebalances, oldest first; at most 20. */
   readonly rebalances: readonly Rebalance[]

@@ -46,7 +46,7 @@ export interface Step {
 }
 
 /**
- * The error of a clock that is behind. Every such clock gets this same error, because two different errors could partly
+ * How far behind a simulated late clock is. All late clocks use the same value, because different values could partly
  * cancel each other out.
  */
 const LATE_MS = -30 * DAY_MS

@@ -7,7 +7,7 @@ type Type = Exclude<Declared, { readonly kind: 'field' }>
 
 const NO_BYTES = new Uint8Array(0)
 
-/** Whether the response of an API has an error for the whole request in this version. */
+/** Whether this version of the API's response has a top-level `errorCode` field. */
 export function hasError({ response }: Api, version: number): boolean {
   const { errorCode } = response.fields
   return errorCode !== undefined && isInVersion(errorCode, version)

@@ -63,8 +63,9 @@ export interface Restores {
   }
   knows(restoreId: string): boolean
   /**
-   * Starts the restore unless its ID is already known, and returns its state. `onChanged` is called when a topic is
-   * deleted, and when a restored topic has been created but is still empty.
+   * Starts the requested action unless its restore ID is already known, and returns its state. A topic restore calls
+   * `onChanged` once it has created the topic, which is still empty then. The `delete` action calls it when the topic
+   * is deleted.
    */
   follow(request: RestoreClusterRequest, onChanged: (pointAt: number) => void): RestoreClusterResponse
 }

@@ -40,7 +40,7 @@ const MAINTENANCE_INTERVAL_US = 1_000_000
  * Younger requests may be a short burst that will clear by itself.
  */
 const LONG_WAIT_US = 2_000_000
-/** Idle entries are removed in every tenth maintenance run. */
+/** Unused partition watches, quota meters and the like are cleaned up once per this many maintenance runs. */
 const IDLE_INTERVAL = 10
 
 /** One of the node's `listeners`, to which Kafka clients connect. */
@@ -55,8 +55,10 @@ export interface ListenerDeps {
   readonly config: BrokerListenerConfig
   readonly security: ListenerSecurity
   /**
-   * The kind of clients served. Only `external` clients have connection quotas. `nodes` are exempt from all quotas and
-   * from authorization.
+   * The kind of clients served:
+   * - `external`: ordinary clients. Only these have connection quotas.
+   * - `nodes`: the nodes' internal clients, which are exempt from all quotas and from authorization.
+   * - `usersOfNodes`: clients that a node runs on behalf of a user.
    */
   readonly clients: 'external' | 'nodes' | 'usersOfNodes'
 }

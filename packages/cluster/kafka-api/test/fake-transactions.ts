@@ -47,7 +47,7 @@ export class FakeTransactions implements Transactions {
     respond({ markers: [] })
   }
 
-  /** Answers the oldest request without a response, which must be of this kind. */
+  /** Answers the oldest pending request, which must be of this kind. */
   answer<K extends Kind>(kind: K, response: Parameters<Of<K>['reply']>[0]): Of<K> {
     const asked = this.asked.shift()
     if (asked?.kind !== kind) throw new Error(`asked for ${asked?.kind}, not ${kind}`)

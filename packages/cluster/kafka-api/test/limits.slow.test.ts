@@ -1,4 +1,4 @@
-// Tests the limits on the memory and CPU that one client can make a node use, both fixed and configurable.
+// Tests the fixed and configurable limits on how much of a node's memory and CPU one client can use.
 import { ErrorCode, ZERO_UUID } from '@millrace/base'
 import {
   ConsumerGroupHeartbeatApi,

@@ -44,8 +44,8 @@ export function createImage(): FollowedImage {
 export { applyCost } from './image/changes.ts'
 
 /**
- * Saves memory by making the controller's `proposed` image share the partitions that are now identical in the
- * `committed` image.
+ * Saves memory in the controller's two images. If a changed partition is now identical in both, `proposed` drops its
+ * own copy and refers to the one in `committed`.
  */
 export function shareMemory(proposed: ClusterImage, committed: ClusterImage, changes: ImageChanges): void {
   if (proposed instanceof ImageState && committed instanceof ImageState) proposed.share(committed, changes)

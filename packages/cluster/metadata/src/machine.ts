@@ -37,9 +37,9 @@ import { locateTier } from './tiering/tier-location.ts'
 import { createPartitions, createTopics, deleteTopics, MAX_UNSPLIT_PARTITIONS } from './topics/topics.ts'
 
 /**
- * The controller's decisions as a state machine. `handle` returns the records of a decision and changes nothing; only
- * `replay` changes the state. The records of one `handle` are atomic and must be replayed before the next `handle`. All
- * requests are validated here, so every request gets a response.
+ * The controller's logic as a state machine. `handle` turns a request into a decision: a response and a list of
+ * records. It changes nothing; only `replay` changes the state. The records of one decision are atomic and must be
+ * replayed before the next `handle`. The machine validates requests itself, and responds even to invalid ones.
  */
 export interface ControllerMachine {
   /** The state on which decisions are based. It includes records that are not committed yet. */
@@ -138,8 +138,9 @@ export function createControllerMachine(config: MachineConfig, from?: ClusterIma
       const decision = yield* dispatch({ ...context, hasOlderNodes }, request)
       // Never enable splitting during a registration, because the registering broker may run an older release.
       if (splits || !shouldSplit(state) || hasOlderNodes || request.kind === 'registerBroker') return decision
-      // Enable splitting for future decisions. The marker goes after this decision's records. Writing it first, as a
-      // separate part, would delay the decision, so the caller's checks could become stale.
+      // Append the `SPLIT_DECISIONS` marker, which enables splitting for future decisions. Writing the marker first, in
+      // its own log entry, would delay this decision. Whatever the caller checked before calling `decide` could change
+      // meanwhile.
       return { ...decision, records: [...decision.records, SPLIT_DECISIONS] }
     },
     get visited() {
@@ -152,14 +153,14 @@ export function createControllerMachine(config: MachineConfig, from?: ClusterIma
 }
 
 /**
- * Whether the cluster should start using split decisions. Once it does, it cannot be rolled back to a release that
- * lacks them. An upgraded cluster therefore waits until the upgrade is finalized, or until it has more partitions than
- * the old release supports anyway.
+ * Whether the controller should start splitting large decisions across several log entries. After that, the cluster
+ * cannot be rolled back to a release without this feature. An upgraded cluster therefore waits until the upgrade is
+ * finalized, or until it has more partitions than the old release supports anyway.
  */
 function shouldSplit(state: ImageState): boolean {
   if (state.partitionCount <= LIMITS.undividedPartitions) return false
-  // Splitting is safe if every release that the cluster could roll back to supports it. `wasCreatedWithBackups` proves
-  // this too, because every release with backups (restore points) supports splitting.
+  // Splitting does not prevent a rollback if the metadata level already requires support for it. The same holds if a
+  // release with backups (restore points) created the cluster, because all such releases support splitting.
   const keepsRollback = supports(metadataLevel(state), 'splitDecisions') || wasCreatedWithBackups(state)
   return keepsRollback || state.partitionCount > MAX_UNSPLIT_PARTITIONS
 }

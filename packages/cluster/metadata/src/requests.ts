@@ -74,7 +74,10 @@ export interface RegisterBroker {
   /** The broker epoch before the restart if the broker stopped cleanly, else -1. */
   readonly previousBrokerEpoch: number
   readonly damaged: readonly ReplicaName[]
-  /** The generations of the online directories. A directory without one is not checked. */
+  /**
+   * The generation counter of each online log directory, from which the controller detects a directory that was
+   * restored from a backup. A directory without a counter is not checked.
+   */
   readonly generations: readonly DirectoryGeneration[]
   /** The state of the broker's log directories. Older brokers do not send it. */
   readonly disks?: { readonly logDirs: readonly LogDirReport[] } | null
@@ -138,8 +141,8 @@ export interface IsrProposal extends ReplicaName {
   readonly partitionEpoch: number
   readonly isr: readonly { readonly brokerId: number; readonly brokerEpoch: number }[]
   /**
-   * Set when the leader offers to resign in favor of these followers, because it cannot reach them. In that case, `isr`
-   * repeats the current ISR.
+   * The followers that the leader cannot reach. By setting this field, the leader offers to resign so that one of them
+   * can take over. `isr` then repeats the current ISR.
    */
   readonly resignsTo?: readonly number[]
 }
@@ -252,7 +255,10 @@ export interface Requests {
     }
     response: Outcome
   }
-  /** Records the new generations that a broker has written into its log directories. */
+  /**
+   * Records the new generation counters of a broker's log directories. The controller uses them to detect a directory
+   * that is later restored from a backup.
+   */
   reportGenerations: {
     request: {
       readonly brokerId: number
@@ -269,7 +275,8 @@ export interface Requests {
     response: Outcome
   }
   /**
-   * Runs the elections left undone by a controller that failed during a split decision. Returns the number of changes.
+   * Runs the leader elections that are still due because the previous controller failed partway through a multi-part
+   * change (see `SplitDecision`). Returns the number of changes.
    */
   settlePartitions: { request: object; response: number }
   unregisterBroker: { request: { readonly brokerId: number }; response: Outcome }

@@ -52,8 +52,8 @@ export class DecisionSplitter {
   *each<T>(items: Iterable<T>, decide: (item: T) => MetadataRecord | null, open: MetadataRecord[] = []): PartSteps {
     let records = open
     for (const item of items) {
-      // `endPart` applies the records of earlier items after `item` was read. `item` is still up to date afterwards,
-      // because the records for one item never change another item.
+      // `endPart` changes the cluster state, but `item` need not be read again: the records for one item never change
+      // another item.
       if (this.isFull) records = yield* this.endPart(records)
       this.visited++
       const record = decide(item)

@@ -50,8 +50,8 @@ export function bestSuccessor(node: RaftNode, leadership: Leadership): Progress 
 /**
  * Whether the other voters with healthy disks form a majority. If they do not, a leadership transfer would not help.
  *
- * A voter may lag only because it needs entries or a snapshot from this leader's stalled disk. Such a voter counts as
- * healthy, because the next leader can supply that data.
+ * A lagging voter still counts as healthy if it is waiting for entries or a snapshot from this leader's stalled disk,
+ * because the next leader can supply that data.
  */
 function hasHealthyMajority(node: RaftNode, leadership: Leadership): boolean {
   const awaited = Math.min(node.log.durableIndex + 1, node.log.lastIndex)

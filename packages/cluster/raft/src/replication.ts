@@ -62,7 +62,7 @@ function replicateTo(node: RaftNode, leadership: Leadership, progress: Progress)
 function wantsEntries(node: RaftNode, progress: Progress): boolean {
   if (progress.state === 'snapshot' || progress.reading !== 0 || progress.next > node.log.lastIndex) return false
   // A leader that was the only voter must persist a voter change before replicating it. This makes data loss
-  // detectable: a peer can have a voter change that this node lacks only if this node has lost data.
+  // detectable: if a peer has a voter change and this node does not, this node must have lost data.
   if (node.membership.followsSoleVoter && node.membership.index > node.log.durableIndex) return false
   return progress.state === 'probe' ? !progress.probed : progress.inflight.length < node.config.maxInflightAppends
 }

@@ -6,7 +6,9 @@ import type { AppendHeader, EpochRange, FromLeader, PartitionState } from './typ
 
 const FIRST_RETRY_US = 20_000
 const MAX_RETRY_US = 1_000_000
-/** A Follow without a response is resent after this time. */
+/**
+ * The timeout of a Follow request, which starts a replication session with the leader. After it, the request is resent.
+ */
 const RESPONSE_TIMEOUT_US = 2_000_000
 /**
  * The interval at which an idle follower resends its ack. A leader that has lost the session rejects the ack, which
@@ -164,8 +166,8 @@ export class Follower {
    * newest record, and an election then discards that record. The key is now gone from this log, but the leader may
    * still have its older records.
    *
-   * The log is kept if it has records from an epoch after the discarded records. They show that this version of the log
-   * won an election after the loss, so its set of keys is now authoritative.
+   * The log is kept if its last leader epoch is higher than that of the leader that had the discarded records. That
+   * shows that this version of the log won an election after the loss, so its set of keys is now authoritative.
    */
   private mayMissKeys(): boolean {
     const epoch = this.replica.log.incompleteEpoch()
@@ -174,9 +176,9 @@ export class Follower {
   }
 
   /**
-   * Whether this empty log must be restarted because it begins after the leader's log start. This matters only if the
-   * leader may have lost records. Such a leader may have written new records at offsets that this replica has already
-   * deleted, and an empty log has no epoch that would reveal the divergence.
+   * Whether this log is empty and starts after the leader's log, so that its start offset must be moved back. This
+   * matters only if the leader may have lost records. Such a leader may have written new records at offsets that this
+   * replica has already deleted. An empty log has no epoch that would reveal the divergence.
    *
    * A replica that is electable or may be proposed for the ISR is exempt, because its log has already been compared
    * with the leader's.
@@ -192,8 +194,8 @@ export class Follower {
    * records to compare. The last local batches may have diverged and left bad producer state, such as a transaction
    * that never gets a marker.
    *
-   * A replica in the ISR or ELR keeps its log. In a tiered partition, it does so only if all its records are below its
-   * high watermark, because the metadata that lists it as a member may be stale.
+   * A replica in the ISR or ELR normally keeps its log. But the metadata that lists it as a member may be stale. So in
+   * a tiered partition, even a member discards its log if the log extends past its high watermark.
    */
   private endsTooEarly(leaderLogStart: number): boolean {
     const { logStart, endOffset, highWatermark } = this.replica.log
@@ -226,7 +228,8 @@ export class Follower {
    * high watermark.
    *
    * A crash can leave the local high watermark too low. So if the leader may have a stale log, the log end is returned
-   * to be safe. This is unnecessary if this log's last records were already superseded by a leader with a complete log.
+   * to be safe. That precaution is skipped if the logs diverged before the stale replica became leader. In that case, a
+   * leader with a complete log had already replaced this log's last records.
    */
   private possiblyCommittedEnd(nextEpoch: number | null): number {
     const { log } = this.replica
@@ -240,10 +243,12 @@ export class Follower {
    * Handles a leader that lacks the acknowledged records [from, to). Returns true if this follower may truncate them,
    * which is allowed only after an unclean election.
    *
-   * Without an unclean election, one of the two logs must be stale or damaged. We blame the leader if this replica is
-   * in the ISR or ELR, or if the missing records are older than `lastNonIsrElectionEpoch`. This replica then keeps its
-   * log and asks the controller for another leader. In all other cases, this replica is quarantined. It is also
-   * quarantined if the leader has newer records that an election has already decided to keep (step 5). For example:
+   * Without an unclean election, one of the two logs must be stale or damaged. We assume that it is the leader's log if
+   * this replica is in the ISR or ELR, or if the missing records predate `lastNonIsrElectionEpoch`. This replica then
+   * keeps its log and asks the controller for another leader. Otherwise, this replica is quarantined.
+   *
+   * This replica is always quarantined if an election has already chosen to keep the leader's newer records. That
+   * happens to C in this example:
    *
    * 1. A leads in epoch 1 and commits up to offset 100. B is restored from a backup that ends at 80.
    * 2. A crashes, and B is elected from the ELR in epoch 2, which sets `lastNonIsrElectionEpoch` to 2.

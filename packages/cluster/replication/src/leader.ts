@@ -100,8 +100,8 @@ export class Leader {
     const { from: to, session, endOffset, lastEpoch } = input
     const diverging = findDivergence(log, input.endOffset, input.lastEpoch)
     // A follower must copy the log again if it has missed tombstones or transaction markers that have since been
-    // purged. Otherwise it would keep deleted records forever, or never close a transaction. A transaction can stay
-    // open even if all the follower's records lie before the leader's log start.
+    // purged. Otherwise it would keep deleted records forever, or never close a transaction. This applies even if all
+    // its records lie before the leader's log start, because they may have left a transaction open.
     const hasHistory = endOffset > Math.min(log.logStart, input.logStart)
     const missedPurge =
       hasHistory && !follower.isFreshCopy && (endOffset < log.purgedEnd || this.mayHaveLostKeys(follower, lastEpoch))

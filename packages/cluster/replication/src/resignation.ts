@@ -7,8 +7,8 @@ import type { FollowerState } from './session.ts'
  */
 const RECONNECT_US = 2_000_000
 /**
- * The maximum waiting time that one tick can count. This keeps a pause of the leader's process from counting as silence
- * from the followers, whose messages may simply be unread.
+ * One tick adds at most this much to the time that the leader has waited for its followers. Otherwise a pause of the
+ * leader's process would look like silence from the followers, whose messages may simply be unread.
  */
 const MAX_TICK_US = RECONNECT_US / 4
 

@@ -109,8 +109,8 @@ export interface AlterPartition {
   readonly partitionEpoch: number
   readonly isr: readonly { readonly brokerId: number; readonly brokerEpoch: number }[]
   /**
-   * Set when the leader offers to resign in favor of these followers, because it cannot reach them. In that case, `isr`
-   * repeats the current ISR.
+   * The followers that the leader cannot reach. By setting this field, the leader offers to resign so that one of them
+   * can take over. `isr` then repeats the current ISR.
    */
   readonly resignsTo?: readonly number[]
 }
@@ -122,7 +122,9 @@ export type AlterResult =
       readonly partitionEpoch: number
       readonly leaderEpoch: number
     }
-  /** The controller rejected the proposal with a Kafka error code, such as 74, 95, 107, 42, 41 or 3. */
+  /**
+   * The controller rejected the proposal with a Kafka error code, such as FENCED_LEADER_EPOCH or INELIGIBLE_REPLICA.
+   */
   | { readonly kind: 'rejected'; readonly error: number }
   /** No response: the controller changed or the stream broke. */
   | { readonly kind: 'lost' }
@@ -207,17 +209,22 @@ export type FromLeader =
   | AppendHeader
 
 /**
- * An event of one replica. The state machine reads leader epochs of the log from the `EpochHistory` that it was created
- * with, which must always match the log. The contract for the node:
+ * An input to a replica's state machine. The node must follow these rules:
  *
- * - `metadata`: only from an image that has this broker's own registration, and again whenever a broker of `replicas`
- *   changes. `state` and `brokers` are of the same image. `brokers` is kept and read later, so it must not change.
- * - After `truncated` the node reports `durable` when the truncation is on disk, even if nothing is appended. A
- *   truncation also removes epochs that began at or above its offset, even if it removes no record.
- * - `peerOpened` and `peerClosed` may be about either of the two streams with that peer. `peerClosed` comes before any
- *   event of a new stream. Messages to a peer without a stream are dropped; the state machine sends them again.
- * - `alterReply` with `lost` comes once for each request whose response can no longer arrive. The retry may wait for
- *   the next stream. The controller ignores an AlterPartition from a stream that it knows to be closed.
+ * - Keep the `EpochHistory` in step with the log, because the state machine reads leader epochs from it.
+ * - Send `metadata` only once the metadata image contains this broker's own registration.
+ * - Send `metadata` again whenever a broker in `replicas` changes.
+ * - Take `state` and `brokers` from the same image. Never modify `brokers`, because it is read again later.
+ * - After `truncated`, send `durable` once the truncation is on disk, even if nothing is appended.
+ * - When truncating, remove the epochs that began at or above the offset, even if no record is removed.
+ * - Send `peerClosed` before any event of a new stream with that peer.
+ * - Send `alterReply` with `lost` once for each request whose response can no longer arrive.
+ *
+ * Each pair of brokers has two streams, and `peerOpened` and `peerClosed` may refer to either. Messages to a peer
+ * without a stream are dropped, and the state machine sends them again.
+ *
+ * The retry of a lost AlterPartition may wait for the next stream to the controller. The controller ignores an
+ * AlterPartition from a stream that it knows to be closed.
  */
 export type PartitionInput =
   | { readonly kind: 'metadata'; readonly state: PartitionState; readonly brokers: ReadonlyMap<number, BrokerState> }
@@ -313,8 +320,8 @@ export interface EpochHistory {
   /** Below this offset the log may lack tombstones and transaction markers, because compaction has removed them. */
   readonly purgedEnd?: number
   /**
-   * Locates the newer records that allowed compaction to remove older records with the same keys. The newer records are
-   * below `endOffset`, in the log of the leader of `epoch`.
+   * Compaction removes a record because a newer record has the same key. This mark says where those newer records are:
+   * below `endOffset`, in the log of the broker that led in `epoch`.
    */
   readonly compactionMark?: { readonly epoch: number; readonly endOffset: number }
   /**

@@ -153,7 +153,10 @@ export type MissingRecords = TypeOf<typeof MissingRecords>
 export const ClockReading = proto('ClockReading', {
   nodeId: field(1, sint32),
   wallMs: field(2, sint64),
-  /** The wall-clock time that the broker trusts, which can differ from its system clock. */
+  /**
+   * The time that the broker has accepted as correct. It can differ from `wallMs`, because a broker does not accept a
+   * jump of its system clock immediately. See `ClockTrust` in the broker package.
+   */
   establishedMs: optional(3, sint64),
 })
 export type ClockReading = TypeOf<typeof ClockReading>
@@ -202,8 +205,8 @@ export const AlterPartitionItem = proto('AlterPartitionItem', {
   partitionEpoch: field(5, sint32),
   isr: repeated(6, IsrMember),
   /**
-   * Set when the leader offers to resign in favor of these followers, because it cannot reach them. `isr` then repeats
-   * the current ISR, so an older controller that ignores this field changes nothing.
+   * The followers that the leader cannot reach. By setting this field, the leader offers to resign so that one of them
+   * can take over. `isr` then repeats the current ISR, so an older controller that ignores this field changes nothing.
    */
   resignsTo: repeated(7, sint32),
 })
@@ -220,14 +223,14 @@ export const AlterPartitionAnswer = proto('AlterPartitionAnswer', {
 })
 export type AlterPartitionAnswer = TypeOf<typeof AlterPartitionAnswer>
 
-/** A leader's request to change the tier head of a partition: see `TierCommit` of the metadata package. */
+/** A leader's request to update a partition's tiered storage state. See `TierCommit` in the metadata package. */
 const TierCommit = proto('TierCommit', {
   topicId: field(1, string),
   partition: field(2, uint32),
   leaderEpoch: field(3, sint32),
   /** Raises the log start offset; a lower value has no effect. */
   startOffset: field(4, sint64),
-  /** The new manifest. It is accepted only if its version is the tier head's version plus one. */
+  /** The new manifest. It is accepted only if its version is the last committed version plus one. */
   next: optional(
     5,
     /** A manifest in remote storage, and what it covers. */

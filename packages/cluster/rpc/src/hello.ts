@@ -84,9 +84,9 @@ export const Hello = proto('Hello', {
   /** On `raft` connections: the voters that this node knows. Empty if `blank` is set. */
   voters: repeated(8, HelloVoter),
   /**
-   * On `raft` and `broker` connections, `leaderId` and `term` are the Raft leader and term known to the sender. On
-   * connections between brokers, `leaderId` is the controller that the sender uses, or -1. Older releases omit it on
-   * those connections.
+   * On connections with a controller (`raft` and `broker`), `leaderId` and `term` are the Raft leader and term known to
+   * the sender. Between two brokers, `leaderId` is the controller that the sender uses, or -1. Older releases do not
+   * send it between brokers.
    */
   leaderId: optional(9, sint32),
   term: field(10, sint64),

@@ -34,7 +34,10 @@ export const RaftVoter = proto('RaftVoter', { id: field(1, int32), directoryId: 
 export const RaftVoters = proto('RaftVoters', {
   voters: repeated(1, RaftVoter),
   clusterId: field(2, string),
-  /** The target voter set. Empty until a leader has recorded it. */
+  /**
+   * The addresses of all intended voters, including any that are still rejoining. Empty until a leader has recorded
+   * them.
+   */
   addresses: repeated(3, ControllerAddress),
   /**
    * True if no operator has ever changed the voters. The flag matters only if `addresses` is not empty, and is set only
@@ -43,7 +46,7 @@ export const RaftVoters = proto('RaftVoters', {
   isStatic: field(4, bool),
 })
 
-/** The header of a snapshot file, which is sent unchanged. */
+/** The header of a snapshot file. It is part of the protocol, because nodes send each other the file unchanged. */
 export const RaftSnapshotHeader = proto('RaftSnapshotHeader', {
   index: field(1, uint64),
   term: field(2, uint64),
@@ -112,7 +115,10 @@ export const RaftFrame = frame('RaftFrame', {
       stalled: field(8, bool),
     }),
   ],
-  /** Tells a follower to fetch this snapshot over the bulk lane, because the entries that it needs were removed. */
+  /**
+   * Tells a follower to fetch this snapshot over a separate `bulk` stream, because the entries that the follower needs
+   * are no longer in the leader's log.
+   */
   snapshotOffer: [
     7,
     proto('SnapshotOffer', {
@@ -129,7 +135,7 @@ export const RaftFrame = frame('RaftFrame', {
 })
 export type RaftFrame = ReturnType<typeof RaftFrame.decode>
 
-/** The transfer of a snapshot in chunks over the bulk lane. It can be resumed from any position. */
+/** The messages that transfer a snapshot in chunks over a `bulk` stream. A transfer can resume at any position. */
 export const SnapshotFrame = frame('SnapshotFrame', {
   /** Requests the file from this position on. */
   request: [

@@ -60,7 +60,7 @@ function anyValue(type: unknown): fc.Arbitrary<unknown> {
 }
 
 /**
- * Converts a value for the reference implementation: enum words become numbers, and missing optional fields are left
+ * Converts a value for the reference implementation: enum strings become numbers, and missing optional fields are left
  * out.
  */
 function forReference(message: Message, value: Record<string, unknown>): Record<string, unknown> {

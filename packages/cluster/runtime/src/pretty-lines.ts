@@ -28,7 +28,8 @@ function prettyLine(line: string): string {
   const stacks: string[] = []
   let text = String(event)
   for (const [key, value] of Object.entries(fields)) text += ` ${key}=${fieldText(value, stacks)}`
-  // Clients choose names and ids, which must not inject control sequences into the reader's terminal.
+  // Log fields can contain names and ids chosen by clients. Sanitize the text, so that a client cannot inject control
+  // sequences into the terminal.
   const lines = [terminalText(text), ...stacks.map((stack) => terminalText(stack, '\n'))]
   return `${String(time).slice(11, 23)} ${shown} ${lines.join('\n')}\n`
 }

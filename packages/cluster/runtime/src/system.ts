@@ -42,8 +42,8 @@ export interface System {
   /**
    * The `spawn` options for a background process. Ctrl-C does not reach such a process, but its parent can stop it.
    *
-   * On Windows, a `detached` process has no console, so each of its children opens a window. Without `detached`,
-   * Windows kills the process when its parent exits.
+   * `detached` is off on Windows, because a detached process has no console, so each of its children would open a
+   * window. The drawback is that Windows kills the process when its parent exits.
    */
   readonly background: { readonly detached: boolean; readonly windowsHide: boolean }
 }

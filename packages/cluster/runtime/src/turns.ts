@@ -1,6 +1,6 @@
 import { setImmediate as scheduleImmediate } from 'node:timers'
 
-/** Decides when an in-memory implementation reports a result. */
+/** Schedules the callbacks of the in-memory disk and Raft store. */
 export interface Turns {
   later(task: () => void): void
 }

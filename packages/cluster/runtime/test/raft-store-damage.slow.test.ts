@@ -78,7 +78,10 @@ async function readAll(store: RaftStore): Promise<number[][]> {
   return entries.map(({ payload }) => [...payload])
 }
 
-/** Opens the store and returns why it is damaged. Returns null unless it is both damaged and empty. */
+/**
+ * Opens the store and returns the damage that it reports. A damaged store should start over with an empty log, so the
+ * result is null if the store still has entries, or reports no damage.
+ */
 async function damage(): Promise<string | null> {
   const state = await reopened()
   return state.damage === null || state.lastIndex > 0 ? null : state.damage.reason

@@ -1,6 +1,6 @@
 import type { Uuid } from '@millrace/base'
 
-/** A partition as one share group consumes it. */
+/** Identifies a share partition: the combination of a share group and a topic partition. */
 export interface SharePartitionKey {
   readonly groupId: string
   readonly topicId: Uuid

@@ -342,8 +342,8 @@ export interface OpenedLogs {
   /** The partitions from which recovery removed a torn write at the log end. No acknowledged record is missing. */
   readonly torn: readonly TornLog[]
   /**
-   * `<topic>-<partition>` of unknown partition directories that cannot be read. They may have been moved here from
-   * another log directory.
+   * The names (`<topic>-<partition>`) of partition directories that are both unknown and unreadable. They may have been
+   * moved here from another log directory.
    */
   readonly unreadable?: readonly string[]
 }

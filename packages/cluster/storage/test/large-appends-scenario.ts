@@ -20,7 +20,10 @@ export class LargeAppendsScenario extends Scenario {
     return 'fsync'
   }
 
-  /** Often uses larger segments, because appends fall back to the journal for a while after each roll. */
+  /**
+   * Favors larger segments, so that the log rolls less often. After each roll, appends cannot bypass the journal for a
+   * while.
+   */
   protected override drawConfig(): LogConfig {
     const config = super.drawConfig()
     return this.random.chance(60) ? { ...config, segmentBytes: 12_000 } : config

@@ -66,7 +66,7 @@ export class Scenario {
   crashes = 0
   private config: LogConfig = SMALL
   protected epoch = 0
-  /** Appends up to this leader epoch simulate a follower, so they never use `writeThrough`. */
+  /** In leader epochs up to this one, the scenario acts as a follower, so its appends never use `writeThrough`. */
   protected copiedEpoch = -1
   protected lacking = false
   /** Whether a resource shortage has occurred since the last startup. */

@@ -52,8 +52,8 @@ export function checkKnownProducer(
     )
   if (numbered && batch.baseSequence !== expectedSequence(rows, row, batch)) {
     // Treat the producer as new if it is known only from a marker. Its earlier batches may have expired, so the next
-    // sequence number is unknown. If `unknownProducers` is null, an ordinary client must start at sequence 0, as in
-    // Kafka.
+    // sequence number is unknown. Without `unknownProducers`, only `serial` batches get this treatment. All others must
+    // start at sequence 0, as in Kafka.
     const isUnknown =
       batch.producerEpoch === epoch && rows.count(row) === 0 && (unknownProducers !== null || origin === 'serial')
     return isUnknown ? checkNewProducer(batch, origin, unknownProducers) : outOfOrder(rows, row, batch)

@@ -27,14 +27,16 @@ export interface ExpiryPass {
   readonly areMany: boolean
   /** The largest timestamp of the producers' batches so far. */
   readonly logTimeMs: number
-  /** The lowest `recentOffset` of the previous pass. */
+  /** The offset at which the recent batches began in the previous pass. See `recentOffset`. */
   readonly recentFrom: number
 }
 
 /**
- * Returns the offset of a producer's last batch, or Infinity if that batch is old. A batch is old if the log's max
- * timestamp has advanced by `expirationMs` since the batch was appended. The caller takes the minimum over all
- * producers, and treats every batch from that offset on as recent, regardless of its timestamp.
+ * Helps to find where the log's recent batches begin: at the minimum of this result over all producers. All later
+ * batches count as recent too, whatever their timestamps.
+ *
+ * Returns the offset of the producer's last batch, or Infinity if that batch is old. A batch is old once the log's max
+ * timestamp has advanced by `expirationMs` since the append.
  */
 export function recentOffset(rows: ProducerRows, row: number, expiry: ExpiryPass): number {
   return rows.count(row) === 0 || seemsOld(rows, row, expiry) ? Infinity : rows.lastOffset(row)

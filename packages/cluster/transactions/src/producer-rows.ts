@@ -12,7 +12,8 @@ export const TXN_START_OFFSET = 3
 /** The offset of the last batch or marker; -1 if the row is from a snapshot. */
 export const CHANGED_AT = 4
 /**
- * The log's max timestamp as of the producer's last batch, or Infinity if this replica accepted that batch as leader.
+ * The log's max timestamp when the producer's last batch was appended, used to expire old producers early. It is
+ * Infinity if this replica accepted the batch as leader, so that the producer never looks old.
  */
 export const LOG_TIME_MS = 5
 const OFFSETS = 6

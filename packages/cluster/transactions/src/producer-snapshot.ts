@@ -161,9 +161,9 @@ export class SnapshotEncoder {
   }
 
   /**
-   * Writes a producer's entries. If the producer's last write was a transaction marker, Kafka's format stores the
-   * marker's timestamp in the last batch's entry. That batch is then written twice, once with each timestamp. A
-   * producer that has only a marker gets one entry without a batch.
+   * Writes one entry for each of a producer's recent batches. In Kafka's format, the last entry must have the timestamp
+   * of the producer's last write, which may be a transaction marker. If that timestamp differs from the last batch's,
+   * the batch is repeated in an extra entry. A producer with only a marker gets one entry without a batch.
    */
   private writeProducer(row: number): void {
     const { table } = this.tables

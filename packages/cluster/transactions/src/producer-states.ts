@@ -79,7 +79,7 @@ export class ProducerStates {
    * by a truncation.
    */
   private isRestored = false
-  /** The offset from which the last `expire` found all batches to be recent. See `recentOffset`. */
+  /** The offset at which the recent batches began during the last `expire` call. See `recentOffset`. */
   private recentFrom = 0
 
   /** Starts without producers; the log begins at `startOffset`. */

@@ -4,8 +4,8 @@ const NONE = -1
 /** The index of a table up to this size is never made smaller. */
 const KEPT_LENGTH = 64
 /**
- * The maximum number of hash buckets to free when a row is removed. Loading a snapshot reserves one bucket per snapshot
- * entry, and a producer has up to six entries, so there can be six buckets per row.
+ * The maximum number of hash buckets to free when a row is removed. One would not be enough, because loading a snapshot
+ * reserves up to six buckets per row: one for each of the producer's snapshot entries.
  */
 const MAX_FREED_BUCKETS = 6
 /** Producer IDs that differ only in this many low bits get adjacent hash buckets. */

@@ -11,7 +11,7 @@ const MAX_FACTOR = 64
  * the log while clients wait.
  */
 export class UndoLog {
-  /** The lowest truncation offset that the saved rows can undo. */
+  /** The lowest offset to which the saved rows can roll back the state. */
   floor: number
   private readonly rows = new ProducerRows()
   /** The end offset of the batch that changed each row, oldest first. */

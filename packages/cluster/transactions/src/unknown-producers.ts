@@ -15,8 +15,8 @@ const MAX_EXPIRED = 100
 export class UnknownProducers {
   private readonly lowest = new Map<number, { readonly epoch: number; readonly sequence: number }>()
   /**
-   * The IDs of the most recently expired producers, oldest first. They are listed explicitly, because a low ID does not
-   * imply an old producer: each broker assigns IDs from its own block.
+   * The IDs of the most recently expired producers, oldest first. Remembering only the highest expired ID would not
+   * work: each broker assigns IDs from its own block, so a new producer can have a lower ID.
    */
   private readonly forgotten = new Set<number>()
 

@@ -190,7 +190,8 @@ describe('the coordinator', () => {
     (wrongMs) => {
       const coordinator = new Coordinator()
       const producer = coordinator.init()
-      // `nowMs`, the clock for timeouts, starts at the wrong wall time. It follows the correction only slowly.
+      // Start a coordinator at the wrong time, then correct only its wall clock. `nowMs`, the clock for timeouts, stays
+      // wrong, because in a real broker it adjusts only slowly.
       coordinator.nowMs += wrongMs
       coordinator.failOver()
       coordinator.wrongMs = -wrongMs
@@ -199,7 +200,7 @@ describe('the coordinator', () => {
       expect(coordinator.add(producer)).toBe(ErrorCode.NONE)
       coordinator.tick(10 * SECOND)
       expect(coordinator.state).toBe('Ongoing')
-      // The clock of the next coordinator is right from the start.
+      // The next coordinator starts with a correct clock.
       coordinator.nowMs = coordinator.wallMs
       coordinator.wrongMs = 0
       coordinator.failOver()

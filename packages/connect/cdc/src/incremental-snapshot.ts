@@ -104,10 +104,10 @@ const RECENT_TRANSACTIONS = 10_000
 const NO_WATERMARKS_MS = 5_000
 
 /**
- * Reads tables in chunks while streaming continues, as requested by signals. Each chunk is read between two watermarks,
- * which the connector writes to the signaling table. When the watermarks arrive in the log, the rows that changed
- * between them are known and are dropped from the chunk, because their change events are newer. The remaining rows are
- * emitted at the high watermark.
+ * Reads tables in chunks while streaming continues, as requested by signals. The connector writes two marker rows to
+ * the signaling table: a "low watermark" before it reads a chunk, and a "high watermark" afterwards. Both then arrive
+ * in the database log. Rows that changed between them are dropped from the chunk, because their change events are
+ * newer.
  *
  * | event | what happens |
  * |---|---|

@@ -22,8 +22,8 @@ interface MissingTablesDeps<Kind extends string> {
 }
 
 /**
- * Reports include and exclude list entries that match nothing in the database. The check is repeated as long as any
- * entry is unmatched, because the table may be created later.
+ * Reports patterns in the include and exclude lists that match nothing in the database. The check is repeated as long
+ * as any pattern is unmatched, because the table may be created later.
  */
 export class MissingTables<Kind extends string> {
   private readonly deps: MissingTablesDeps<Kind>

@@ -118,8 +118,8 @@ describe.skipIf(!HAS_SERVERS)('the sink for Elasticsearch', () => {
 
     it('keep the newer value when records are read again, and count them', async () => {
       await using sink = await run()
-      // Create the index up front, with offsets as document versions. If the sink had to set this up on a slow server,
-      // it would fall back to timestamps.
+      // Create the index up front, marked as using offsets for document versions. The sink could set this mark itself,
+      // but it falls back to timestamps if the server responds too slowly.
       await request('PUT', '/replayed', {
         mappings: { _meta: { document_versions: 'offsets of topic id-of-replayed with 1 partitions' } },
       })

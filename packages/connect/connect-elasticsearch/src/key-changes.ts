@@ -40,9 +40,10 @@ export function joinKeyChanges(changes: readonly Change[], ordered: ReadonlySet<
     const earlier = ofOld.filter(([index]) => index < at)
     const deletes = earlier.slice(earlier.findLastIndex((entry) => !isHalf(entry)) + 1)
     let origins = [id]
-    // Decide which document supplies the missing values. If the sink receives deletes, prefer a document with the new
-    // ID, because it can only come from an earlier delivery of this same change. Without deletes, such a document may
-    // be left over from a deleted row, so prefer the old ID.
+    // Choose which document to try first for the missing values:
+    // - If `changes` includes the old document's delete, try the new ID. The sink receives deletes, so a document with
+    //   that ID can only come from an earlier delivery of this change.
+    // - Otherwise try the old ID, because a document with the new ID may be left over from a deleted row.
     if (oldId !== null && (deletes.length > 0 || isHalf(ofOld[earlier.length]))) origins = [id, oldId]
     else if (oldId !== null && ordered.has(record.source.topic)) origins = [oldId, id]
     slots[at] = [{ ...change, origins }, ...deletes.flatMap(([index]) => slots[index]?.splice(0) ?? [])]

@@ -35,8 +35,8 @@ export class OffsetIds {
   }
 
   /**
-   * Drops the cached origins of mirror topics. Call this for each batch: once a mirror topic is promoted, its new
-   * records no longer come from the origin.
+   * Drops the cached `origins` of partitions that were still being mirrored from another cluster. Call this for each
+   * batch, because mirroring may have ended, and newer records are then no longer copies.
    */
   forgetUnpromotedOrigins(): void {
     for (const source of this.unpromoted) this.origins.delete(source)

@@ -159,7 +159,7 @@ export class RecordWriter {
         changes[at] = merged
         continue
       }
-      // A change that reads stored fields must wait until earlier changes to those documents are written.
+      // If this change copies fields from a stored document, earlier changes to that document must be written first.
       const mustWait = paths.some((docPath) => waiting.has(docPath) || (needsFields(change) && lastIndex.has(docPath)))
       // The old document of a key change must stay until the new one is stored.
       if (mustWait || change.origins !== undefined) for (const docPath of paths) waiting.add(docPath)

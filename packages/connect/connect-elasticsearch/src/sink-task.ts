@@ -61,8 +61,8 @@ export class SearchSinkTask implements SinkTask<Config> {
   }
 
   /**
-   * Returns the deletes at the end of the batch that belong to primary key changes whose new row has not arrived yet.
-   * Only single-partition topics are considered, because with several partitions the new row may go to another task.
+   * Finds the primary key changes that are cut off by the end of the batch, and returns their delete records. Only
+   * single-partition topics are considered, because with several partitions the new row may go to another task.
    */
   private async incompleteKeyChanges(records: readonly SinkRecord[]): Promise<readonly SinkRecord[]> {
     const halves: SinkRecord[] = []

@@ -20,8 +20,8 @@ interface Claim {
 }
 
 /**
- * The time limit between reading an index's `_meta` and writing a claim to it. After claiming an index, a task waits
- * this long for any competing claim to appear.
+ * How long a task may take to claim an index, from reading its `_meta` to finishing the write. The task then waits
+ * equally long for any competing claim to appear.
  */
 const CLAIM_MS = 1_000
 

@@ -363,8 +363,8 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mariadb', 'mysql'])('%s', (flavour
           if (record.topic === 'shop.shop.t') all = [...all, record]
           else isEnd = idsOf([record])[0] === marks
         }
-        // In every other round, drop the stored state of the table `copy`. The connector would also forget this table
-        // after many DDL statements on other tables.
+        // In every other round, drop the stored state of the table `copy`. This simulates its eviction from the schema
+        // history after many DDL statements on other tables.
         offsets = run.offsets.filter(({ sourcePartition: { table } }) => table !== 'shop.copy' || round % 2 === 0)
       }
       await sql(...statements.slice(cut))

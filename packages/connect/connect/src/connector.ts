@@ -187,8 +187,10 @@ export interface TopicDescription {
   readonly restores?: number
   /**
    * A counter that changes when the topic is undeleted. An undelete keeps the topic ID, but can reuse uncommitted
-   * offsets. The counter is derived from the leader epoch, so 1,000 leader elections change it too. Absent while it is
-   * 0.
+   * offsets. Absent while the counter is 0.
+   *
+   * An undelete is detected by the 1,000 that it adds to the leader epoch, so 1,000 leader elections also change the
+   * counter.
    */
   readonly undeletes?: number
 }

@@ -23,11 +23,14 @@ export interface SourceVerifier {
   /** The reason why the connector cannot repair its topics, or null if it can. */
   readonly repairProblem: string | null
   /**
-   * The text that change records contain in place of an unchanged value that the database did not send. Default:
+   * The placeholder for a column value that the database did not send because it was unchanged. Default:
    * `__debezium_unavailable_value`.
    */
   readonly placeholder?: string
-  /** Normalizes a JSON value whose text differs between the log and queries. */
+  /**
+   * Normalizes the text of a JSON value for comparison. Needed if the database formats JSON differently in its change
+   * log and in query results.
+   */
   readonly comparedJson?: (text: string) => string
   /** Releases the verifier's connections when the comparison ends. */
   close(): Promise<void>
@@ -108,8 +111,8 @@ export type RowChange =
 /** A sink's implementation of `millrace connector verify`. It only reads. */
 export interface SinkVerifier {
   /**
-   * Returns the changes that the sink would make for a record, or the reason why its table cannot be compared. Keys are
-   * JSON objects.
+   * Returns the table changes that the sink would make for a record. A change's `key` is the text of a JSON object. If
+   * the target table cannot be compared, returns a change of kind `unknown` with the reason.
    */
   changesOf(record: SinkRecord): readonly SinkChange[] | Promise<readonly SinkChange[]>
   /** Reads all rows of a table that `changesOf` has named, one key range at a time. */

@@ -179,8 +179,8 @@ function command({ principal, resourceType, resourceName, patternType, operation
 }
 
 /**
- * Deletes an ACL and waits until the deletion takes effect. The dummy application is added only because that call waits
- * for the node to apply ACL changes.
+ * Deletes an ACL and waits until the deletion takes effect. `addApplication` serves only as a barrier: it waits for the
+ * node to apply ACL changes.
  */
 async function revoke(acl: Acl): Promise<void> {
   await cluster.client.admin.acls.delete([acl])

@@ -2,8 +2,9 @@
 export const OFFSETS_TOPIC = '__consumer_offsets'
 
 /**
- * Marks group offsets that are mirrored from another cluster. Successive mirrored commits use the leader epochs -1000,
- * -1001, -1002 and so on. Each can replace only its direct predecessor: for example, -1002 can replace only -1001.
+ * A special leader epoch that marks a committed group offset as mirrored from another cluster. The first mirrored
+ * commit uses -1000, and later ones count down: -1001, -1002 and so on. A commit can replace only its direct
+ * predecessor, so -1002 can replace only -1001.
  *
  * OffsetFetch reports these epochs as -1, unless the client sends this constant as its member epoch.
  */
@@ -65,8 +66,8 @@ export const NODE_USER = '(node)'
 export const CLIENT_SOFTWARE = 'millrace-ts'
 
 /**
- * Returns advice for the case that clients use a topic that does not exist. The advice mentions undeleting, because
- * simply recreating a deleted topic would not bring back its records and offsets.
+ * Returns the advice to show when a client uses a nonexistent topic. The advice mentions undeleting, because simply
+ * recreating a deleted topic would not bring back its records and offsets.
  */
 export function missingTopicFix(name: string): string {
   return `Create the topic first if it is new. If it was deleted by mistake, bring it back instead: millrace topic undelete ${name}`

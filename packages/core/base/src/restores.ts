@@ -1,7 +1,7 @@
 /**
- * How much a cluster restore adds to leader epochs, so that they exceed all epochs that clients have seen. Other
- * clusters may have taken over the same backup bucket since the restore point. In that case, the amount is added once
- * more for each of them.
+ * How much a cluster restore adds to leader epochs, so that they exceed all epochs that clients have seen. The gap is
+ * added once for each cluster that has taken over the original cluster's backup bucket, including the new one. For
+ * example, restoring the same backup a second time adds twice the gap.
  */
 export const RESTORE_GAP = 100_000
 
@@ -16,9 +16,9 @@ export function restoreCount(topic: { readonly partitions: readonly { readonly l
 }
 
 /**
- * How much an undelete adds to a partition's leader epoch, and to the version of its tier head (the metadata that
- * points to its tiered segments). The gap is large enough to skip all values that were used between the last restore
- * point and the deletion.
+ * How much undeleting a topic adds to each partition's leader epoch. The topic comes back from a restore point, so the
+ * gap must skip any epochs used between that point and the deletion. The same gap is added to the version of the tier
+ * head (the metadata that points to the partition's tiered segments).
  */
 export const UNDELETE_GAP = 1_000
 

@@ -24,7 +24,7 @@ export interface AbsentField {
 export interface Layout {
   /** All fields in the order of their declaration, with their fallbacks. */
   readonly blank: Value
-  /** The fields without a tag, in the order of the protocol. */
+  /** The untagged fields, in wire order. */
   readonly present: readonly BoundField[]
   /** The fields that this version lacks. Encoding fails unless they have their fallback values. */
   readonly absent: readonly AbsentField[]

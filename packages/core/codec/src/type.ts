@@ -71,7 +71,7 @@ export interface Field<T> extends Typed<T> {
   readonly ignorable: boolean
 }
 
-/** The declaration of a struct: its fields by name, in the order of the protocol. */
+/** The declaration of a struct: its fields by name, in wire order. */
 export interface FieldMap {
   readonly [name: string]: Type<unknown> | Field<unknown>
 }

@@ -42,9 +42,9 @@ const MAX_RECORD_ERRORS = 100
 const NO_TIMESTAMP = -1
 
 /**
- * Validates one partition's bytes in a produce request, without reading the records. They must hold exactly one
- * complete batch of format 2, with a valid size, CRC, counts, attributes, producer fields and timestamp type. Never
- * throws.
+ * Validates one partition's bytes in a produce request, without reading the individual records. The bytes must hold
+ * exactly one complete batch of format 2, with a valid size, CRC, counts, attributes, producer fields and timestamp
+ * type. Never throws.
  *
  * If the result is NONE, the batch is `records.subarray(0, batchBytes(records, 0))`, and the caller must drop any bytes
  * after it.

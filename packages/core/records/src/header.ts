@@ -103,7 +103,9 @@ export function producerEpoch(bytes: Uint8Array, at: number): number {
 export function baseSequence(bytes: Uint8Array, at: number): number {
   return readInt32(bytes, at + 53)
 }
-/** Sequence of the last record: sequences wrap from 2^31-1 to 0. -1 when there is no base sequence. */
+/**
+ * The last record's sequence number, or -1 if the batch has no base sequence. Sequence numbers wrap from 2^31-1 to 0.
+ */
 export function lastSequence(bytes: Uint8Array, at: number): number {
   const base = baseSequence(bytes, at)
   return base < 0 ? NONE : (base + lastOffsetDelta(bytes, at)) & 0x7fffffff
@@ -135,7 +137,10 @@ export function setLogAppendTime(bytes: Uint8Array, at: number, nowMs: number): 
   writeInt16(bytes, at + 21, attributes(bytes, at) | LOG_APPEND_BIT)
   setMaxTimestamp(bytes, at, nowMs)
 }
-/** Clears the log-append bit that a client set on a topic with CreateTime, and updates the CRC. */
+/**
+ * Clears the LogAppendTime bit, and updates the CRC. Needed if a client sets the bit although the topic uses
+ * CreateTime.
+ */
 export function clearLogAppendTime(bytes: Uint8Array, at: number): void {
   clearBit(bytes, at, LOG_APPEND_BIT)
 }

@@ -1,6 +1,6 @@
 import { type Acl, type AclFilter, Operation, ResourceType } from './acls.ts'
 
-// Kafka's numeric codes, with which requests and the metadata log encode ACLs.
+// Kafka's numeric codes for ACL fields, as used in requests and in the metadata log.
 const ANY = 1
 const MATCH = 2
 export const PATTERN_CODES = { literal: 3, prefixed: 4 } as const

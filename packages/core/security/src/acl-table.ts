@@ -13,7 +13,7 @@ export interface Acls extends Iterable<Acl> {
   ofType(type: ResourceType): Iterable<Acl>
 }
 
-/** The ACLs of one type of resource, by the name of their pattern. The lists are replaced and never modified. */
+/** The ACLs of one resource type, keyed by resource name or prefix. The lists are replaced, never modified in place. */
 interface TypeIndex {
   readonly literal: Map<string, readonly Acl[]>
   readonly prefixed: Map<string, readonly Acl[]>

@@ -37,7 +37,10 @@ function parseMirrorSource(text: string): MirrorSource | null {
   return isUuid(topicId) ? { topicId, topic } : null
 }
 
-/** Validates `mirror.promoted.offsets` values, such as `120,,7`. */
+/**
+ * Validates a `mirror.promoted.offsets` value, which lists one offset per partition. An unknown offset is left empty,
+ * as in `120,,7`.
+ */
 export const promotedOffsetsRule: ValueRule = {
   type: 'string',
   problem: (value) =>

@@ -25,7 +25,7 @@ export function parseAddressCounts(text: string): ReadonlyMap<string, number> {
   )
 }
 
-/** Whether a setting limits the connections of clients. Only these quotas can be set for one listener. */
+/** Whether a setting limits client connections. Unlike the other quota settings, these can be set per listener. */
 export function isConnectionLimit(name: string): boolean {
   return name.startsWith('max.connection') && Object.hasOwn(QUOTA_KEYS, name)
 }

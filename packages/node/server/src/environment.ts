@@ -85,7 +85,10 @@ function isMisspelledSecurity(variable: string, key: string): boolean {
   return protects(nearest) && BROKER_KEYS.get(withoutListener(nearest))?.effect === 'yes'
 }
 
-/** The setting that a variable stands for, which may be unknown; null if the variable has another purpose. */
+/**
+ * Converts an environment variable's name to a setting name. The result is not necessarily a known setting. Returns
+ * null if the variable is not meant as a setting.
+ */
 export function variableToSetting(variable: string): string | null {
   const [clientAuth, listener] = CLIENT_AUTH.exec(variable) ?? []
   if (clientAuth !== undefined) return `${listener ? `listener.name.${listener.toLowerCase()}.` : ''}ssl.client.auth`

@@ -26,7 +26,7 @@ export interface MetaProperties {
   readonly clusterId: Uuid | null
   /** All of the node's log directories, so that a missing one can be identified. Empty if the node has only one. */
   readonly known: readonly KnownDirectory[]
-  /** Whether the directory has the metadata log of a finalized cluster. */
+  /** Whether this directory holds the metadata log, and an upgrade of the cluster has been finalized. */
   readonly isFinalized?: boolean
 }
 
@@ -105,8 +105,8 @@ export async function writeMeta(disk: Disk, path: string, nodeId: number, meta: 
 }
 
 /**
- * Records in the meta.properties of the metadata log's directory that an upgrade has been finalized. Do not call this
- * while another write to that file is in progress.
+ * Marks an upgrade as finalized in meta.properties. `path` is the directory that holds the metadata log. Do not call
+ * this while another write to that file is in progress.
  */
 export async function markFinalized(disk: Disk, path: string, nodeId: number): Promise<void> {
   const meta = await readMeta(disk, path, nodeId)

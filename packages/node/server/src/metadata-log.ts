@@ -39,7 +39,10 @@ export async function findMetadataLog({ disk, log }: World, config: NodeConfig):
   )
 }
 
-/** Signs in the log directories that a cluster already exists. A controller needs them if its metadata log is empty. */
+/**
+ * Evidence from the log directories that this node already belongs to a cluster. It keeps a controller that has lost
+ * its metadata log from creating a new cluster.
+ */
 export type ClusterEvidence = Required<Pick<QuorumConfig, 'bootstrapBlocker' | 'known'>>
 
 export async function findClusterEvidence(

@@ -27,8 +27,8 @@ const problemsOf = (line: string): readonly string[] =>
   readNodeConfig(`${FILE}${line}\n`, 'host').problems.map(({ message }) => message)
 
 /**
- * Returns misspellings of the key: a letter dropped, repeated, swapped or replaced, at four positions. At test depth 1,
- * each kind of mistake is made at only one position.
+ * Returns misspellings of the key: a letter dropped, repeated, swapped or replaced, at four positions. If the test
+ * run's `depth` is 1, each kind of mistake is made at only one position.
  */
 function misspelled(key: string): readonly string[] {
   const positions = [0, 0.3, 0.6, 1].map((part) => Math.round(part * (key.length - 2)))

@@ -36,7 +36,7 @@ export interface SharedWorld {
   readonly clock: TestClock
   /** The contents of the cluster's in-memory bucket. */
   readonly objects: Map<string, Uint8Array>
-  /** Puts gateways and faults between the clients and a listener. */
+  /** Wraps a listener's client connections, to rewrite their traffic or inject faults. */
   readonly intercept?: (streams: ByteStreams, log: Logger) => ByteStreams
 }
 

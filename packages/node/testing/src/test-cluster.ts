@@ -9,7 +9,10 @@ import type { Duration } from './test-clock.ts'
 import type { TestRecord, TestTopic } from './test-topics.ts'
 
 export interface TestClusterOptions extends SecurityOptions {
-  /** The number of nodes, each of which is controller and broker. Three survive the loss of one. Default 1. */
+  /**
+   * The number of nodes. Each node is both a controller and a broker. A three-node cluster survives the loss of one
+   * node. Default 1.
+   */
   readonly nodes?: number
   /** The topics to create at startup, keyed by name, with their initial records. */
   readonly topics?: Readonly<Record<string, TestTopic>>
@@ -87,8 +90,8 @@ export interface TestCluster extends AsyncDisposable {
   /** @deprecated Use `ca`. */
   readonly authority: string | null
   /**
-   * The options with which the code under test can connect, which are the same that `client` uses. They contain the
-   * addresses and, on a secured cluster, the CA and the credentials.
+   * The connection options for the code under test: the addresses and, on a secured cluster, the CA and the
+   * credentials. `client` uses the same options.
    */
   readonly connection: TestLogin['connection']
   /** `connection` as Kafka's client settings, for a properties file. */

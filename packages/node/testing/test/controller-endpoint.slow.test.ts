@@ -38,7 +38,7 @@ async function get(node: number, path: string): Promise<[status: number, body: u
   return [response.status, await response.json()]
 }
 
-/** The metrics of the controller role of a node, by their name and state. */
+/** Returns a node's controller metrics, keyed by the metric's short name followed by its `state` label, if any. */
 async function metrics(node: number): Promise<Readonly<Record<string, number>>> {
   const text = await (await fetch(`http://127.0.0.1:${http[node - 1]}/metrics`)).text()
   const own = parseExposition(text).filter(({ name }) => name.startsWith('millrace_controller_'))

@@ -24,7 +24,7 @@ afterEach(() => {
   vi.restoreAllMocks()
 })
 
-/** Removes the types, for calls that only JavaScript programs can make. */
+/** Casts a value to `any`, to test calls that TypeScript would reject. */
 // eslint-disable-next-line typescript/no-explicit-any -- the tests need calls that the types forbid
 const loose = (value: unknown) => value as any
 

@@ -65,7 +65,7 @@ interface Running {
 }
 
 const CLIENT_ID = 'millrace-demo'
-/** How long a summary waits for the cluster. */
+/** The timeout of the request for a group's consumer lag. */
 const LAG_TIMEOUT_MS = 900
 /** How long the groups may take to read the remaining positions at shutdown. */
 const READING_MS = 20_000
@@ -85,7 +85,7 @@ export class RideCompany {
   readonly tallies = { dispatch: new Tally(), arrival: new Tally(), surge: new Tally() }
   private readonly prices = new Map<string, Price>()
   private isClosing = false
-  /** The time and the acknowledged count of the last summary. */
+  /** When the last summary was made, and how many positions had been acknowledged by then. */
   private last = { at: performance.now(), acknowledged: 0 }
   private fail: (error: unknown) => void = () => undefined
 

@@ -29,7 +29,7 @@ export interface KafkaConfig {
    * 10000.
    */
   authenticationTimeout?: number
-  /** How long before a SASL session expires the client re-authenticates, in milliseconds. Default 10000. */
+  /** The client re-authenticates this many milliseconds before its SASL session expires. Default 10000. */
   reauthenticationThreshold?: number
   /** How long the client waits for each response, in milliseconds. Default 30000. */
   requestTimeout?: number
@@ -51,8 +51,8 @@ export interface KafkaConfig {
 /** The value used for "no timeout". It is small enough that sums of timeouts still fit into an int32. */
 const WEEK_MS = 604_800_000
 /**
- * The lower bound for `authenticationTimeout`. KafkaJS never interrupts an authentication, so a timeout that is too
- * short goes unnoticed there. Enforcing it here would break a working application.
+ * The lower bound for `authenticationTimeout`. KafkaJS never interrupts an authentication, so an application can work
+ * there with a timeout that is far too short. Without this bound, the same application would fail here.
  */
 const MIN_AUTHENTICATION_MS = 10_000
 
@@ -65,7 +65,7 @@ export function requestTimeoutMs({ enforceRequestTimeout = true, requestTimeout 
   return enforceRequestTimeout ? timeoutOption('requestTimeout', requestTimeout, 30_000) : WEEK_MS
 }
 
-/** Translates the options. Throws an error that names an invalid one. */
+/** Converts a KafkaJS config to the native client's options. If an option is invalid, throws an error that names it. */
 export function clientOptions(config: KafkaConfig, logger: Logger): ClientOptions & { readonly clientId: string } {
   const { brokers, ssl = null, sasl, socketFactory } = config
   return {

@@ -90,7 +90,7 @@ export class Session {
     this.emitter.emit(`${this.options.role}.disconnect`)
   }
 
-  /** Runs a call of the client, and translates its error. */
+  /** Calls `run` with the native client, and converts a failure to a KafkaJS error. */
   async call<T>(run: (client: Client) => Promise<T>): Promise<T> {
     try {
       return await run(this.client)

@@ -53,8 +53,8 @@ export function createResolver(reader: Type, writer: Type, options: ResolverOpti
 }
 
 /**
- * Records that building the resolver for a record type has failed. avsc caches a resolver before it is complete, and
- * would otherwise reuse the half-built resolver.
+ * Marks a record type's resolver as failed. avsc caches a resolver before it is complete, and would otherwise reuse the
+ * half-built one.
  */
 export function rememberFailure(reader: Type, writer: Type, options: ResolverOptions, error: unknown): void {
   const key = `${reader.name}:${writer.name}`

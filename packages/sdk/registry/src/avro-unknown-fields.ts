@@ -8,9 +8,9 @@ interface Field {
 const MAX_CACHED_NAMES = 1000
 
 /**
- * Returns a check that keeps misplaced data from being silently replaced by defaults. It throws if an object has a
- * field only under an alias or in another case style. It also throws if the fields are nested under the record's name,
- * as in `{ Order: { … } }`. Other extra properties are allowed.
+ * Returns a check for misnamed fields, whose values would otherwise be silently replaced by defaults. It throws if a
+ * field is given only under an alias or in another case style, such as `user_id` for `userId`. It also throws if the
+ * fields are nested under the record's name, as in `{ Order: { … } }`. Other extra properties are allowed.
  */
 export function unknownFieldCheck(
   record: string,

@@ -98,7 +98,7 @@ function skippedRegExp(_pattern: string, _flags: string): Pick<RegExp, 'test'> {
 skippedRegExp.code = 'skippedRegExp'
 
 /**
- * Adds each schema that `main` references to Ajv, under up to two URIs:
+ * Registers the references of `main` with Ajv. Each referenced schema gets up to two URIs:
  *
  * - Its `$ref` name, resolved against the `$id` of the referring schema.
  * - Its own `$id`, unless that is taken. Copied or generated files often share an `$id`.

@@ -193,8 +193,9 @@ export class ProtobufCompiler {
 }
 
 /**
- * Whether a type comes from descriptor.proto. An `Any` makes the compiler build every type except these. Custom options
- * extend them, and two files' extensions could conflict by using the same field number.
+ * Whether a type comes from descriptor.proto. These types are skipped when all types are compiled for a
+ * `google.protobuf.Any` field. Custom options extend them, and two files' extensions could conflict by using the same
+ * field number.
  */
 function isOptions({ file }: Declared): boolean {
   return file.package === 'google.protobuf' && file.syntax !== 'proto3'

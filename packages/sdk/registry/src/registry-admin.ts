@@ -121,8 +121,8 @@ export class RegistryAdmin {
   }
 
   /**
-   * Throws `SchemaError` if this package cannot use a schema, and registers nothing. Registries accept some unusable
-   * schemas, such as a .proto file with an unknown type.
+   * Checks that this package can use a schema, without registering it. Throws `SchemaError` if not. Registries accept
+   * some unusable schemas, such as a .proto file with an unknown type.
    */
   async checkUsable(given: SchemaToRegister): Promise<void> {
     const schema = await this.schemas.resolve(toNewSchema(given))

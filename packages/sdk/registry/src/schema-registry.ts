@@ -25,7 +25,7 @@ import {
 import { Schemas, type SchemaType } from './schemas.ts'
 import type { RecordValue } from './values/record-value.ts'
 
-/** Formats for producers and consumers whose schemas are in a schema registry. */
+/** A schema registry client. It creates the key and value formats for producers and consumers. */
 export class SchemaRegistry {
   readonly admin: RegistryAdmin
   private readonly schemas: Schemas

@@ -18,8 +18,8 @@ const PARTITIONS = 4
 const VALUE_BYTES = 1000
 const RECORDS = Math.ceil((Number(given.megabytes) * 1e6) / VALUE_BYTES)
 /**
- * A worker processes this many records before the changelog is filled, and as many again after the snapshot. All other
- * records are written directly to the changelog.
+ * The number of records that a worker processes in each of two phases: at the start, and after the snapshot. The
+ * benchmark writes all other records directly to the changelog.
  */
 const PROCESSED = Math.ceil(RECORDS / 100)
 const AT_ONCE = 2000

@@ -20,7 +20,7 @@ export function optionNames<T extends object>(
   return argument.objectOf<T>('an object with options', names, unknown)
 }
 
-/** An option that is either a simple value or an object with these names. */
+/** Returns a validator that checks an object with `options`, and accepts any other value unchecked. */
 export function anyOr(options: argument.Validator): argument.Validator {
   return { ...any, parts: (value, at) => void (options.fits(value) && options.parts?.(value, at)) }
 }

@@ -21,7 +21,10 @@ async function refresh(): Promise<void> {
   refreshAgain(performance.now() - begunMs)
 }
 
-/** Whether the user is working on a change, whose preview must not be altered by a refresh. */
+/**
+ * Whether the user has a popover open, or is filling in a form that changes something. A refresh must not alter the
+ * preview that they are about to confirm.
+ */
 function isBusy(): boolean {
   const change = 'main form:focus-within[method=post]:not([data-changes-nothing])'
   return document.querySelector(`${change}, main :popover-open`) !== null

@@ -4,8 +4,8 @@ import { expect, onTestFinished, test } from 'vitest'
 import { addForwarding } from '../src/server/forwarding.ts'
 
 /**
- * Starts one console per argument, which says whether that console requires a login. Returns a function that sends a
- * request to node 0. Each response names the node that rendered it.
+ * Starts one console for each element of `logins`, with login enabled if the element is true. Returns a function that
+ * sends a request to node 0. Each response names the node that rendered it.
  */
 async function start(...logins: readonly boolean[]): Promise<(cookie: string) => Promise<Response>> {
   const urls: URL[] = []

@@ -36,6 +36,6 @@ export interface ClusterView {
   /** The reason why refreshes are failing, or null if the snapshot is current. */
   readonly problem: { readonly sinceMs: number; readonly message: string } | null
   readonly history: History
-  /** Signals that a page is being viewed. An idle view is refreshed less often. */
+  /** Signals that a page is being viewed. Without viewers, the snapshot is refreshed less often. */
   markViewed(): void
 }

@@ -54,9 +54,9 @@ export function originProblem(
 }
 
 /**
- * Whether a browser may have sent the request. Unlike other clients, browsers must not use arbitrary private host names
- * such as `connect.kafka`. If `.kafka` became a public domain, an attacker could register that name and use it for DNS
- * rebinding.
+ * Whether a browser may have sent the request. This matters because arbitrary private host names, such as
+ * `connect.kafka`, are accepted only from other clients. If `.kafka` became a public domain, an attacker could register
+ * that name and use it for DNS rebinding.
  *
  * Browsers always send `Accept-Language`. Node's `fetch` sends it too, but can be recognized because it sends
  * `Sec-Fetch-Mode` without `Sec-Fetch-Site`.

@@ -123,8 +123,8 @@ export class BrokerDisks {
           `Do not remove the disk. To resume: millrace disk drain ${this.broker} ${path}`,
         )
       if (findDisk(disks, path).replicas.length === 0) return moved
-      // If there is nothing to move, the directory holds only partial copies from moves into it. Wait for the broker to
-      // abandon those moves.
+      // If there is nothing to move, the directory holds only partial copies of replicas that were being moved to it.
+      // Wait for the broker to abandon those moves.
       await (moves.length === 0 ? sleep(POLL_INTERVAL_MS) : this.move(moves, report))
       moved = moved.concat(moves)
     }

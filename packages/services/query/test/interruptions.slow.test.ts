@@ -124,8 +124,8 @@ it('a search says that records are behind an open transaction, until it has ende
 
 describe('a partition without a leader', () => {
   /**
-   * Returns a client whose offset lookups find no partition leader. With `isLost`, that is so from the start. Otherwise
-   * it begins with the first lookup by timestamp.
+   * Returns a client whose offset lookups find no partition leader. With `isLost`, the leader is missing from the
+   * start. Otherwise it disappears at the first lookup by timestamp.
    */
   function leaderless(isLost: boolean): Client {
     const { admin } = cluster.client

@@ -42,7 +42,7 @@ export class BlockedRecords {
     return this.tail?.start === this.log.position ? this.tail.index.nextDueMs : Infinity
   }
 
-  /** Checks for blocked records periodically until the log ends. Never rejects. */
+  /** Checks for blocked records periodically, until the `ScheduleLog` stops reading. Never rejects. */
   async watch(isActive: () => boolean): Promise<void> {
     const { log } = this
     const { clock } = this.deps

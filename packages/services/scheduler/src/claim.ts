@@ -25,7 +25,7 @@ export class ConflictError extends Error {
  */
 export const CATCH_UP_MS = 50_000
 
-/** The options of a producer for claims. The records of a claim must form one batch. */
+/** The producer options for `claim`. All records of one `claim` call must be sent in a single batch. */
 const CLAIM_PRODUCER = {
   lingerMs: 0,
   batchBytes: 512 << 10,

@@ -17,8 +17,8 @@ const MAX_FAILURES = 1_000
  */
 const KEPT_MS = 60_000
 /**
- * The thresholds for reporting an outage. Of the latest 50 failures, at least 10, and at least 80%, must be at an
- * offset adjacent to another failure.
+ * The thresholds for reporting an outage. Up to 50 recent failures are examined. At least 80% of them, and no fewer
+ * than 10, must have another failure at an adjacent offset.
  */
 const OUTAGE = { newest: 50, min: 10, share: 0.8 }
 /** The offset distances that count as adjacent. A transaction marker can lie between consecutive records. */

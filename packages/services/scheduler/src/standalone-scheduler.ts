@@ -49,9 +49,9 @@ class HostedError extends MillraceError {
 }
 
 /**
- * The scheduler for Apache Kafka. It creates the schedule topics, and reads all of them. For each topic, a work group
- * selects one instance to deliver the records, and the other instances are standbys. A problem with one topic is
- * logged, and does not affect other topics.
+ * The scheduler for Apache Kafka. It creates the schedule topics, and reads all of them. The instances divide the
+ * topics among themselves, like the members of a consumer group. A topic's owner delivers its records, and the other
+ * instances are standbys. A problem with one topic is logged, and does not affect other topics.
  */
 export class StandaloneScheduler {
   private readonly deps: StandaloneDeps
@@ -204,7 +204,10 @@ export class StandaloneScheduler {
     this.activate()
   }
 
-  /** Offers the group only the topics for which this instance can deliver. */
+  /**
+   * Tells the `WorkGroup` which topics it may assign to this instance: those with a running scheduler and no ACL
+   * problem.
+   */
   private update(): void {
     if (this.end !== null) return
     this.activate()

@@ -199,7 +199,7 @@ export class TopicScheduler {
   private async failed(error: unknown): Promise<void> {
     const count = (this.failure?.count ?? 0) + 1
     this.failure = { message: errorMessage(error), count }
-    // Warn about once a minute while the failure lasts.
+    // Log a warning roughly once a minute while the failure lasts.
     if (count % 60 === USUAL_FAILURES + 1)
       this.deps.log.warn({ topic: this.target, error }, 'cannot deliver scheduled records; retrying')
     await this.closing.until(() => this.isClosed, exponentialBackoff(BACKOFF, count - 1))

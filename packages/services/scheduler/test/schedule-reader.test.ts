@@ -92,7 +92,7 @@ test.each(['1048588', '4000'])(
     vi.spyOn(reader, 'records').mockImplementation(async function* () {
       yield* stale
     })
-    // Hide the cancellation from the first index lookup, so that only the claim can detect it.
+    // Hide the cancellation from the first index lookup, so that only the conflict check in `claim` can detect it.
     vi.spyOn(index, 'get').mockReturnValueOnce(first)
     expect(await collect(releaseAll(client, reader))).toEqual([expect.any(Number), 2_498])
     expect((await cluster.records(topic, { count: 2_498 })).map(({ value }) => value)).toEqual(ids.slice(2))

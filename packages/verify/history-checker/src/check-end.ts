@@ -29,8 +29,8 @@ export function checkEnd(index: HistoryIndex, partition: PartitionHistory, findi
 }
 
 /**
- * Whether a value is visible to `read_committed` consumers. That some client has read the value does not prove this,
- * because `read_uncommitted` consumers also see aborted records.
+ * Whether a value is visible to `read_committed` consumers. A value can appear in a poll without being visible, because
+ * `read_uncommitted` consumers also see aborted records.
  */
 function isVisible(index: HistoryIndex, value: string): boolean {
   const sender = index.senders.get(value)

@@ -17,8 +17,8 @@ export function checkReads(index: HistoryIndex, partition: PartitionHistory, fin
           first.operation,
           poll,
         )
-      // Checking who wrote a value is normally needed only for its first read. With transactions, check every read,
-      // because whether the value may be visible depends on the reader.
+      // Normally, only a value's first read is checked against its send. With transactions, check every read, because
+      // not all readers are allowed to see the same values.
       const isKnown = first.value === value && first.operation !== poll && !partition.hasTransactions
       if (!isKnown) checkWriter(index, poll, value, findings)
     }

@@ -2,7 +2,7 @@ import { logName, type Operation } from './operation.ts'
 import type { Findings } from './findings.ts'
 import { isAcknowledged, type PartitionHistory } from './history-index.ts'
 
-/** Compares the acknowledgements to producers with each other and with the records that were read. */
+/** Checks that the produce acknowledgements are consistent with each other, and with the records that were read. */
 export function checkWrites(partition: PartitionHistory, findings: Findings): void {
   checkAcknowledged(partition, findings)
   checkDuplicates(partition, findings)

@@ -131,7 +131,10 @@ export interface Operation {
   /** The group, and its generation or the member epoch. */
   readonly group?: string
   readonly generation?: number
-  /** The member that made a claim. A static member keeps this name after a restart. */
+  /**
+   * For a `claim` operation, the group member that took over the partition. A static member keeps this name after a
+   * restart.
+   */
   readonly owner?: string
   /** The topic ID in the request. Absent if the request used the topic's name. */
   readonly topicId?: string

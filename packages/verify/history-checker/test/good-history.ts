@@ -13,7 +13,7 @@ interface Client {
   freeUs: number
   /** The next fetch offset by partition. */
   readonly next: number[]
-  /** The end of the last poll that returned records. */
+  /** For each partition, the offset after the last record that the client has read. */
   readonly read: number[]
 }
 
@@ -182,8 +182,8 @@ export class GoodHistory {
 }
 
 /**
- * Returns the time by which a real run orders an operation in its history: the end time for polls and lookups, and the
- * start time otherwise.
+ * Returns an operation's sort key. As in a real run's history, polls and lookups are sorted by end time, and all other
+ * operations by start time.
  */
 function orderOf({ kind, invokedUs, endedUs }: Operation): number {
   return kind === 'poll' || kind === 'lookup' ? endedUs : invokedUs

@@ -161,7 +161,10 @@ export interface RaftMirror {
 export interface DiskCopy {
   /** See `SimStorage.peek`. */
   peek(path: string, at: number, into: Uint8Array): number
-  /** Simulates a file-by-file backup that has taken until now: a random subset of the files is copied again. */
+  /**
+   * Updates a random subset of the backup's files to their current content. This simulates a slow backup that copies
+   * each file at a different time.
+   */
   recopySome(): void
   /**
    * Restores the backup onto the disk that it was taken from, or onto the disk `onto`. Call this at most once, while

@@ -39,7 +39,7 @@ function report() {
   reportedCpuMs = cpuMs
 }
 
-/** For each open file, the top-level file or subdirectory of the log directory to which it belongs. */
+/** Maps each open file descriptor to the first component of its path within the log directory. */
 const entries = new Map()
 
 function opened(path, fd) {

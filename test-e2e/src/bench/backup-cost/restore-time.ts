@@ -13,7 +13,7 @@ const TOPIC = 'restored'
 export interface RestoreTime {
   readonly bytes: number
   readonly backupSeconds: number
-  /** The time from the restore request until clients are admitted, with three replicas on disk. */
+  /** The time from the restore request until all three replicas are on disk and the cluster accepts clients. */
   readonly restoreSeconds: number
   /** The part of `restoreSeconds` spent waiting for the lost cluster's lease to expire. */
   readonly takeoverSeconds: number

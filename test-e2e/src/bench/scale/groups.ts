@@ -47,8 +47,9 @@ interface Member {
 }
 
 /**
- * Simulates the worst case, in which one broker takes over all shards of the killed coordinator. Each group reads two
- * topics of its own. Half of the groups are classic, and one in ten subscribes by regex.
+ * Simulates the worst case, in which one broker takes over all of the killed coordinator's `__consumer_offsets`
+ * partitions. Each group reads two topics of its own. Half of the groups are classic, and one in ten subscribes by
+ * regex.
  */
 export function coordinatorFailover({ groups, members, brokers, commits = 360 }: GroupsSize): CoordinatorFailover {
   const cluster = new Harness({ 'max.partitions': String(2 ** 31 - 1) }).start(1)
@@ -184,7 +185,7 @@ class Node {
   longestCallbackMs = 0
 
   constructor(image: ClusterImage) {
-    // Groups form quickly, and no session expires meanwhile.
+    // Minimize these delays, so that groups form before any member's session expires.
     const properties = new Map([
       ['group.initial.rebalance.delay.ms', '1'],
       ['group.consumer.assignment.interval.ms', '0'],

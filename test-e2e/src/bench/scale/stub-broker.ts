@@ -123,7 +123,10 @@ export class StubBroker {
     this.beat()
   }
 
-  /** Ignores clock reports, because nothing in a stub expires. */
+  /**
+   * Ignores the clock readings in the controller's heartbeat responses. A stub broker has nothing to expire, so it does
+   * not need the time.
+   */
   clocksReported(): void {}
 
   beat(): void {
@@ -166,7 +169,8 @@ export class StubBroker {
 
   heartbeat(): Heartbeat {
     const generations = this.#stamp === 0 ? [] : [{ directoryId: this.directoryId, generation: this.#stamp }]
-    // Also set the field names of Millrace 0.1, whose codec may be in use with `--before`.
+    // Also set the fields under their Millrace 0.1 names, because `--before` can run the benchmark with that version's
+    // code.
     const released = { stamps: generations.map(({ directoryId, generation }) => ({ directoryId, stamp: generation })) }
     return {
       ...this.#deps.product.Heartbeat.fallback,

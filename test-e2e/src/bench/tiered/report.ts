@@ -7,7 +7,7 @@ export interface Traffic {
   readonly bytes: number
 }
 
-/** The end-to-end latency from a send to a consumer that is tailing the log. */
+/** The end-to-end latency: the time from sending a record until a consumer at the end of the log receives it. */
 export interface Latency {
   readonly records: number
   readonly medianMs: number

@@ -1,5 +1,5 @@
-// Produces to a topic and tails it, on a separate thread that replays cannot block. Responds to `report` with the
-// latencies since the last message.
+// Produces to a topic and tails it. This runs on its own thread, so that the clients replaying old records cannot block
+// it. Responds to `report` with the latencies since the last message.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { parentPort, workerData } from 'node:worker_threads'
 import { createClient } from '@millrace/client'

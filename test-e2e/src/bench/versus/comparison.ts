@@ -326,7 +326,10 @@ export class Comparison {
   }
 }
 
-/** Adds a load to the result of a contender. */
+/**
+ * Adds an empty outcome for this load to a system's results. The load is skipped if the system has failed too many
+ * loads in a row.
+ */
 function enter(contender: Contender, load: Load): Player {
   const { loads } = contender.result
   const failed = Object.values(loads)

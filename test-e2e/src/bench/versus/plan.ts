@@ -19,7 +19,7 @@ export interface Plan {
   readonly hasCounts: boolean
   /** The maximum number of rounds for secondary variants, for which `isFirst` is false. */
   readonly sideRounds: number
-  /** How often a leader is killed in each system. */
+  /** How many times a leader is killed in each system. */
   readonly failovers: number
   readonly backlogRecords: number
   /** The directory for CPU profiles; undefined for none. */

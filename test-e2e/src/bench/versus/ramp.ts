@@ -24,7 +24,8 @@ export async function* climb(
     let last = await offer(rate)
     for (let windows = 1; ; windows++) {
       if (isValid(last)) valid.push(last)
-      // Accept a window within the latency limit, unless it is the first at this rate and the cluster was still cold.
+      // The rate passes if the latency stayed within the limit. If the cluster was still cold during the first attempt,
+      // measure again anyway.
       const isKept = isWithinLimit(last) && (isValid(last) || windows > 1)
       if (isKept || valid.length === 2 || windows === MAX_WINDOWS) break
       last = await offer(rate)

@@ -27,7 +27,7 @@ export interface Window extends WindowResult {
   readonly link?: LinkUsage
 }
 
-/** A window of the ramp, with the records per second that were offered. */
+/** One measurement of the `ramp` load, whose rate rises in steps. `rate` is the target, in records per second. */
 export interface Step extends Window {
   readonly rate: number
 }

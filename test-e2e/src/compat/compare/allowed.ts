@@ -275,7 +275,7 @@ function rebalancesOnlyInKafka(kafka: string, millrace: string, action: string):
         millrace.startsWith('{generationId=') && (kafka === 'waits' || generationOf(kafka) > generationOf(millrace))
       )
     default:
-      // After a leave, Kafka tells members that are waiting for an assignment to rejoin (REBALANCE_IN_PROGRESS).
+      // After a member leaves, Kafka returns REBALANCE_IN_PROGRESS to the members that are waiting for an assignment.
       return action === 'leave' && kafka.startsWith(`${millrace}; answer to `) && kafka.includes('{errorCode=27 ')
   }
 }

@@ -128,7 +128,7 @@ const FAILOVERS = { moveCoordinators: 2 }
 
 export interface SequenceOptions {
   readonly length: number
-  /** Whether the coordinators move between requests. */
+  /** Whether the sequence includes coordinator failovers. */
   readonly failsOver: boolean
 }
 

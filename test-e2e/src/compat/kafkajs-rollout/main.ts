@@ -50,7 +50,7 @@ async function killCoordinator(cluster: ProcessCluster, scenario: GroupScenario)
   await cluster.startAll()
 }
 
-/** The longest time in which a running member of this client has read nothing. */
+/** Returns the longest gap between two reads of any group member that uses this client library. */
 function longestPauseMs({ processes }: GroupScenario, client: MemberClient): number {
   return processes.members
     .filter((member) => member.client === client)

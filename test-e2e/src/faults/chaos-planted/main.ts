@@ -37,8 +37,8 @@ const BUGS: readonly Provoked[] = [
     mixes: () => again((fault) => [fault('power-cut', NODES, { fromMs: 3 * S, forMs: 1 * S })]),
   },
   {
-    // Large appends bypass the write-ahead journal, so with this bug a power cut loses them. The bug shows only after
-    // the first restart: until then, the journal still holds the entry that created the log, which disables the bypass.
+    // Large appends bypass the write-ahead journal, so with this bug a power cut loses them. A log cannot bypass the
+    // journal while the entry that created the log is still in it, so the bug shows only after the first restart.
     bug: 'a large append is not synced',
     mixes: () => again((fault) => [fault('power-cut', NODES, { fromMs: 8 * S, forMs: 1 * S })]),
   },

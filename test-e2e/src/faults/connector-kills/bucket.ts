@@ -44,7 +44,10 @@ export class Bucket {
     return Uploads.length > 0
   }
 
-  /** The changes in the files of a topic, in the order of their offsets in each partition. */
+  /**
+   * Reads the row changes from the files that the sink has written to `directory`, in offset order within each
+   * partition.
+   */
   async readChanges(directory: string): Promise<readonly SeenChange[]> {
     const keys: string[] = []
     for (const { key, etag } of await this.bucket.list(`${directory}/`)) {

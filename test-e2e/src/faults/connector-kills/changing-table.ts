@@ -8,8 +8,8 @@ const BUSY_ROWS = 100
 /** Additional rows that never change. They make the snapshot longer. */
 const STILL_ROWS = 600
 /**
- * A transaction may make one row change for every `CHANGE_MS` of the pause between transactions. This keeps the overall
- * change rate independent of that pause.
+ * A transaction changes up to `pauseMs / CHANGE_MS` rows. Longer pauses thus mean larger transactions, and the overall
+ * change rate stays about the same.
  */
 const CHANGE_MS = 5
 /** How long changes run at full rate. They then slow down, so that connectors on a busy machine can catch up. */

@@ -1,5 +1,6 @@
-// Kills a worker, databases, brokers and an S3 server under connectors, and checks that every committed change arrives,
-// in order per row. Takes a minute or more for each of 80 rounds. Needs the test servers.
+// Kills a Connect worker, databases, brokers and an S3 server while connectors are running. Checks that every committed
+// change arrives, and that each row's changes arrive in order. Takes a minute or more for each of 80 rounds. Needs the
+// test servers.
 import { countText } from '@millrace/base'
 import { seededRandom } from '../../harness/cluster/chance.ts'
 import { DATABASES, type DatabaseName } from '../../harness/databases/connection.ts'

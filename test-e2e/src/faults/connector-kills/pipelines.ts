@@ -37,7 +37,7 @@ const PARTITIONS = 3
 /** The schema for the tables that the JDBC sink writes. */
 const COPIES = 'copies'
 const START_MS = 120_000
-/** The time that the pipelines have to catch up after the last change. */
+/** How long the pipelines may take to catch up after the last change. */
 const FINISH_MS = 240_000
 const POLL_INTERVAL_MS = 100
 /** The maximum number of problems of each kind to report. */

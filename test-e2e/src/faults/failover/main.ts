@@ -1,5 +1,6 @@
 // Kills the leader's process several times while a client writes. Reports lost records and the time without
-// acknowledgements. Takes some minutes. Needs kcat for the second half.
+// acknowledgements. The first half of the run uses kafkajs, and the second librdkafka. Takes some minutes. Needs kcat
+// for the second half.
 import { availableParallelism, loadavg } from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { parseArgs } from 'node:util'

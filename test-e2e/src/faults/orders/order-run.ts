@@ -1,4 +1,4 @@
-// Workers of one group handle orders while a producer writes them and processes fail.
+// Runs a producer of orders and a consumer group that handles them, while workers and brokers are killed or paused.
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'

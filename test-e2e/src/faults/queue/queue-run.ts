@@ -1,4 +1,4 @@
-// Workers of one queue do jobs while a producer writes them and processes fail.
+// Runs a producer of jobs and the queue workers that handle them, while workers and brokers are killed or paused.
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'

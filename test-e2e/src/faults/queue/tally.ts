@@ -21,7 +21,7 @@ export class Tally {
   /** The numbers of the completed jobs. */
   readonly done = new Set<number>()
   private readonly workers = new Set<number>()
-  /** The handler starts and confirmations of each record. */
+  /** For each record, the entries that report the start of a handler or a confirmed acknowledgement. */
   private readonly byPosition = new Map<string, Entry[]>()
   private completions = 0
 

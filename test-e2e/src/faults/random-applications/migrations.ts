@@ -28,8 +28,8 @@ export class Migrations {
   }
 
   /**
-   * Draws a new source table. For the target, the migration only adds columns, so any target table must already exist
-   * with its primary key.
+   * Generates a migration that creates a random source table. It does not create the target table, but only adds
+   * columns to it. So if `hasTarget` is set, the target table and its primary key must already exist.
    */
   create({ name, hasTarget }: Pick<Table, 'name' | 'hasTarget'>): Migration {
     const { dialect, draw } = this

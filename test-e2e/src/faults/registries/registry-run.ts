@@ -10,7 +10,7 @@ import { AnyRegistry, createRegistries, ready, type RegistryProcess } from './re
 import { type Contents, readContents, differences, missing } from './contents.ts'
 import { SubjectModel } from './subject-writer.ts'
 
-/** Short segments and eager compaction, so that registries also start from a compacted topic. */
+/** Short segments and eager compaction, so that a restarted registry has to load a topic that has been compacted. */
 export const SETTINGS = [
   'offsets.topic.replication.factor=3',
   'log.roll.ms=10000',

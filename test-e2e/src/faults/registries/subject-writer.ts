@@ -36,7 +36,7 @@ export class SubjectModel {
   /** Descriptions of incorrect responses. */
   readonly faults: string[] = []
   private readonly options: SubjectOptions
-  /** A shared schema, registered under a separate subject. The schemas of this subject reference it. */
+  /** A schema that all of this subject's schemas reference, or null. It is registered under a separate subject. */
   private part: { readonly number: number; readonly reference: Reference; readonly model: SubjectModel } | null = null
 
   constructor(subject: string, options: SubjectOptions) {

@@ -21,7 +21,7 @@ export class PageClient {
     this.url = url
   }
 
-  /** Resolves when the console has read its cluster once. */
+  /** Resolves when the console has loaded the cluster's state for the first time. */
   async untilRead(timeoutMs: number, isRunning: () => boolean = () => true): Promise<void> {
     for (const endMs = performance.now() + timeoutMs; ;) {
       const trouble = await this.data('/topics').then(

@@ -137,7 +137,9 @@ function sayLoad(when: string, { cpuPercent, residentMb }: Load, say: (text: str
   say(`${when}: nodes use ${list(cpuPercent)} % of a core and ${list(residentMb)} MB`)
 }
 
-/** Opens all pages one after the other, again and again. The console reads the cluster meanwhile. */
+/**
+ * Measures page load times by opening all pages in a loop, while the console keeps refreshing its view of the cluster.
+ */
 export async function timePages(pageClient: PageClient, { topics, seconds }: Size): Promise<readonly PageTimes[]> {
   const times = new Map(pagesOf(topicName(topics - 1), 'reader-0').map((path) => [path, [] as number[]]))
   for (const endMs = performance.now() + seconds * 1000; performance.now() < endMs;)

@@ -25,7 +25,10 @@ export type Page =
 const textOf = (page: Page): string =>
   readFileSync(fileURLToPath(new URL(`../../../../docs/operate/${page}.md`, import.meta.url)), 'utf8')
 
-/** Finds the command on a page that starts with `words`, in a code block or inline, and strips its trailing comment. */
+/**
+ * Searches a page's code blocks and inline code for a command that starts with `words`. Returns the command without its
+ * trailing comment.
+ */
 export function commandOf(page: Page, words: string): string {
   const text = textOf(page)
   const lines = [...text.matchAll(/^ *```sh\n(.*?)^ *```/gms)].flatMap(([, example = '']) => example.split('\n'))

@@ -51,8 +51,9 @@ export const REMOVALS: readonly Removal[] = APPLICATIONS.flatMap((application) =
 
 function situationFor(user: string, { operation, resourceName }: Acl): Situation {
   if (operation === 'create' || operation === 'alter-configs') return 'first start'
-  // Use a restart to test the ACLs that a running service does not need. A task needs `describe-configs` and `delete`
-  // when it starts. A sink's worker writes to its internal topics only when a status changes.
+  // Some ACLs are unused in steady operation, so testing them takes a restart. A task needs `describe-configs` and
+  // `delete` when it starts. The Connect worker of the `reports` sink needs `write` on its internal topics only to
+  // record a status change.
   const writesStatus = user === 'reports' && operation === 'write' && resourceName === 'reports-worker-'
   return operation === 'describe-configs' || operation === 'delete' || writesStatus ? 'restart' : 'under load'
 }

@@ -1,5 +1,5 @@
-// Traces the shop's services with the OpenTelemetry SDK, and prints one order from checkout, through a dead letter, to
-// its e-mail. Takes ten seconds.
+// Traces the shop's services with the OpenTelemetry SDK, and prints the trace of one order from checkout to e-mail. On
+// the way, the e-mail job becomes a dead letter and is redriven. Takes ten seconds.
 import { writeFileSync } from 'node:fs'
 import { program } from '../../harness/program.ts'
 import { traceOrder } from './traced-shop.ts'

@@ -37,7 +37,7 @@ export interface ShopSite {
   readonly registryUrl: string
 }
 
-/** Three nodes that require TLS, SCRAM and ACLs, with a directory as their bucket. */
+/** Starts three nodes that require TLS, SCRAM and ACLs. A local directory stands in for their object storage bucket. */
 function openSite(settings: (id: number) => readonly string[], program?: NodeProgram): Promise<Site> {
   return Site.open({
     later: 1,
@@ -47,7 +47,7 @@ function openSite(settings: (id: number) => readonly string[], program?: NodePro
     settings: ({ id }, directory) => {
       const bucket = join(directory, 'bucket')
       mkdirSync(bucket, { recursive: true })
-      // Use a short lease, because a restore waits for the lost cluster's lease to expire.
+      // Shorten the cluster's lease on the bucket, because a restore must wait for the lost cluster's lease to expire.
       return [`remote.log.storage.url=${pathToFileURL(bucket).href}`, 'remote.log.owner.lease.ms=8000', ...settings(id)]
     },
   })
@@ -122,7 +122,7 @@ export class Deployment implements Load {
     return [this.directory, ...this.#sites.map(({ cluster }) => cluster.directory)]
   }
 
-  /** Starts another site, which is closed with the shop. */
+  /** Starts another cluster. It is stopped when this deployment is closed. */
   async addSite(settings: readonly string[]): Promise<Site> {
     const site = await openSite(() => settings)
     this.#sites.push(site)

@@ -110,7 +110,7 @@ export class Fixture implements AsyncDisposable {
       if (!connectors.includes(this.sourceOf(slot))) await this.sql.query(`SELECT pg_drop_replication_slot('${slot}')`)
   }
 
-  /** Creates a sink that stores the topic of a table in `TABLE_copy`. */
+  /** Creates a JDBC sink that writes the table's change topic to a second table, `TABLE_copy`. */
   async copy(table: string, more: Settings = {}): Promise<string> {
     const { HOST, PORT, DATABASE, USER, PASSWORD } = this.server.settings
     const connector = `${this.sourceOf(table)}_copy`

@@ -34,8 +34,8 @@ export async function ensureInstalled(name: InstalledName | 'seaweedfs=4.18' | '
 }
 
 /**
- * Wraps a command so that it does not run as root, which PostgreSQL refuses to do. The process keeps the `dac_override`
- * capability, so that it can traverse the parent directories of the installation.
+ * Wraps a command to drop root privileges, because PostgreSQL refuses to run as root. The process keeps the
+ * `dac_override` capability, so that it can traverse the parent directories of the installation.
  */
 function withoutRoot(command: readonly string[]): readonly string[] {
   const rights = ['--securebits=+no_setuid_fixup', '--inh-caps=-all,+dac_override', '--ambient-caps=-all,+dac_override']

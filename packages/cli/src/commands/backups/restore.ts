@@ -96,8 +96,8 @@ export function pointTime({ at: text }: { readonly at?: string }): { readonly at
 }
 
 /**
- * Lists the restore points. Given only a URL, reads the bucket directly, because no cluster may be left after a
- * disaster.
+ * Lists the restore points. If the user gives a URL and no cluster, reads the bucket directly, so that this works even
+ * after the cluster is lost.
  */
 async function listPoints(url: string | undefined, options: Options): Promise<void> {
   if (url !== undefined && !options.isClusterNamed) return printPoints(await readPoints(url), options)

@@ -38,10 +38,7 @@ export interface ChaosCommandOptions {
 const NODES = 3
 const OWN_FAULTS = 'Inject faults into your cluster now, and heal them before this run ends. Ctrl-C stops it early.\n'
 
-/**
- * Runs a cluster and clients under faults, or only the clients against the user's own cluster. Exits with 1 if a
- * guarantee was violated.
- */
+/** Runs a chaos test on a new cluster, or on the user's existing cluster. Exits with 1 if a guarantee was violated. */
 export async function chaos(given: ChaosCommandOptions): Promise<void> {
   const isExisting = given.bootstrap !== undefined || given.commandConfig !== undefined
   const options = isExisting ? { ...given, bootstrap: (await connectionSettings(given)).bootstrap.join() } : given

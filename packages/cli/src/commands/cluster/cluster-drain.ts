@@ -145,7 +145,7 @@ async function remove({ admin }: Client, { stop, id, options }: Drain & { readon
 }
 
 async function cancel(client: Client, id: number, options: DrainOptions): Promise<void> {
-  // Uncordon first, so that a drain that is still running ends instead of restarting the moves.
+  // Uncordon first. This ends any running drain command, which would otherwise restart the moves that we cancel.
   const isOpen = await uncordon(client, id)
   await cancelRunning(client, options, ({ replicas, to }) => replicas.includes(id) && !to.includes(id))
   if (!isOpen) return note(`Broker ${id} could not be uncordoned. Run this again when it is running.`)

@@ -22,7 +22,9 @@ interface ExplainedSetting {
   readonly meaning: string
 }
 
-/** Explains one setting, or all non-default settings. Then reports any invalid settings and exits with 1. */
+/**
+ * Explains one setting, or all non-default settings. If any settings are invalid, also reports them and exits with 1.
+ */
 export function explainConfig(key: string | undefined, options: ExplainOptions): void {
   watchReader({ outlivesReader: false })
   if (key !== undefined && !BROKER_KEYS.has(key)) throw unknownSetting(key)

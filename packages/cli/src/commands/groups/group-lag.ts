@@ -100,8 +100,8 @@ async function findEndpoints(options: LagOptions): Promise<readonly HttpEndpoint
 }
 
 /**
- * Returns each group's pending retries. With `--http`, the result has no error messages, because those can be read only
- * over a broker connection.
+ * Returns each group's pending retries, with the error messages of the failed records. With `--http`, the messages are
+ * omitted, because reading them needs a broker connection.
  */
 async function findRetries(
   endpoints: readonly HttpEndpoint[],

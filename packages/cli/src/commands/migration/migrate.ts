@@ -223,9 +223,9 @@ export async function migrateBack(names: readonly string[], options: MigrateOpti
       note(
         `If you have stopped the scheduler of the source, start it again. On Millrace: ${schedulerCommand(topic, 'true')}`,
       )
-    // Groups may still be consuming from this cluster. That is normal if all topics were promoted, because producers
-    // switch back to the source cluster first and consumers follow later. If any topic was not promoted, it is a
-    // failure.
+    // `reading` lists the groups that still consume from this cluster. They make the command fail only if some topic
+    // was never promoted. If all topics were promoted, such groups are expected, because consumers move back to the
+    // source cluster after the producers do.
     const isIncomplete = reading.length > 0 && topics.some(({ isPromoted }) => !isPromoted)
     if (problems.length > 0 || isIncomplete) commandProcess().exitCode = 1
   })

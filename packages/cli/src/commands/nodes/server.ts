@@ -87,7 +87,7 @@ function memoryUsers({
     logDirectories: broker ? logDirs.length : 0,
     listeners: listeners.length,
     controllers: Number(controller),
-    // Each console has its own registry, which counts too.
+    // A console needs memory for schemas too, so it also counts as a registry.
     registries: Number(registry !== null) + consoles,
     consoles,
   }

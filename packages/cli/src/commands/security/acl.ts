@@ -86,8 +86,8 @@ export async function removeAcls(options: AclOptions & ConfirmOptions): Promise<
     const missing = acls.filter((_, at) => matches[at]?.length === 0)
     if (missing.length === 0) return
     const problem = `No matching ACL was found: ${missing.map(aclText).join('; ')}.`
-    // With `--for`, it is enough that some of the ACLs existed. One user's applications have ACLs in common, so an
-    // earlier removal for another application may have deleted the rest.
+    // With `--for`, missing ACLs are not an error as long as we removed at least one. A user's applications share some
+    // ACLs, so the missing ones may have been removed together with another application's.
     if (options.ifExists === true || (options.for !== undefined && removed.length > 0)) return note(problem)
     throw new MillraceError('REQUEST_REFUSED', problem, {
       fix: 'Compare the options with millrace acl list, or add --if-exists.',

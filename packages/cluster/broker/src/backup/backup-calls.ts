@@ -19,8 +19,8 @@ export interface BackupStatus {
   /** The wall-clock time of the newest restore point, or null if none is known. */
   readonly pointAt: number | null
   /**
-   * How long ago the newest restore point was last known to be up to date. It resets when a point is taken, and when a
-   * check finds the cluster unchanged. If there is no restore point, it counts from the broker's start.
+   * The time since the newest restore point was taken, or since a later check found the cluster unchanged. If there is
+   * no restore point, it counts from the broker's start.
    */
   readonly ageMs: number
   readonly intervalMs: number

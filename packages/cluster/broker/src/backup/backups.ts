@@ -268,8 +268,8 @@ export class Backups {
     if (cut?.isOverdue !== true) this.failures++
     const hasAdvanced = cut !== null && (cut.isOverdue || cut.uploadedBytes >= PROGRESS_BYTES)
     this.failureStreak = hasAdvanced ? 0 : this.failureStreak + 1
-    // Retry immediately if the upload made progress, or if records were deleted before we could upload them. Waiting
-    // would make the next upload longer, which gives retention more time to delete records that it needs.
+    // Retry immediately if the upload made progress, or if records were deleted before we could upload them. The longer
+    // we wait, the more there is to upload, and the more likely retention is to delete some of it first.
     this.attemptedMs = hasAdvanced || code === RECORDS_GONE ? -Infinity : this.nowMs
     if (hasAdvanced) log.info({ progress: cut.progress }, 'the upload for a restore point continues with a new cut')
     if (this.failureStreak === LOGGED_STREAK)

@@ -5,8 +5,8 @@ import type { BackupStatus } from './backup-calls.ts'
 
 /**
  * Whether topics are backed up by default. This matters only for non-tiered topics that do not set `backup.enable`. A
- * cluster upgraded from a release without restore points must opt in, so that it does not start uploading them
- * unexpectedly.
+ * cluster upgraded from a release without restore points must opt in, so that it does not unexpectedly upload all its
+ * topics.
  */
 export function coversAllTopics(image: ClusterImage, brokerProperties: Properties): boolean {
   const value = brokerProperties.get('log.backup.enable')

@@ -138,8 +138,9 @@ export class PointTaker {
   }
 
   /**
-   * Checks that a cut can succeed before any high watermark is frozen, because freezing blocks producers. Returns a
-   * fingerprint of the cluster's state, which shows whether anything has changed since the last restore point.
+   * Checks the preconditions of a restore point, so that we do not block producers by freezing high watermarks in vain.
+   * Returns a fingerprint of the cluster's state, which shows whether anything has changed since the last restore
+   * point.
    */
   private async prepare(brokers: readonly number[], coverage: { coversAll: boolean }): Promise<unknown[]> {
     const { image, bucket, call } = this.deps

@@ -41,8 +41,8 @@ export class ClockCheckpoints {
         const checkpoint = error === null && content !== null ? decode(content) : null
         if (checkpoint !== null) found.push(checkpoint)
         if (--left > 0) return
-        // Cap the estimate at the current time. A generation can be in the future if it was written while the clock was
-        // ahead, because generations never decrease.
+        // Cap the estimate at the current time. Generations never decrease, so if the clock was once ahead, they can
+        // still be in the future after it has been corrected.
         const generationMs = Math.min(this.clock.wallMs(), Math.max(...generations.map(({ generation }) => generation)))
         const [newest] = found.sort((a, b) => b.establishedMs - a.establishedMs)
         if (newest !== undefined) this.clock.restore(newest)

@@ -50,9 +50,8 @@ export class ClockHistory {
   }
 
   /**
-   * Drops the periods in `restored` that were recorded by mistake. A correct clock can seem to be behind if the
-   * reference clock is ahead. We recognize such a period because its corrected timestamps would lie in the future, past
-   * `latestMs`.
+   * Drops the periods in `restored` whose corrected timestamps would lie in the future, past `latestMs`. These periods
+   * are false: the reference clock was ahead, which made a correct clock seem to be behind.
    */
   discardAfter(latestMs: number): void {
     this.restored = this.restored.filter((period) => hasEnded(period, latestMs))

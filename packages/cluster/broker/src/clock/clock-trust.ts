@@ -51,7 +51,7 @@ export interface TimeBounds {
  * Decides how far to trust the wall clock (docs/internals/clocks.md). It tracks two times:
  *
  * - The *observed* time is what a majority of the cluster's wall clocks show.
- * - The *established* time is the last time that we accepted, advanced by the monotonic clock.
+ * - The *established* time is the last accepted clock reading, plus the monotonic time elapsed since.
  *
  * The established time does not advance while the broker is down. While the two times differ, expiry uses the earlier
  * time and new timestamps use the later. We accept the observed time once the difference has lasted an hour, or once
@@ -176,8 +176,9 @@ function majorityTime(times: readonly number[]): number | null {
 }
 
 /**
- * Records that an untrusted clock jump has persisted for another `elapsedMs`. Its size (`byMs`) can grow, because each
- * restart adds its downtime. We keep the smallest size seen, because only that much has persisted the whole time.
+ * Records that an untrusted clock jump has persisted for another `elapsedMs`. Keeps the smallest `byMs` seen so far,
+ * because only that much of the jump has persisted the whole time. Later measurements can be larger, because the
+ * downtime of each restart looks like a further jump.
  */
 function extendStep(step: ClockStep | null, byMs: number, elapsedMs: number): ClockStep {
   if (step === null || Math.sign(step.byMs) !== Math.sign(byMs)) return { byMs, lastedMs: 0 }

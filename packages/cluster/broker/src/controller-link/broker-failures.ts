@@ -8,7 +8,8 @@ import type { MetadataDelta } from './metadata-delta.ts'
  */
 const ELECTION_US = 1_000_000
 /**
- * If we cannot reach a controller, we assume that a disconnected broker is alive again after this long. See `liveness`.
+ * How long we keep clients away from a disconnected broker if no controller is reachable to confirm its failure. See
+ * `liveness`.
  */
 const WITHOUT_CONTROLLER_US = 5_000_000
 /**
@@ -105,8 +106,8 @@ export class BrokerFailures {
   /**
    * Returns a broker's liveness, which decides whether we direct clients to it.
    *
-   * If we cannot reach a controller either, the fault may be on our side, and clients may still reach that broker. In
-   * that case, `lost` reverts to `alive` after a few seconds.
+   * If we can reach neither that broker nor a controller, the fault may be on our side, and clients may still reach the
+   * broker. In that case, `lost` reverts to `alive` after a few seconds.
    */
   liveness(brokerId: number): Liveness {
     const since = this.suspects.get(brokerId)

@@ -46,7 +46,7 @@ export class KnownControllers {
   private named: readonly KnownController[] = []
   /** The most recent content of the saved controller list. */
   private stored = ''
-  /** The directories whose file is out of date. */
+  /** The log directories whose saved controller list is out of date. */
   private outdated: readonly string[] = []
   private writing = false
   private next = 0

@@ -8,7 +8,7 @@ type RecordsFrame = Extract<ControllerFrame, { kind: 'records' }>
 type SnapshotFrame = Extract<ControllerFrame, { kind: 'snapshot' }>
 type MetadataFrame = RecordsFrame | SnapshotFrame
 
-/** The size limit for a snapshot, which is larger than any valid one. */
+/** The size limit for a snapshot. No valid snapshot is this large. */
 const MAX_SNAPSHOT_BYTES = 2 ** 30
 /** The estimated memory overhead of a queued frame or entry, in addition to its payload. */
 const OVERHEAD_BYTES = 128

@@ -12,9 +12,10 @@ export function refusedError(error: number, message: string): MillraceError {
 }
 
 /**
- * Stops this broker if the controllers have lost metadata that the broker has already applied. A single rejection does
- * not prove that, because it may come from a restored controller that is not part of the real quorum. The broker
- * therefore tries other controllers for one session timeout before it stops.
+ * Stops this broker if the controllers have lost metadata that the broker has already applied. A controller that lacks
+ * such metadata rejects our registration. One rejection is not proof, because that controller may have been restored
+ * from a backup and not be part of the real quorum. The broker therefore tries other controllers for one session
+ * timeout before it stops.
  */
 export class MetadataDivergence {
   private readonly world: Pick<World, 'clock' | 'fatal'>

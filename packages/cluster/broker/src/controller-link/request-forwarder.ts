@@ -15,8 +15,8 @@ interface Pending {
   readonly done: Done
   readonly timer: Timer
   /**
-   * For DeleteTopics, a copy of the request that uses topic IDs. It replaces the original after a delay. Null means
-   * that the original is always sent.
+   * For DeleteTopics, a copy of the request that uses topic IDs. If the request has been delayed (`isLate`), this copy
+   * is sent instead. Null means that the original is always sent.
    */
   readonly late: DelayedDeletion | null
   readonly topics: NamedTopics

@@ -28,7 +28,10 @@ export interface ControllerSessionHandler {
    * Called when the controller confirms the broker epoch in response to a message sent after the last process pause.
    */
   epochConfirmed(): void
-  /** Called when the controller has confirmed a newer heartbeat (see `confirmedUs`). */
+  /**
+   * Called when the controller has answered a heartbeat and this broker has applied all metadata committed before that
+   * answer (see `confirmedUs`).
+   */
   metadataConfirmed(): void
   heartbeatAcknowledged(reply: ControllerFrameOf<'heartbeatReply'>): void
   clocksReported(clocks: readonly ClockReading[], sentUs: number): void

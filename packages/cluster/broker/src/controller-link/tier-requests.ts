@@ -89,9 +89,7 @@ export class TierRequests {
     })
   }
 
-  /**
-   * Called when a new session becomes active. An unanswered batch from the previous session is given up and sent again.
-   */
+  /** Called when a new session becomes active. Resends the requests that the previous session left unanswered. */
   sessionOpened(): void {
     if (this.batch?.reply === null) this.batch = null
     this.flush()

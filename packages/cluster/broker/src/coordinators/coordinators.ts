@@ -28,7 +28,10 @@ interface CoordinatorsDeps {
   readonly rebalanced: (rebalance: Rebalance) => void
 }
 
-/** The share, group and transaction coordinators of a broker, and their counterparts on partition leaders. */
+/**
+ * A broker's share, group and transaction coordinators, and the components through which its partition leaders use
+ * coordinators.
+ */
 export class Coordinators {
   readonly share: ShareCoordinator
   readonly shareStates: ShareStatePersister

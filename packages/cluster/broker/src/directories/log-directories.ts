@@ -224,8 +224,8 @@ export class LogDirectories {
         { directory, name: logDirectoryName(request), wanted },
         (callback: Done<PartitionLog>) => directory.logs.create({ ...request, events: NO_EVENTS }, callback),
         (log) => {
-          // Call `done` before `ended` starts the next task. `done` may delete this log, and the next task may need the
-          // same path.
+          // Call `done` first, because it may delete this log. `ended` starts the next task, which may need the same
+          // path.
           done(log === null ? null : { directory, log })
           ended()
         },

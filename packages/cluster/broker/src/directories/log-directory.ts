@@ -58,8 +58,8 @@ export class LogDirectory {
    * Wraps the callback of a disk operation, so that it receives EAGAIN if the disk stalls. If the operation completes
    * later, its result is dropped.
    *
-   * EAGAIN warns the caller that the operation is still pending and may yet write into the caller's buffer. We
-   * therefore use it even if the directory has gone offline.
+   * The error is EAGAIN even if the directory has gone offline. The caller needs to know that the operation is still
+   * pending and may yet write into its buffer.
    */
   failOnStall<T>(done: Done<T>): Done<T> {
     const giveUp = (): void => this.refuse(done, this.stallError())

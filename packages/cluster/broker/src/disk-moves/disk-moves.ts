@@ -72,9 +72,8 @@ export class DiskMoves implements LogDirMoves {
     const requests = [...this.running.values()].flatMap(({ request }) => request ?? [])
     const { config } = this.env
     const { membership } = this.deps
-    // Do not correct assignments while any directory is marked as restored from a backup. That mark is how the
-    // controller knows that the directory's replicas are stale. A replica assigned to another directory would look up
-    // to date.
+    // Do not correct assignments while any directory is marked as restored from a backup. The controller recognizes a
+    // stale replica by the mark on its directory, and would trust the replica if we assigned it to another directory.
     if (membership.image.brokers.get(config.nodeId)?.outdated.length !== 0) return requests
     for (const slot of this.corrections) {
       const { topicId, partition, leaderEpoch } = slot.image

@@ -9,8 +9,8 @@ import type { ReplicaSlot, SlotMove } from '../replicas/replica-slots.ts'
 import type { CopyThrottle } from './copy-throttle.ts'
 
 /**
- * A log is copied in passes. The final pass suspends the replica, so it starts only when no more than this many bytes
- * remain. If the previous pass was quick, up to `SHORT_PASS.missingBytes` may remain.
+ * A log is copied in passes until at most this many bytes remain. The final pass must be short, because it suspends the
+ * replica. If the previous pass was quick, the limit is `SHORT_PASS.missingBytes` instead.
  */
 const LAST_PASS_BYTES = 1 << 20
 const SHORT_PASS = { us: 500_000, missingBytes: 64 << 20 }
@@ -21,8 +21,8 @@ const SHORT_PASS = { us: 500_000, missingBytes: 64 << 20 }
 const LAST_PASS_TIMEOUT_US = 10_000_000
 const RETRY_US = 1_000_000
 /**
- * The transfer budget of a move, as a multiple of the log's size. The log keeps growing during the move, and this
- * budget lets the copy catch up as long as the write rate is below 75% of the copy rate.
+ * A move that has copied this multiple of the log's size without catching up counts as too slow (`isOutpaced`). The log
+ * keeps growing during the move. A factor of 4 is enough if the write rate is below 75% of the copy rate.
  */
 const TRANSFER_BUDGET_FACTOR = 4
 
@@ -179,8 +179,8 @@ export class ReplicaMove implements SlotMove {
     const { slot, source, target } = this
     const { membership, brokerId } = this.deps
     const broker = membership.image.brokers.get(brokerId)
-    // Do not switch while a directory is marked as restored from a backup. A stale replica would look up to date once
-    // it had left the marked directory.
+    // Do not switch while a directory is marked as restored from a backup. If a stale replica left that directory, the
+    // controller could no longer tell that it is stale.
     const isActive = broker !== undefined && !broker.fenced && !broker.shuttingDown && broker.outdated.length === 0
     const isServing = slot.replica?.log === source.log && slot.image.leader !== -1
     return isActive && isServing && membership.assignsDirectories && !source.directory.stalled && !target.stalled

@@ -27,7 +27,9 @@ import { BoundsCollector } from './bounds-collector.ts'
 import { WatchedGroup } from './watched-group.ts'
 import { type WatchedLog, WatchedLogs } from './watched-logs.ts'
 
-/** If the wall clock drifts from the monotonic clock by more than this, we assume that it was changed. */
+/**
+ * If the wall clock and the monotonic clock drift apart by more than this, we assume that someone set the wall clock.
+ */
 const MAX_CLOCK_ERROR_MS = 60_000
 /** How many record timestamps one scan reads from the logs. */
 const MAX_TIMES = 100

@@ -12,7 +12,7 @@ import { KafkaBytes, RpcDecodeError } from '@millrace/rpc'
 /** The flow control window in production. */
 export const WINDOW_BYTES: number = LIMITS.nodeStreamWindowBytes
 const FRAME_BYTES = 256 * 1024
-/** After this fraction of the window was consumed, the peer is granted more credit. */
+/** Once we have consumed this fraction of the flow control window, we allow the peer to send more. */
 const WINDOW_UPDATE_FRACTION = 1 / 4
 
 interface Unsent {

@@ -222,7 +222,7 @@ export class LeaderAppends implements ProducedBatches {
   }
 
   /**
-   * Tracks what produce requests are waiting for, for metrics. Call it with each input before the state machine
+   * Updates the metrics that show why produce requests are waiting. Call it with each input before the state machine
    * processes that input.
    */
   observe(input: PartitionInput): void {

@@ -95,9 +95,9 @@ export function assignedDirectory({ replicas, directories }: PartitionImage, nod
 }
 
 /**
- * Whether this broker's replica was restored from a disk backup. The broker's `outdated` list alone is not enough,
- * because a restored directory leaves that list as soon as it gets a new generation number (see
- * `DirectoryGenerations`). We therefore check the partition's metadata too.
+ * Whether this broker's replica was restored from a disk backup. The broker's metadata lists restored directories in
+ * `outdated`, but only until they get a new generation number (see `DirectoryGenerations`). We therefore check the
+ * partition's metadata too.
  */
 export function isStaleCopy(image: PartitionImage, nodeId: number, { brokers }: ClusterImage): boolean {
   const isOutdated = brokers.get(nodeId)?.outdated.includes(assignedDirectory(image, nodeId) ?? '') === true

@@ -43,7 +43,7 @@ export interface AssignedBatches {
 }
 
 export interface OffsetAssignment {
-  /** How many of the leading staged batches to write. Defaults to all. */
+  /** How many staged batches to write, oldest first. Defaults to all. */
   readonly count?: number
   readonly baseOffset: number
   readonly leaderEpoch: number
@@ -65,7 +65,7 @@ export class ProduceQueue {
   private waiters: Waiter[] = []
   /** Waiters before this index are completed. */
   private head = 0
-  /** The offset up to which waiters have been marked as stored on the leader's disk. */
+  /** The offset up to which `markStored` has updated the waiters' metrics. */
   private storedEnd = 0
 
   constructor(responses: AppendResponses) {

@@ -43,9 +43,8 @@ export class ReplicaProducers implements BatchObserver, LargeState {
   private first = new UnknownProducers()
   private readonly unreplicated = new UnreplicatedTransactions()
   /**
-   * The offset of the loaded producer snapshot, or -1. A snapshot does not list recently ended transactions, although
-   * their markers may still be uncommitted. We know that those markers are committed only once the high watermark
-   * reaches this offset.
+   * The offset of the loaded producer snapshot, or -1. A snapshot does not list recently ended transactions. Until the
+   * high watermark reaches this offset, we must therefore assume that their markers may be uncommitted.
    */
   private loadedAt = -1
   private expiry: Steps<number> | null = null
@@ -102,8 +101,8 @@ export class ReplicaProducers implements BatchObserver, LargeState {
   }
 
   /**
-   * Called after a partial write with the batches that are still staged. The written batches stop counting as staged,
-   * so a retry of such a batch is answered with its offset in the log.
+   * Called when only some of the staged batches were written. `batches` holds the rest. The written batches stop
+   * counting as staged, so a retry of one of them is answered with its offset in the log.
    */
   keepStaged(batches: readonly Uint8Array[]): void {
     this.states.dropStaged()

@@ -78,8 +78,8 @@ export class ReplicaReads {
   }
 
   /**
-   * Estimates the bytes available to a fetch. Remote records count only once downloaded, so a fetch waits for them just
-   * as it waits for new records.
+   * Estimates the bytes available to a fetch. Remote records do not count until they are downloaded, so a fetch waits
+   * for them just as it waits for new records.
    */
   private availableBytes(replica: ReadReplica, offset: number, end: number): number {
     if (!isRemote(replica, offset)) return estimatedBytes(replica, end - offset)
@@ -324,7 +324,7 @@ function isInSyncFollower({ image, machine, unwritable }: ReplicaState): boolean
 
 /**
  * Returns the log start offset to report to clients. A follower of a tiered topic always reports the start of the
- * remote tier. Its `logStart` could be too high, because the follower may delete local records before its metadata
+ * remote tier. The follower's own `logStart` could be too high, because it may delete local records before its metadata
  * shows that they were uploaded.
  */
 function reportedStart({ machine, settings, tierHead, logStart }: ReplicaState): number {

@@ -35,8 +35,8 @@ export class ReplicaReports {
   }
 
   /**
-   * If a partition has no leader and our replica is outside the ISR and ELR, tells the controller when our log is
-   * empty. If all replicas turn out to be empty, the controller can safely elect any of them.
+   * Reports an empty log to the controller, if the partition has no leader and our replica is outside the ISR and ELR.
+   * If all replicas turn out to be empty, the controller can safely elect any of them.
    *
    * We report a log only if it definitely never had records: recovery did not truncate it, and it is in the assigned
    * directory rather than on a replacement disk.

@@ -50,8 +50,8 @@ export interface ReplicaSlot {
   found: FoundLog | null
   replica: BrokerReplica | null
   /**
-   * Why the replica was quarantined, or null. The `quarantined` phase is also used for a replica outside the ISR and
-   * ELR that is just waiting for its log to be created. The value is null in that case too.
+   * Why the replica was quarantined, or null if it was not. This can be null even in the `quarantined` phase, because a
+   * replica outside the ISR and ELR also waits in that phase for its log to be created.
    */
   quarantine: Quarantine | null
   move: SlotMove | null

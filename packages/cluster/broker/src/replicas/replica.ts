@@ -78,8 +78,8 @@ export interface CutPin {
   /** Freezes the high watermark while `isActive` is true. */
   readonly hold: { readonly isActive: boolean }
   /**
-   * The last stable offset when the restore point was taken. Compaction must not remove a value in favor of a record at
-   * or above this offset, because a restore may lack that record or abort its transaction.
+   * The last stable offset when the restore point was taken. During compaction, a record at or above this offset must
+   * not supersede older values of its key, because a restore may lack that record or abort its transaction.
    */
   readonly stableEnd: number
   /** The start of the offset range that may need to be uploaded. */

@@ -7,7 +7,7 @@ import type { ReplicaSlot } from './replica-slots.ts'
 /**
  * How a local log compares with the partition's remote tier.
  *
- * - `behind`: the log ends too early, and has no records worth keeping.
+ * - `behind`: the log ends before the remote tier does, and has no records worth keeping.
  * - `diverged`: the log may have different records than were uploaded.
  */
 export type Alignment = 'aligned' | 'behind' | 'diverged'

@@ -3,7 +3,7 @@ import type { AppendMessage, TypeOf } from '@millrace/rpc'
 
 type Append = TypeOf<typeof AppendMessage>
 
-/** The size limit for a reassembled batch, which is larger than any batch that a client can produce. */
+/** The size limit for a reassembled batch. No client can produce a batch this large. */
 const MAX_BYTES = 512 << 20
 
 interface PartialBatch {

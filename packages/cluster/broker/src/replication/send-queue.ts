@@ -8,8 +8,8 @@ import type { SendSession } from './send-session.ts'
 /** Catch-up traffic may use at most half of the flow control window, so that in-sync replicas do not fall behind. */
 const catchUpWindowBytes = (): number => LIMITS.replicationWindowBytes / 2
 /**
- * How many bytes one partition may send before the next partition gets its turn. It is also the size threshold for
- * small frames, after which we briefly hold back new batches (see `LINGER_US`).
+ * How many bytes one partition may send before the next partition gets its turn. A frame with at most this many bytes
+ * of new batches also counts as small for `LINGER_US`.
  */
 const partitionShareBytes = (): number => Math.floor(LIMITS.replicationFrameBytes / 4)
 /**
@@ -80,9 +80,9 @@ export class SendQueue {
 
   constructor(deps: SendQueueDeps) {
     this.deps = deps
-    // A completed read keeps its buffer until the flow control window has room. Up to `maxReads()` reads per directory
-    // can be left waiting when the window fills, and as many again when its reserve (`RESERVE_FACTOR`) fills. Hence the
-    // factor of 2.
+    // A completed read keeps its buffer until the flow control window has room. Each directory can have twice
+    // `maxReads()` such buffers: one set from when the window filled, and another from when its reserve
+    // (`RESERVE_FACTOR`) filled.
     trackRetained('the send queue', () => {
       const views = this.catchUps.flatMap(({ slice }) => slice?.parts ?? [])
       return { views, limitBytes: catchUpWindowBytes(), spareBuffers: 2 * this.reads.size * Math.ceil(maxReads()) }

@@ -11,8 +11,8 @@ export class Reader implements ShareReader, WaitingReader {
   isClosed = false
   private readonly partition: SharePartition
   /**
-   * A dispatcher that this reader must not use yet, or null. If a dispatcher is already running when the reader opens,
-   * its state may since have been reset or deleted on the share coordinator. The reader therefore waits for a state
+   * A dispatcher that this reader must not use yet, or null. A dispatcher that was running before the reader opened may
+   * be stale, because the share coordinator may have reset or deleted its state. The reader therefore waits for a state
    * write, which succeeds only if the state is still valid.
    */
   private unchecked: Dispatcher | null

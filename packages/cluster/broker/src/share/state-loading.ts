@@ -56,8 +56,8 @@ export class StateLoader {
 
 /**
  * Drops any share state for records that the log has lost in an unclean election, because new records may reuse their
- * offsets. To do so, it finds where the leader epoch that wrote the state ends in the log, and truncates the state at
- * that offset.
+ * offsets. `writerEpoch` is the leader epoch in which the state was written. The state is truncated at that epoch's end
+ * offset in the log.
  */
 function fitToLog(leadership: Leadership, stored: { state: ShareState; writerEpoch: number }, done: Loaded): void {
   const { deps, replica, leaderEpoch } = leadership

@@ -5,7 +5,10 @@ import { logFields, type Leadership } from './deps.ts'
 
 const FAILED = 'the state of a share partition could not be written: retrying, and delivering no records until then'
 
-/** Maps each fatal state write error to the error for members whose acknowledgements were in that write. */
+/**
+ * The errors after which a state write is not retried. Each maps to the error that members receive if their
+ * acknowledgements were in that write.
+ */
 const FINAL_ERRORS: ReadonlyMap<ErrorCode, ErrorCode> = new Map([
   [ErrorCode.FENCED_LEADER_EPOCH, ErrorCode.NOT_LEADER_OR_FOLLOWER],
   [ErrorCode.FENCED_STATE_EPOCH, ErrorCode.INVALID_RECORD_STATE],

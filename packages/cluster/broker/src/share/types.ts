@@ -87,7 +87,7 @@ export interface Acquired {
  * bounded time.
  */
 export interface ShareReader {
-  /** A cheap check that is false if `acquire` would return neither records nor an error. */
+  /** Whether `acquire` may have records or an error to return. This check is cheap. */
   readonly isReady: boolean
   /** Locks available records for this member. Returns none while the state is loading, or if none are available. */
   acquire(limits: AcquireLimits, done: (acquired: Acquired) => void): void

@@ -58,9 +58,9 @@ export class DeletedTopics {
   }
 
   /**
-   * Adds a job that removes a deleted topic's objects from the bucket. Uploads may still be in flight, so the job
-   * checks a second time after the sweep interval, clamped to between 1 and 20 request timeouts. Without the upper
-   * limit, the wait could last a day, and the broker might restart before it ends.
+   * Adds a job that removes a deleted topic's objects from the bucket. Uploads may still be in flight, so the job waits
+   * for `remote.log.sweep.interval.ms` and checks again. The wait is at least one request timeout. It is capped at 20
+   * request timeouts, because the sweep interval can be a day, and the broker might restart meanwhile.
    */
   private addPurge(topic: string, topicId: Uuid): RunningJob {
     const { world, io, counters, protection } = this.deps

@@ -159,8 +159,8 @@ function leaderPartition(replica: BrokerReplica, mode: LeaderPartition['mode'], 
         machine.highWatermark,
         clock.earliestMs(),
       ),
-    // Apply the clock correction only if it makes the segment younger. The segment's largest timestamp may come from a
-    // clock that was ahead, but other records in it may be newer than the corrected time. Those would expire too early.
+    // Never correct a segment's largest timestamp to an earlier time, even if it came from a clock that was ahead. The
+    // segment may also hold records written after that earlier time, and they would expire too soon.
     ageMs: (timestamp) => clock.earliestMs() - Math.max(timestamp, clock.timestampCorrection()(timestamp)),
     isClockNew: () => clock.isNew,
     nowUs: () => world.clock.monotonicUs(),

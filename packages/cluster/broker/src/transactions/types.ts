@@ -61,7 +61,7 @@ export interface CoordinatedTransactions {
    * here. Calls complete in order.
    */
   confirm(producer: ProducerIdentity, transaction: ProducedTransaction, done: (error: ErrorCode) => void): void
-  /** Appends the records of a group coordinator, which have no sequence numbers. The transaction must be confirmed. */
+  /** Appends a group coordinator's records, which have no sequence numbers. `confirm` must have succeeded first. */
   appendOffsets(batch: Uint8Array, callback: AppendCallback): void
   /** Returns the error with which `end` would fail now, or NONE. */
   markerError(marker: TransactionMarker): ErrorCode

@@ -15,7 +15,7 @@ async function restart(partition: VirtualPartition, ids: readonly number[], erro
   await cluster.pass(1000)
 }
 
-/** Lets time pass without simulating each tick, and returns the keys of all replicas. */
+/** Skips ahead by `ms` without simulating each tick. Returns the record keys in every replica's log, concatenated. */
 async function keysAfter(partition: VirtualPartition, ms: number): Promise<readonly string[]> {
   const { cluster } = partition
   for (const id of BROKERS) cluster.hardware(id).stall(ms * 1000)

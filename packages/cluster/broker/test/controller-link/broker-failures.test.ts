@@ -73,7 +73,7 @@ describe('a broker whose connection broke', () => {
     const member = new Member()
     member.failures.connectionLost(2)
     member.failures.controllerLost([2])
-    // A second broken connection does not restart the one-second timer.
+    // The one-second wait counts from the first broken connection. Another break does not restart it.
     member.clock.pass(900)
     member.failures.connectionLost(2)
     member.failures.connectionOpened(2)

@@ -3,7 +3,7 @@ import { Cluster, eventually } from '../cluster.ts'
 
 const failures = (cluster: Cluster, of: number) => cluster.broker(of).running.context.failures
 
-/** Creates a topic that broker 1 leads and broker 2 follows, and waits for their stream. */
+/** Creates a topic that broker 1 leads and broker 2 follows, and waits until a record has been replicated. */
 async function replicated(cluster: Cluster): Promise<void> {
   await cluster.topic('t', [1, 2])
   await cluster.broker(1).produce('t', ['a'])

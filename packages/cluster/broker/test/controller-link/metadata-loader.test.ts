@@ -20,7 +20,9 @@ const setting = (name: string, value: string): MetadataRecord => ({
 const toWire = (bytes: Uint8Array, number: number): { payload: Uint8Array; compressed: boolean } =>
   number % 4 === 0 ? { payload: zstdCompressSync(bytes), compressed: true } : { payload: bytes, compressed: false }
 
-/** Entry N adds a setting to the topic named "N", so an image at index N has exactly N settings. */
+/**
+ * Builds a metadata log entry. Each entry adds one topic setting, so the metadata at index N has exactly N settings.
+ */
 const entryAt = (index: number): { index: number; term: number; payload: Uint8Array; compressed: boolean } => ({
   index,
   term: 1,
@@ -51,8 +53,8 @@ class Follower implements MetadataListener {
   }
 
   /**
-   * Checks that the controller's list of lost brokers does not overtake a metadata entry. In this test, the list holds
-   * the index of the preceding entry instead of a broker ID.
+   * Asserts that the loader applies all earlier metadata entries before it reports lost brokers. To make that
+   * checkable, the test sends the index of the preceding entry in place of a broker ID.
    */
   lostBrokers([index = 0]: readonly number[]): void {
     assert(this.feed.index >= index, 'a notice overtook an entry')

@@ -33,7 +33,7 @@ it('gives each idle replica a tick per interval, however late the ticks are', ()
       let nowUs = startUs
       for (const delay of late) ticks.tick((nowUs += delay))
       const pauses = replicas.flatMap(({ ticksUs }) => ticksUs.map((at, index) => at - (ticksUs[index - 1] ?? startUs)))
-      // Allow extra time, because the tick on which a replica is due may itself be late.
+      // The bound includes the longest timer delay, because the timer that ends a replica's pause may fire late.
       expect(Math.max(...pauses)).toBeLessThanOrEqual(IDLE_US + ticks.intervalUs + Math.max(...late))
     }),
     { seed: 1, numRuns: 20 },

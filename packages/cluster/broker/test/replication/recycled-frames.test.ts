@@ -12,8 +12,9 @@ beforeEach(() => {
 afterEach(() => vi.restoreAllMocks())
 
 /**
- * Starts a cluster whose follower takes a second to sync partition 0. The simulated network overwrites each recycled
- * frame, so recycling a frame too early corrupts the batches that are waiting for the disk.
+ * Starts a cluster whose follower takes a second to sync partition 0. When the follower releases a frame's buffer for
+ * reuse, the simulated network overwrites it. A premature release thus corrupts the batches that are waiting for the
+ * disk.
  */
 async function started() {
   const cluster = new VirtualCluster('frames', 2, new Map(), { ...SETTINGS, replicaLagTimeMaxMs: 30_000 })

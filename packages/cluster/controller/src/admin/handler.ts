@@ -15,7 +15,7 @@ export interface AdminDeps {
 
 /** The context that is passed to the handler of one admin request. */
 export interface RequestContext extends AdminDeps {
-  /** Submits metadata changes. If one throws, the client receives an error. */
+  /** Submits metadata changes. If processing a change throws, the client receives an error. */
   readonly proposals: Pick<Proposals, 'submit'>
   readonly mutationQuota: MutationQuota
 }

@@ -19,7 +19,7 @@ interface Sender {
   readonly clientId: string
 }
 
-/** The error for a topic above the quota. The client can retry this topic later. */
+/** The result for a topic that is refused because the client has used up its quota. The client can retry later. */
 export const OVER_QUOTA: Outcome = {
   error: ErrorCode.THROTTLING_QUOTA_EXCEEDED,
   message: 'the client has exceeded its controller_mutation_rate quota; retry later',

@@ -49,12 +49,10 @@ export interface BootstrapDeps {
  * all of the following:
  *
  * - All nodes in `controller.quorum.voters` are connected, and none belongs to a cluster.
- * - No existing cluster has contacted this node.
- * - No other node with our ID responds at our configured address.
- *
- * The second condition matters after a disk replacement, because the cluster may have controllers that this node's
- * settings do not list. The third does not require us to reach ourselves, because some nodes cannot connect to their
- * own address.
+ * - No existing cluster has contacted this node. After a disk replacement, its cluster may have controllers that its
+ *   settings do not list.
+ * - No other node with our ID responds at our configured address. Getting no response is fine, because some nodes
+ *   cannot connect to their own address.
  */
 export class Bootstrap {
   readonly #deps: BootstrapDeps

@@ -137,7 +137,10 @@ export class Connections {
     return rejectionReason === null ? this.#linkTo(id).accept(hello, stream) : this.#refuse(id, rejectionReason)
   }
 
-  /** Returns the current owner of a node ID: the connected node, or else the voter, or else null. */
+  /**
+   * Returns the node that currently uses this ID. If no such node is connected, falls back to the ID's entry in the
+   * voter set. Null if there is neither.
+   */
   #holderOf(id: number): Holder | null {
     const hello = this.of(id)?.hello ?? null
     const directoryId = hello?.incarnationId ?? this.#hooks.voterDirectory(id)

@@ -29,8 +29,8 @@ export interface Identity {
   /** The directory of the Raft log, in the quorum's directory. A new identity starts with a new log. */
   readonly store: string
   /**
-   * This node's earlier identities that lost data, oldest first. Their logs are kept until the node has caught up with
-   * a leader.
+   * The identities that this node gave up after losing log data, oldest first. Their logs are kept until the node has
+   * caught up with a leader.
    */
   readonly former?: readonly FormerIdentity[]
 }

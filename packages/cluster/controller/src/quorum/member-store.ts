@@ -32,8 +32,8 @@ import { planStart, type StartPlan } from './start-plan.ts'
 import type { QuorumConfig } from './types.ts'
 
 /**
- * How many timer steps a node that has lost its log waits for another controller to contact it, before refusing to
- * start. Peers dial an unreachable machine only once per second, so the wait must be longer than that.
+ * After losing its log, a node waits this many timer steps for another controller to contact it. If none does, the node
+ * refuses to start. The wait must exceed a second, because peers dial an unreachable machine only once per second.
  */
 const CONTACT_STEPS = 40
 

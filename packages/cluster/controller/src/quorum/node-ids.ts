@@ -23,8 +23,7 @@ interface ProbeRecord {
   readonly result: 'asking' | 'lives' | 'silent' | 'gone'
   readonly atUs: number
   /**
-   * The time since which the ID's owner has been accepting connections without responding. Null if it responded or is
-   * gone.
+   * When the ID's owner first accepted a probe's connection without responding. Null if it has responded or is gone.
    */
   readonly silentSinceUs: number | null
 }
@@ -96,8 +95,9 @@ export class NodeIds {
   }
 
   /**
-   * Probes all addresses of the node ID's owner, and calls `done` as soon as the owner responds. If it responds
-   * nowhere, `done` receives the probe result for its main address, because its aliases may now belong to other nodes.
+   * Probes all addresses of the node ID's owner, and calls `done` as soon as the owner responds at one of them.
+   * Otherwise `done` receives the result for the main address. The results for aliases are ignored, because an alias
+   * may now belong to another node.
    */
   #probeAllAddresses(hello: Hello, holder: Holder, done: (responder: ProbeResult) => void): void {
     const addresses = [holder.address as Address, ...(holder.aliases ?? [])]

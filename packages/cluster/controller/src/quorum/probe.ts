@@ -19,7 +19,7 @@ export function isMember(responder: ProbeResult): responder is Hello {
   return responder !== null && typeof responder !== 'string' && !responder.blank
 }
 
-/** Finds out which node is at an address. The probe also sends our hello, so that node learns who we are. */
+/** Finds out which node is at an address. The probe also sends our hello, which tells the other node who we are. */
 // oxlint-disable-next-line max-params -- the last one has a default.
 export function probeNode(
   world: World,

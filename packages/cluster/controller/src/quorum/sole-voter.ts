@@ -50,7 +50,7 @@ export class SoleVoter {
     return voters.length === 1 && includesVoter(voters, self)
   }
 
-  /** Delays the election while other controllers may connect. */
+  /** Delays the election, to give other controllers time to connect. */
   listen(): void {
     this.waits = true
     this.#timer = this.#deps.world.timers.after(LISTENING_STEP_US, () => this.#step())
@@ -82,15 +82,15 @@ export class SoleVoter {
   }
 
   /**
-   * Whether a peer's hello proves that our log is an old backup, taken before more voters were added. The peer's voter
-   * set must include other nodes, and one of these must hold:
+   * Whether a peer's hello proves that our log is an old backup, taken before more voters were added. It does if the
+   * peer lists voters other than this node, and either:
    *
-   * - The set has a later log position than ours. A crash cannot explain that, because a sole voter persists a new set
-   *   before sending it.
-   * - Our log has never had another voter. This also works for older releases, which report no log position.
+   * - The peer's voter set comes later in the log than ours. We cannot have lost that set in a crash, because a sole
+   *   voter persists a new set before sending it.
+   * - Our log has never had another voter. This check also works for older releases, which report no log position.
    *
-   * The second rule has an exception. If the set is just this node and one other voter, the peer must be that voter.
-   * Otherwise the other voter might only be a former identity of the peer.
+   * One case is excluded from the second check: a peer that is not a voter itself, and lists just this node and one
+   * other voter. That voter might only be the peer under its former directory ID.
    */
   #provesGrowth(hello: Hello): boolean {
     const { voters, votersAt } = hello

@@ -12,7 +12,7 @@ export interface StartFacts {
   readonly clusterId: Uuid | null
   /** Whether this node knows of no other voter, in which case it has the only copy of the log. */
   readonly alone: boolean
-  /** The directory of the Raft log, for messages. */
+  /** The path of the Raft log, for use in error messages. */
   readonly storePath: string
   readonly identity: IdentityResult
   readonly store: RaftStoreState

@@ -160,12 +160,10 @@ export interface Quorum {
    * which may be stale.
    */
   addressOf(id: number): Address | null
-  /**
-   * The metadata level that each other controller supports, by node ID. It is null for a voter that is not connected.
-   */
+  /** The metadata levels that the other controllers support, by node ID. The level is null for a disconnected voter. */
   readonly controllerLevels: ReadonlyMap<number, number | null>
   readonly status: QuorumStatus
-  /** The state of this member's Raft machine, for checks; null before the member belongs to a cluster. */
+  /** A view of this member's Raft state, for invariant checks. Null until the member belongs to a cluster. */
   readonly raft: RaftView | null
   readonly clusterId: Uuid | null
   /**

@@ -120,7 +120,7 @@ it('a controller at a new address is accepted also if it tries other addresses b
   const hello = helloOf(1, directoryId, { address, processId: 'AAAAAAAAAAAAAAAAAAAAAg' })
   expect(ids.rejectionReason(hello, holder)).toBe('the quorum is not open yet')
   ends[0]?.closed('broken', 'nobody is there')
-  // Let time pass for attempts at dead addresses, which take five seconds each.
+  // Before it connects again, the node may try dead addresses, at five seconds each. Simulate that delay.
   nowUs += 11_000_000
   expect(ids.rejectionReason(hello, holder)).toBeNull()
 })

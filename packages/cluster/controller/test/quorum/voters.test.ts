@@ -193,7 +193,7 @@ it.each(['controller.quorum.voters', 'controller.quorum.bootstrap.servers'])(
 )
 
 describe.each(['a new quorum', 'a changed quorum'])('a voter of %s that is replaced at a new address', (source) => {
-  /** Replaces a voter at a new address. The other nodes' settings keep the old address. */
+  /** Restarts a voter with an empty disk and a new address. The other nodes' settings keep the old address. */
   async function replace(id: number): Promise<void> {
     cluster({ nodes: source === 'a changed quorum' ? 4 : 3 })
     group.start()

@@ -20,7 +20,7 @@ export class SharedLog {
   readonly random: Random
   readonly members = new Map<number, Member>()
   readonly committed: Entry[] = []
-  /** The state after every committed entry, with what the entry changed. */
+  /** The metadata with all committed entries applied. */
   readonly reference: FollowedImage = createImage()
   readonly states = new Map<number, string>()
   readonly createdAt = new Map<string, number>()

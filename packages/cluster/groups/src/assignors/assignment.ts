@@ -1,6 +1,6 @@
 import { appendTo, type Uuid } from '@millrace/base'
 
-/** Sorted partitions by topic id. Topics without partitions are left out. */
+/** Maps each topic ID to a sorted list of partitions. Topics without partitions are left out. */
 export type Assignment = ReadonlyMap<Uuid, readonly number[]>
 
 export const NO_PARTITIONS: Assignment = new Map()

@@ -76,7 +76,10 @@ function computeQuotas(have: readonly number[], total: number): number[] {
   return quotas
 }
 
-/** Selects `quota` partitions evenly from the list, so that a member gives up a part of every topic. */
+/**
+ * Picks the `quota` partitions that a member keeps. They are evenly spaced in the list, so that the member's losses are
+ * spread over its topics.
+ */
 function spread(partitions: readonly TopicPartition[], quota: number): readonly TopicPartition[] {
   const count = partitions.length
   if (count <= quota) return partitions

@@ -12,7 +12,7 @@ export class ClassicRebalances extends RebalanceHistory {
   /** The assignments of the last completed generation that was not empty. */
   private before: EncodedAssignments = []
 
-  /** Takes the current assignments as the starting point, without a rebalance. */
+  /** Saves the current assignments, so that the next rebalance can report which partitions moved. */
   startFrom(members: Iterable<ClassicMember>): void {
     this.before = encodedAssignments(members)
   }

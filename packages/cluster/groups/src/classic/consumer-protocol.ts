@@ -121,8 +121,8 @@ export function topicsOfMember({ metadata, assignment }: MemberBytes): readonly 
 }
 
 /**
- * Removes the hidden topics from a member's subscription and assignment. The assignor's user data is dropped if it
- * mentions a hidden topic, which happens with sticky assignors.
+ * Removes the topics in `hidden` from a member's subscription and assignment. The assignor's user data is dropped if it
+ * mentions one of them, as can happen with sticky assignors.
  */
 export function withoutTopics({ metadata, assignment }: MemberBytes, hidden: ReadonlySet<string>): MemberBytes {
   const isVisible = ({ topic }: { readonly topic: string }): boolean => !hidden.has(topic)

@@ -110,7 +110,10 @@ export class ClassicGroup {
     return this.stateMs
   }
 
-  /** Whether a member reads the topic. A consumer whose subscription cannot be decoded may read any topic. */
+  /**
+   * Whether a member subscribes to the topic. If a consumer's subscription cannot be decoded, we assume that it
+   * includes every topic.
+   */
   isSubscribed(topic: string): boolean {
     return this.topics?.has(topic) ?? this.isConsumerProtocol
   }

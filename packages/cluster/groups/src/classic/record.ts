@@ -81,8 +81,8 @@ function restoreMember(members: ClassicMembers, stored: StoredMember, protocol: 
 }
 
 /**
- * Rebuilds a member's join parameters from a record. The record stores metadata only for the selected protocol, so that
- * metadata is used for all of the member's protocols until it rejoins.
+ * Rebuilds a member's join parameters from a record. The record stores metadata only for the selected protocol. Until
+ * the member rejoins, its other protocols use the same metadata.
  */
 function storedJoinParams(stored: StoredMember, protocol: string): JoinParams {
   const { clientId, clientHost, rebalanceTimeoutMs, sessionTimeoutMs } = stored

@@ -112,8 +112,8 @@ export class Subscriptions {
   }
 
   /**
-   * Recomputes the topics hidden from each member, and returns true if any changed. `offered` holds the matches of each
-   * regular expression before this refresh.
+   * Recomputes which subscribed topics each member is not authorized to describe. Returns true if the result changed
+   * for any member. `offered` holds the topics that each regular expression matched before this refresh.
    */
   private hideTopics(offered: ReadonlyMap<string, ReadonlySet<string>>, out: GroupDecisionBuilder): boolean {
     let hasChanged = false

@@ -19,22 +19,22 @@ interface SeenCommit {
 /** The number of commits in the window. */
 const WINDOW = 10
 /**
- * One or two commits are too few to estimate a group's commit interval. Such a group counts as stopped only after at
- * least this long without a commit.
+ * A group with only one or two commits must go at least this long without another before it counts as stopped. So few
+ * commits give no reliable estimate of its commit interval.
  */
 const LONE_COMMIT_MS = 300_000
 
 /**
- * The last commits of a group for a partition, and the status that follows from them. The rules are Burrow's (its wiki,
- * "Consumer Lag Evaluation Rules"), applied to periodic measurements instead of single commits:
+ * Keeps a window of a group's last `WINDOW` commits for a partition, and derives the lag status from it. The rules are
+ * Burrow's (its wiki, "Consumer Lag Evaluation Rules"), applied to periodic measurements instead of single commits:
  *
- *   OK      the lag is zero, or was zero at some time in the window
- *   STOP    there is lag, and no commit came for longer than the whole window usually takes
- *   REWIND  an offset was lower than the one before
- *   STALL   the same offset is committed repeatedly, and the lag does not shrink
- *   WARN    offsets advance, but the lag never shrinks
+ * - OK: the lag is zero, or was zero at some time in the window
+ * - STOP: there is lag, and the time since the last commit exceeds the time that the window spans
+ * - REWIND: an offset was lower than the one before
+ * - STALL: the same offset is committed repeatedly, and the lag does not shrink
+ * - WARN: offsets advance, but the lag never shrinks
  *
- * STALL and WARN need a full window. For STOP, the duration of a window that is not full is estimated from its commits.
+ * STALL and WARN need a full window. STOP does not: the span is extrapolated from the average commit interval.
  */
 export class LagWindow {
   private readonly commits: SeenCommit[] = []

@@ -37,7 +37,7 @@ export class PendingOffsets {
     return this.groups.has(groupId)
   }
 
-  /** The groups whose offsets open transactions may change. */
+  /** The groups that have pending offsets in any open transaction. */
   groupIds(): readonly string[] {
     return [...this.groups.keys()]
   }
@@ -80,7 +80,7 @@ export class PendingOffsets {
     return committed
   }
 
-  /** The groups whose offsets the open transaction of a producer may change. */
+  /** The groups that have pending offsets in this producer's open transaction. */
   affectedGroups(producerId: number): Iterable<string> {
     return this.byProducer.get(producerId) ?? []
   }

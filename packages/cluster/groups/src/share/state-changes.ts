@@ -6,8 +6,8 @@ import { isPending, partitionRange, toRecordValue, type TopicState, type TopicSt
 
 const RETRY_MS = { first: 100, max: 10_000 }
 /**
- * How long to wait for the result of a round of state changes, which normally arrives much sooner. The timeout is
- * needed because each round starts by committing a record. If that commit takes too long, no result ever arrives.
+ * How long to wait for the result of a round of state changes before retrying. A round is sent to the state store only
+ * after its record is committed. If that commit times out, the round is never sent, so no result arrives.
  */
 const ROUND_TIMEOUT_MS = 30_000
 
@@ -108,9 +108,10 @@ export class StateChanges {
 }
 
 /**
- * Returns a topic's state after a round has applied the state `done`. Changes requested during the round stay pending.
+ * Returns a topic's state after a successful round. `topic` is the current state, and `done` is the state when the
+ * round began. Changes requested in between stay pending.
  *
- * A round that applied any resets has applied all of them, because no new reset is accepted while one is pending.
+ * A reset cannot be requested while another is pending. So if the round included resets, none are left.
  */
 function stateAfter(topic: TopicState, done: TopicState): TopicState {
   if (topic.isDeleting) return topic

@@ -74,8 +74,9 @@ export function producedPartitions({ topicData }: ProduceRequest): readonly Requ
 /**
  * Detects kafkajs, which sends no software name (unlike librdkafka) and a leader epoch of 0 (Java sends -1).
  *
- * When kafkajs retries a request, it picks new partitions for the records, which loses or duplicates some of them. So
- * the broker must not cause needless retries. It can rely on kafkajs having only one request in flight per broker.
+ * The broker must avoid making kafkajs retry, because a retry picks new partitions for the records, and so loses or
+ * duplicates some. Its batches are therefore appended as 'serial', which tells the replica that the client has only one
+ * request in flight per broker.
  */
 function isFromKafkajs({ version, connection }: Exchange<ProduceResponse>, batch: Uint8Array): boolean {
   return version === KAFKAJS_VERSION && connection.software === 'unnamed' && leaderEpoch(batch, 0) === 0
@@ -173,8 +174,8 @@ class PendingProduce extends Deadline {
   }
 
   /**
-   * Called first after {@link FAST_PATH_MS}, to reduce the request's memory charge once its batches are written. Called
-   * again at the request's timeout, to fail the unfinished partitions.
+   * Runs up to twice. After {@link FAST_PATH_MS}, it waits for the batches to be written, and then returns their memory
+   * to the request budget. At the request's timeout, it fails the unfinished partitions.
    */
   expire(): void {
     this.exchange.connection.guard(() => {
@@ -192,8 +193,8 @@ class PendingProduce extends Deadline {
   }
 
   /**
-   * Marks the request as waiting and reduces its memory charge. A transactional request keeps its full charge, because
-   * its batches may still be in memory, waiting for the transaction coordinator.
+   * Marks the request as waiting, and stops counting its batches against the memory budget. A transactional request's
+   * batches still count, because they may be in memory, waiting for the transaction coordinator.
    */
   private markWaitingForFollowers(): void {
     const { exchange, partitions, transactionalId } = this
@@ -251,8 +252,8 @@ class PendingProduce extends Deadline {
   }
 
   /**
-   * Recycles the request's buffer once the logs have copied the batches out of it, normally at the end of this event
-   * loop turn. This method also waits for a slow disk. If something else delays a batch, the buffer is left to the
+   * Recycles the request's buffer once the logs have copied the batches out of it. That happens at the end of this
+   * event loop turn, or later if a disk is slow. If a batch is delayed for any other reason, the buffer is left to the
    * garbage collector.
    */
   private recycleIfWritten(frame: Uint8Array): void {

@@ -101,8 +101,8 @@ function reauthorize(partitions: readonly FetchPartition[], { topicError }: Fetc
 
 /**
  * Shuffles a throttled consumer's partitions, so that none starves. Fetch sessions and librdkafka normally ensure
- * fairness by putting a different partition first in each fetch. Under a quota, however, every second response is
- * empty. With two partitions, for example, the same partition would lose its turn every time.
+ * fairness by putting a different partition first in each fetch. But a throttled consumer alternately gets records and
+ * an empty response. With two partitions, one of them would come first only in the fetches that return nothing.
  */
 function shuffle(partitions: readonly FetchPartition[], random: Random): FetchPartition[] {
   const order: FetchPartition[] = []

@@ -341,7 +341,7 @@ class MetadataBuilder {
 }
 
 /**
- * Authorizes Metadata without revealing whether a topic exists to a client that may not describe it. Such a topic is
+ * Authorizes Metadata. A client that may not describe a topic must not learn whether the topic exists. Such a topic is
  * omitted from an all-topics response, and has no name if it was requested by ID. Automatic topic creation requires an
  * additional permission.
  */

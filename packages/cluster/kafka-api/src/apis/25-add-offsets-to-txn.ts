@@ -9,7 +9,7 @@ import { callTransactionCoordinator, fencedError } from '../transactions/coordin
 /** The first version that supports PRODUCER_FENCED. */
 const FENCED_SINCE = 2
 
-/** Adds the partition of `__consumer_offsets` that stores a group's offsets to a transaction. */
+/** Adds the group's `__consumer_offsets` partition to a transaction. */
 export function addOffsetsToTxn(
   exchange: Exchange<AddOffsetsToTxnResponse>,
   { transactionalId, producerId, producerEpoch, groupId }: AddOffsetsToTxnRequest,

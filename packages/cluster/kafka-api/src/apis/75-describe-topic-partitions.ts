@@ -139,8 +139,8 @@ export const describeTopicPartitionsAccess: AccessRule<
  * Lists the topics that the client may describe, starting at the cursor. Filtering before pagination keeps denied
  * topics from filling a page or appearing in a cursor.
  *
- * A page holds at most `MAX_PARTITIONS` topics. The list allows two more: the topic of this cursor and the topic of the
- * next.
+ * Returns at most `MAX_PARTITIONS` + 2 topics: enough for a full page, plus the topics named in the request's cursor
+ * and the response's cursor.
  */
 function visibleTopics(
   { sortedTopics }: HandlerDeps,

@@ -41,8 +41,8 @@ export const configChanges: Describe<{ readonly resources: readonly Resource[] }
 }
 
 /**
- * Hides the old and new values of a setting whose type is `password`. This release may not know every such setting, so
- * a name that suggests a secret is also enough. Topic and group settings are never secret.
+ * Hides the old and new values of a secret setting. A setting is secret if its type is `password` or its name suggests
+ * a secret. The name check covers settings that this release does not know. Topic and group settings are never secret.
  */
 function redactSecret(change: SettingChange): SettingChange {
   return isSecret(change.name) ? { name: change.name, from: null, to: null, isHidden: true } : change

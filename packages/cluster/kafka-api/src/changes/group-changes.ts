@@ -62,9 +62,9 @@ function committedOffsets({ groups }: BrokerContext, groupId: string, topics: re
 }
 
 /**
- * Reports offset resets, which tools perform by sending OffsetCommit without being a group member. Standalone consumers
- * commit in the same way, but only move forward. So such a commit counts as a reset only if the group has had members
- * or the offset moves backwards.
+ * Reports offset resets. A tool resets offsets by sending OffsetCommit without joining the group. Standalone consumers
+ * commit in the same way, but their groups have no members and their offsets only advance. So a non-member's commit
+ * counts as a reset only if the group has ever had members, or an offset moves backwards.
  */
 export const offsetCommitChanges: Describe<OffsetCommitRequest, OffsetCommitResponse> = (request, broker) => {
   const { groupId: name, memberId, generationIdOrMemberEpoch: generation } = request

@@ -54,8 +54,8 @@ const AUTHENTICATION_APIS: ReadonlySet<number> = new Set(
   [ApiVersionsApi, SaslHandshakeApi, SaslAuthenticateApi].map(({ key }) => key),
 )
 /**
- * The APIs that operators need for diagnosis. They are still served while the broker suspects that it is isolated,
- * because they do not stop producers or consumers from moving to another broker.
+ * The APIs that operators need for diagnosis. A broker that suspects it is isolated still serves them, because doing so
+ * does not keep producers or consumers on this broker.
  */
 const OPERATOR_APIS: ReadonlySet<number> = new Set(
   [DescribeClusterApi, DescribeConfigsApi, DescribeLogDirsApi, DescribeQuorumApi, ListGroupsApi].map(({ key }) => key),
@@ -82,8 +82,8 @@ interface ConnectionState {
    * The correlation id of the connection's initial ApiVersions request, or null if the connection began with another
    * request. A low id suggests a newly started client (see `isNew`).
    *
-   * Group members retry on the same connection, so they would look new forever. Each redirected group request therefore
-   * replaces this id with its own.
+   * When a group request is redirected, a non-null value is updated to that request's correlation id. Otherwise a group
+   * member, which retries without reconnecting, would look newly started forever.
    */
   firstId: number | null
   hasMetadata: boolean
@@ -95,9 +95,9 @@ interface ConnectionState {
  * closing its connection, because an error code would only make it request metadata from this broker again. The first
  * Metadata request of a connection is served, so that a new client can discover the other brokers.
  *
- * If the isolation is only suspected, the other brokers may in fact be dead. So a client that keeps coming back is
- * served for a grace period, and then redirected again. The period is limited because the other brokers may have
- * recovered, or the repeated attempts may have come from different clients with the same address and client id.
+ * Sometimes this broker cannot tell whether it is isolated or the other brokers are dead. A client that keeps coming
+ * back is then served for a grace period before it is redirected again. The period is limited because the other brokers
+ * may have recovered, or the attempts may have come from different clients with the same address and client id.
  */
 export class ClientRedirector {
   private readonly broker: Pick<BrokerContext, 'world' | 'config' | 'failures'>
@@ -131,8 +131,8 @@ export class ClientRedirector {
     // Always serve debug requests, because no other broker can diagnose this one.
     if (key === DebugNodeApi.key) return true
     if (key === MetadataApi.key && !state.hasMetadata) return (state.hasMetadata = true)
-    // Count this redirect toward `ATTEMPTS`, except for group requests other than JoinGroup. Clients retry those
-    // without looking for another coordinator, so the retries do not show that other brokers are unreachable.
+    // Count this redirect toward `ATTEMPTS`. Of the group requests, only JoinGroup counts. Clients retry the others
+    // without looking for a new coordinator, so those retries do not show that other brokers are unreachable.
     if (!this.serves(state) && (key === JoinGroupApi.key || !MEMBER_APIS.has(key))) this.countAttempt(state)
     state.isServed = this.serves(state)
     if (state.isServed) return true

@@ -67,8 +67,8 @@ export class Backpressure extends Deadline {
   }
 
   /**
-   * Mutes the connection for the throttle time, or extends the current mute. The response has told the client this
-   * time, so the client also waits on its side (KIP-219).
+   * Mutes the connection for the throttle time, or extends the current mute. The client learns the throttle time from
+   * the response, and waits too (KIP-219).
    */
   muteFor(ms: number): void {
     const { wheel, world } = this.resources

@@ -66,8 +66,8 @@ export class Connection implements ClientConnection, ByteHandler, BudgetWaiter {
   /** The bytes charged to the request budget for requests that have not started. */
   private frameBytes = 0
   /**
-   * Equal to `frameBytes` while a per-connection limit pauses the connection, and 0 otherwise. `RequestBudget` counts
-   * these bytes as waiting requests, which have a separate memory allowance.
+   * The part of `frameBytes` that `RequestBudget` counts against its separate limit for waiting requests. It is all of
+   * `frameBytes` while the client's own behavior pauses the connection (`Backpressure.isAtLimit`), and 0 otherwise.
    */
   private waitingFrameBytes = 0
   /**
@@ -309,8 +309,8 @@ export class Connection implements ClientConnection, ByteHandler, BudgetWaiter {
       this.lastActiveUs = nowUs
       this.headerChecks = 0
       this.host.accept(this, frame)
-      // The request has started to wait. Schedule an `advance`, which moves the request's memory charge to the
-      // allowance for waiting requests.
+      // The request has started to wait. Waiting requests have a separate memory limit, so schedule an `advance` to
+      // count the request against that limit.
       if (this.pending.unfinishedLast?.isWorking === false) this.advanceSoon()
     }
   }

@@ -17,7 +17,7 @@ const NO_BYTES = new Uint8Array(0)
 const PRODUCE = 0
 /** The maximum length of a client id, in characters. Group members, quotas and logs all retain the id. */
 const MAX_CLIENT_ID = 1000
-/** Requests up to this size are charged at their encoded size, with no allowance for decoding. */
+/** A request up to this size counts against the memory budget at its encoded size. `DECODED_FACTOR` is not applied. */
 const SMALL_BYTES = 64 * 1024
 /**
  * The estimated memory of a decoded request, as a multiple of its encoded size. The estimate assumes lists of small
@@ -151,7 +151,7 @@ export class Exchange<Response = unknown> {
   startUs: number
   /** The first error code in the response. A handler that calls `respondParts` must set this field itself. */
   error: ErrorCode = ErrorCode.NONE
-  /** The first topic whose records the request writes or reads, for the log. */
+  /** The first topic that the request produces to or fetches from. Used in log messages. */
   topic: string | null = null
   /** The phase timings of a produce request, or null for other requests. */
   write: WriteTimes | null = null

@@ -38,7 +38,7 @@ export class PendingRequests {
   isBlocked = false
   private readonly resources: ListenerResources
   private exchanges: Exchange[] = []
-  /** The size of the requests when they started. */
+  /** The total original size of the pending requests, which `maxPendingBytes` limits. */
   private requestBytes = 0
   /** The bytes charged for requests that have just started or that the node is working on. */
   private workingBytes = 0

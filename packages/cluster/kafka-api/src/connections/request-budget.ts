@@ -36,19 +36,19 @@ interface Overdraft {
 /**
  * Limits the memory used by all requests of a listener, including partly received ones. Charging the budget never
  * fails, because the bytes have already arrived. Instead, connections stop reading while the budget is exhausted. One
- * connection at a time may keep reading (the overdraft). Without it, one huge request or several partial requests could
+ * connection at a time may keep reading (the overdraft). Otherwise one huge request or several partial requests could
  * fill the budget and never complete.
  *
  * A request can wait minutes for group members, records or followers, and the requests that would end this wait need
- * memory too. Waiting requests therefore have a separate allowance, and count against the budget only to the extent
- * that they exceed it.
+ * memory too. Waiting requests therefore have a separate allowance, `waitingLimit`. Only their bytes above that
+ * allowance count against the budget.
  */
 export class RequestBudget {
   readonly limit: number
   readonly waitingLimit: number
   private charged = 0
   private waiting = 0
-  /** Whether the budget has been exhausted since the last call of `silent`. */
+  /** Whether the budget has been continuously exhausted since the last call of `silent`. */
   private stayedExhausted = false
   private readonly waiters = new Set<BudgetWaiter>()
   private overdraft: Overdraft | null = null

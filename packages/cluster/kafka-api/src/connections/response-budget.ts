@@ -34,7 +34,7 @@ export class ResponseBudget {
   }
 }
 
-/** Detects whether a client reads a large response slowly, or not at all. */
+/** Distinguishes a client that is slowly reading a large response from one that has stopped reading. */
 export class ReadProgress {
   private unsentBefore = 0
 

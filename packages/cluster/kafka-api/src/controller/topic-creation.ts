@@ -63,9 +63,9 @@ export class TopicCreation {
   }
 
   /**
-   * Returns the error for a missing topic, which is LEADER_NOT_AVAILABLE if the topic can be auto-created. Stopped
-   * brokers count when checking that there are enough brokers for the replication factor, because they create their
-   * replicas when they return. Internal topics are not auto-created here, because their coordinators create them.
+   * Returns the error for a missing topic, which is LEADER_NOT_AVAILABLE if the topic can be auto-created. The
+   * replication factor check includes stopped brokers, because they create their replicas when they return. Internal
+   * topics are not auto-created here, because their coordinators create them.
    */
   errorFor(name: string): ErrorCode {
     if (isInternalTopic(name)) return ErrorCode.UNKNOWN_TOPIC_OR_PARTITION

@@ -51,7 +51,7 @@ export class FetchMemory implements ReadMemory {
     this.loans.push(release)
   }
 
-  /** Marks a read as writing to this memory until `readEnded` is called. */
+  /** Called when a log read starts to fill this memory. Call `readEnded` when it finishes. */
   readStarted(): void {
     this.activeReads++
   }

@@ -125,7 +125,7 @@ export class FetchPartition extends PartitionWaiter implements FetchedPartition 
     } else this.replica = found
   }
 
-  /** Updates the state of the replica. Call it before reading. */
+  /** Gets the current offsets and available bytes from the replica. Call it before reading. */
   refresh(): void {
     if (this.replica === null) return
     const { revision } = this.replica

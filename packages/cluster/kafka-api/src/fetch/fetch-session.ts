@@ -119,7 +119,8 @@ export class FetchSession {
   /** Records the partition states that were sent in the session's initial full response. */
   markAllSent(partitions: readonly FetchPartition[]): void {
     let at = 0
-    // Mark nothing if the request listed a partition twice, because the two lists then do not line up.
+    // Mark nothing if the request listed a partition twice, because `partitions` then does not line up with
+    // `this.order`.
     const sameOrder = partitions.length === this.order.length
     for (const partition of this.order) {
       const sent = sameOrder ? partitions[at++] : undefined

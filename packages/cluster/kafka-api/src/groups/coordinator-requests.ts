@@ -15,7 +15,7 @@ const MAX_AWAITED_GROUPS = 100
 /** A request to one group's coordinator, with the functions that turn its outcome into a client response. */
 export interface CoordinatorRequest<R, Result> {
   readonly groupId: string
-  /** Wait some seconds while the coordinator loads, instead of failing at once. */
+  /** If true, the request waits a few seconds for the coordinator to finish loading, instead of failing at once. */
   readonly waitsForLoading?: boolean
   /**
    * Set if the request may create a share group. Such a request waits briefly for `__share_group_state` to be created.
@@ -31,7 +31,7 @@ export interface CoordinatorRequest<R, Result> {
 /**
  * Sends a request to one group's coordinator, and responds to the client when the result arrives, which can be much
  * later. The client's request buffer is released meanwhile, so the coordinator request must not refer to it. If the
- * client disconnects, the coordinator request is dropped, unless a change observer needs the result.
+ * client disconnects, the coordinator request is dropped, unless the audit log (`ChangeObserver`) needs the result.
  */
 export function callCoordinator<R, Response>(
   exchange: Exchange<Response>,

@@ -4,7 +4,7 @@ import type { OffsetCommitResponse } from '@millrace/groups'
 import type { ClusterImage, TopicImage } from '@millrace/metadata'
 import type { TopicError } from '../connections/exchange.ts'
 
-/** Whether the version of a request names topics by name or by id. */
+/** How a request identifies topics. This depends on the request's version. */
 export type TopicKey = 'name' | 'id'
 
 interface RequestedTopic {

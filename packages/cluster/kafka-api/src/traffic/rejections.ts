@@ -10,7 +10,7 @@ import {
 } from '@millrace/base'
 import type { ProducePartition } from '../produce/produce-partition.ts'
 
-/** The limit on recorded topic names. No real topic has a longer name, but a request can contain one. */
+/** The maximum length of a recorded topic name. No real topic has a longer name, but a request can contain one. */
 const MAX_TOPIC_LENGTH = 250
 /** Clients get these errors in normal operation, and their retry succeeds. */
 const ROUTINE: ReadonlySet<number> = new Set([ErrorCode.NOT_LEADER_OR_FOLLOWER, ErrorCode.CONCURRENT_TRANSACTIONS])

@@ -13,8 +13,8 @@ export interface TransactionCoordinatorRequest<R, Response> {
 }
 
 /**
- * Sends a request to the transaction coordinator and relays the result to the client. The response may have to wait
- * until the coordinator's records are committed, but no longer.
+ * Sends a request to the transaction coordinator and relays the result to the client. At most, the response waits for
+ * the coordinator's records to be committed.
  */
 export function callTransactionCoordinator<R, Response>(
   exchange: Exchange<Response>,

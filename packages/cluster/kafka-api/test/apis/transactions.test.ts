@@ -159,8 +159,8 @@ test('TxnOffsetCommit waits for its own confirmation, whatever happens to the pr
   }
   for (const partition of [0, 1, 2]) client.send(TxnOffsetCommitApi, 3, txnOffsetCommit([partition]))
   world.time.turn()
-  // Each commit must unblock the connection only once. The first commit does so when the transaction coordinator
-  // confirms it. Its later failure must not do so again, or the third commit could overtake the second.
+  // The connection starts the second commit once the transaction coordinator confirms the first. When the first commit
+  // later fails, that must not start the third, which could overtake the second.
   calls[0]?.request(() => {})
   world.time.turn()
   calls[0]?.failed(ErrorCode.COORDINATOR_NOT_AVAILABLE)

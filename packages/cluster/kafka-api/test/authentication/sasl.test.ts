@@ -370,7 +370,7 @@ test('after a handshake of version 0 the messages have no header, as older clien
 })
 
 describe('a client that fails to log in all the time', () => {
-  /** Attempts a login, and returns whether the node closed the connection first. */
+  /** Connects and sends a wrong password. Returns true if the node closed the connection before the login began. */
   const isTurnedAway = ({ world, connect }: Harness): boolean => {
     const client = connect()
     world.time.turn()

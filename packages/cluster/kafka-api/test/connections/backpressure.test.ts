@@ -19,7 +19,7 @@ function node(options: HarnessOptions = {}) {
   return { ...of, replica, written, budget: (of.listener as ServingListener).requestBudget }
 }
 
-/** Builds acks=0 produce requests, using each batch's timestamp as its sequence number. */
+/** Builds acks=0 produce requests. Batch i has the timestamp `NOW + i`, so that tests can check the write order. */
 function produces(client: TestClient, count: number, codec: 'gzip' | 'none' = 'none'): Buffer {
   const frames = Array.from({ length: count }, (_, at) => {
     const records = batch([NOISE], { codec, timestamps: [NOW + at] })
@@ -28,7 +28,7 @@ function produces(client: TestClient, count: number, codec: 'gzip' | 'none' = 'n
   return Buffer.concat(frames)
 }
 
-/** Sends a request in the pieces in which a socket delivers it. */
+/** Sends a request in 64 KiB chunks, as a socket would deliver it. */
 function sendInPieces({ end }: TestClient, frame: Uint8Array): void {
   for (let at = 0; at < frame.length; at += 65_536) end.send(frame.subarray(at, at + 65_536))
 }

@@ -207,7 +207,7 @@ describe('a partition that is read in several pieces', () => {
     const client = connect()
     sent(world, client)
     if (what === 'an error') {
-      // The first piece is already being read, so the second one fails.
+      // Make the next read fail. That is the read of the second piece, because the first has already started.
       replica.readErrors = 1
     } else replica.error = ErrorCode.NOT_LEADER_OR_FOLLOWER
     world.time.pass(20)

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { ClientTable } from '../../src/traffic/client-table.ts'
 
-/** Records `requests` produce requests for a client. */
+/** Adds the given number of requests to a client's counters, with one produced record each. */
 function write(table: ClientTable, clientId: string, requests: number): void {
   const client = table.find('alice', clientId)
   client.recordsIn += requests

@@ -175,7 +175,8 @@ function partitionChanges(
     const directory = directoryOf(partition, brokerId)
     used.add(directory)
     const older = outdated.includes(directory) ? { untrusted: itself, restored: itself } : {}
-    // Keep the flags in `older`, because a replica restored from a file-by-file backup is often damaged as well.
+    // Include `older`, so that a damaged replica is still marked as restored. A replica that comes from a file-by-file
+    // backup is often both.
     if (damaged.size > 0 && damaged.has(partitionIdKey(partition)))
       return { ...older, untrusted: itself, damaged: itself }
     // In page-cache mode, an offline directory counts as lost too, because it may not have been closed cleanly.
@@ -270,8 +271,8 @@ function staysFenced(broker: BrokerImage, request: RequestOf<'heartbeat'>): bool
 }
 
 /**
- * Builds the records for a changed broker and its partitions. `changed` is called for each changed partition, except
- * when the broker becomes inactive.
+ * Builds the records for a broker's new state and the resulting partition changes. Each partition change is also passed
+ * to the `changed` callback, unless the broker is becoming inactive.
  */
 // oxlint-disable-next-line max-params -- only a heartbeat has the last one.
 function* brokerRecords(
@@ -317,7 +318,7 @@ export function* fenceBroker(context: MachineContext, request: RequestOf<'fenceB
   return { records, response: { error, message: null } }
 }
 
-/** Takes brokers that were found dead together out of leaderships and ISRs. */
+/** Fences several dead brokers at once, and removes them from leaderships and ISRs. */
 export function* fenceBrokers(context: MachineContext, { brokers }: RequestOf<'fenceBrokers'>): SplitDecision<Outcome> {
   const dead = [...context.state.brokers.values()].filter(
     ({ id, epoch, fenced }) =>

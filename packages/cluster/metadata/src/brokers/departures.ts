@@ -90,9 +90,9 @@ function* leaveByRanges(
 }
 
 /**
- * Returns the records of one part: first the `brokersLeave` records, then the explicit partition changes. An explicit
- * change can complete a reassignment and so take a partition off a broker. If it came first, a `brokersLeave` record
- * would cover the wrong partitions.
+ * Returns the records of one log entry: first the `brokersLeave` records, then the explicit partition changes. The
+ * order matters, because `brokersLeave` identifies partitions by their position in a broker's partition list. An
+ * explicit change can shift those positions, by completing a reassignment that takes a partition off the broker.
  */
 function partRecords(runs: readonly LeaveRun[]): MetadataRecord[] {
   return [...runs.flatMap((run) => run.ruleRecord() ?? []), ...runs.flatMap(({ explicit }) => explicit)]

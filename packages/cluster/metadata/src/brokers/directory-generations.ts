@@ -22,9 +22,9 @@ export function outdatedDirectories({ generations }: Registering, old: BrokerIma
 /**
  * Returns the directory generations to store after a registration.
  *
- * An online directory that reports no generation loses its stored value. It may have been used in the meantime by an
- * older release, which does not track generations. An offline directory keeps its stored value as long as replicas are
- * assigned to it (`used`).
+ * If an online directory reports no generation, its stored generation is dropped. An older release, which does not
+ * track generations, may have used the directory in the meantime. An offline directory keeps its stored generation as
+ * long as replicas are assigned to it (`used`).
  */
 export function nextGenerations(
   { directories, generations }: Registering,

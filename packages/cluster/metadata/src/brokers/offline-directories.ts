@@ -13,7 +13,7 @@ export function isOffline(
   return offlineDirectories.some(({ directoryId }) => directoryId === directory || directoryId === UNASSIGNED)
 }
 
-/** The offline directories that a broker reports, as two lists in the same order. */
+/** The ids and paths of a broker's offline directories, as parallel arrays. */
 interface OfflineReport {
   readonly offlineDirectories?: readonly Uuid[]
   readonly offlinePaths?: readonly string[]

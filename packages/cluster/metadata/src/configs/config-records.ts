@@ -45,8 +45,8 @@ export function* configChangeRecords(context: MachineContext, altered: ReadonlyM
 }
 
 /**
- * Yields the partitions that these resources' settings apply to. For cluster-wide settings, `kind` narrows the search.
- * The result can still include partitions that do not match `kind`.
+ * Yields the partitions that a settings change may affect. For a cluster-wide change, these are the partitions that
+ * match `kind`. Otherwise they are all partitions of the changed topics, regardless of `kind`.
  */
 function* affectedPartitions(
   { state }: MachineContext,

@@ -72,7 +72,7 @@ export class SortedKeys {
     if (keys.length + following.length <= CHUNK / 2) this.chunks.splice(at, 2, this.chunk(keys.concat(following)))
   }
 
-  /** The first chunk with a key that is not below `key`, or the number of chunks. */
+  /** Returns the index of the first chunk that has a key >= `key`, or `chunks.length` if there is none. */
   private findChunk(key: number): number {
     let low = 0
     for (let high = this.chunks.length; low < high;) {

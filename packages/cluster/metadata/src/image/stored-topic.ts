@@ -65,7 +65,7 @@ export class StoredTopic implements TopicImage {
   put(number: number, packed: PackedPartition): void {
     const at = Math.floor(number / CHUNK)
     const chunk = this.#chunks[at]
-    // Unlike `push`, `concat` reserves no spare capacity, which would triple the size of a small topic.
+    // Use `concat`, because `push` reserves spare capacity that would triple the size of a small topic.
     if (chunk === undefined) this.#chunks = at === 0 ? [[packed]] : this.#chunks.concat([[packed]])
     else if (number === this.#size) this.#chunks[at] = chunk.concat([packed])
     else if (this.#isShared?.[at] === true) {

@@ -26,8 +26,8 @@ export function* electLeaders(
   const elect = (partition: PartitionImage): MetadataRecord | null =>
     answer(partition, electOne(decider, partition, election))
   if (partitions === null) {
-    // First visit the leaderless partitions, then those with a non-preferred leader. The second pass never revisits a
-    // partition: it runs only for a preferred election, where the first pass elects only preferred leaders.
+    // Visit the leaderless partitions first. A preferred election then visits those with a non-preferred leader. No
+    // partition is visited twice, because the first pass of a preferred election elects only preferred leaders.
     const open = yield* splitter.each(state.partitionsByCondition('leaderless'), elect)
     if (election === 'unclean') return { records: open, response }
     return { records: yield* splitter.each(state.partitionsByCondition('displaced'), elect, open), response }

@@ -22,9 +22,9 @@ import type { RequestedChange, ElectionContext } from './requested-change.ts'
  * watermark cannot advance with so small an ISR, so ELR members have every acknowledged record and can lead without
  * data loss. The ELR is empty whenever the ISR has at least the minimum size.
  *
- * The ISR contains only eligible replicas and may become empty. The partition then has no leader, and only an ELR
- * member can be elected without data loss. If no replica has ever had records, nothing was committed, and any replica
- * may lead.
+ * Every ISR member needs an active broker and an online directory, so the ISR may become empty. The partition then has
+ * no leader, and only an ELR member can be elected without data loss. If no replica has ever had records, nothing was
+ * committed, and any replica may lead.
  *
  * A reassignment completes in the same record that adds the last target replica to the ISR. That record removes the
  * outgoing replicas, and elects a new leader if the old leader is among them.
@@ -372,8 +372,8 @@ function oldestFirst(partition: PartitionImage): readonly number[] {
 }
 
 /**
- * Picks a replica that lost its directory to lead with an empty log. If the partition ever had records, only an
- * operator may request this.
+ * Picks a leader from the replicas whose directories were lost. That leader starts with an empty log. If the partition
+ * ever had records, only an operator may request this.
  */
 function emptyReplica(
   partition: PartitionImage,

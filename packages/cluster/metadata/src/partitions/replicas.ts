@@ -109,9 +109,10 @@ function proposalProblem(
 }
 
 /**
- * Removes quarantined replicas from the ISR and ELR, even if no other member remains. Such a replica then copies the
- * log again from the leader, or waits until there is a leader. A report with an old partition epoch is ignored, because
- * the replica's log may have been replaced since.
+ * Handles a broker's report that it has quarantined replicas (stopped serving them), for example because their logs are
+ * corrupt. Each is removed from the ISR and ELR, even if no other member remains. It then copies the log again, once
+ * there is a leader. A report with an old partition epoch is ignored, because the replica's log may have been replaced
+ * since.
  *
  * If the quarantined replica was just chosen in an unclean election, the next replica is elected in its place. Whoever
  * requested that election has already accepted data loss.

@@ -21,7 +21,7 @@ const TIE_BREAKER_RANGE = 2 ** 30
  * 2. Put a partition's replicas in different racks. A broker without a rack counts as a rack of its own.
  * 3. Spread the topic's leaders, and then its replicas, evenly over the brokers.
  * 4. Prefer the broker with the fewest leaders or replicas in the whole cluster.
- * 5. For a follower, prefer the broker that leads the most partitions. The other brokers will get the next leaders.
+ * 5. For a follower, prefer the broker with the most leaders, to leave room on the others for upcoming leaders.
  * 6. Break ties at random.
  *
  * The brokers are kept in heaps, so placing a replica takes O(log n) time for n brokers.

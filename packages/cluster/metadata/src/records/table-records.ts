@@ -20,7 +20,7 @@ function table<const N extends string, const F extends FieldMap>(
 
 const move = { topicId: uuid, partition: int32, from: array(int32), to: array(int32) }
 
-/** The record types of the tables, in the order of a snapshot. */
+/** The record type of each table, in the order in which snapshots store the tables. */
 export const TABLE_RECORDS = [
   table(23, 'backupDefault', { coversAllTopics: bool }),
   table(24, 'loginSecret', { secret: string }),

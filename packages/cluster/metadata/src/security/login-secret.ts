@@ -6,7 +6,8 @@ import { ONLY_ROW } from '../records/table-records.ts'
 
 /**
  * Returns the secret from which all nodes derive fake salts for nonexistent SCRAM users. The fake salts keep clients
- * from finding out which users exist. Null if all active controllers so far ran a release without this secret.
+ * from finding out which users exist. Null if no controller has created the secret yet; earlier releases do not create
+ * it.
  */
 export function loginSecret(image: Pick<ClusterImage, 'table'>): string | null {
   return image.table('loginSecret').get(ONLY_ROW)?.secret ?? null

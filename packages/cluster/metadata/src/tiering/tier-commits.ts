@@ -57,8 +57,8 @@ export function commitTiers(
 }
 
 /**
- * Whether the leader may upload segments. It may not while another replica could still turn out to have a more complete
- * log and take over, because an upload cannot be undone.
+ * Whether the leader may upload segments. An upload cannot be undone, so uploads wait as long as another replica might
+ * have a more complete log and replace this leader.
  */
 export function mayUpload({ staleLeaderEpoch, uncompared }: PartitionImage): boolean {
   return staleLeaderEpoch === 0 || uncompared.length === 0

@@ -33,8 +33,8 @@ export function locateTier(
 }
 
 /**
- * Returns the records that accept a broker's claim on the bucket. From then on, only the object store that contains
- * this claim counts as the cluster's bucket.
+ * Returns the records that accept a broker's claim on the bucket. `claim` identifies a marker object in the bucket.
+ * From then on, only a bucket with that object counts as the cluster's bucket.
  */
 export function claimRecords(
   { tierOwner: owner, tierLocation: location }: ClusterImage,

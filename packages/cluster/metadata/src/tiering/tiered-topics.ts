@@ -17,7 +17,7 @@ function isSet(settings: Properties, name: string): boolean {
   return parseBoolean(settings.get(name) ?? '')
 }
 
-/** Throws `Rejected` if tiered storage rules out these settings for a topic, which may be new. */
+/** Throws `Rejected` if the settings `next` break a rule of tiered storage. The topic need not exist yet. */
 export function checkTiering(image: ClusterImage, topic: string, next: Properties): void {
   const problem = isSet(next, ENABLE) ? enabledProblem(image, topic, next) : disabledProblem(image, topic, next)
   if (problem !== null) throw new Rejected(ErrorCode.INVALID_CONFIG, `${ENABLE}: ${problem}`)

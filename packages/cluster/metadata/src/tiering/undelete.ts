@@ -60,8 +60,8 @@ export function incarnationRecords(context: MachineContext, topics: readonly Res
 }
 
 /**
- * Handles the `open` step of an undelete. The step fails if a topic has been deleted again in the meantime. Even if
- * that topic exists again by now, its incarnation no longer matches the request's `leaderEpoch`.
+ * Handles the `open` step of an undelete. The step fails if a topic has been deleted again in the meantime. It also
+ * fails if that topic was then undeleted again, because its incarnation no longer matches the request's `leaderEpoch`.
  */
 export function openingRecords({ state }: MachineContext, topics: readonly RestoredTopic[]): MetadataRecord[] {
   return topics.flatMap(({ topicId, name, leaderEpoch }) => {

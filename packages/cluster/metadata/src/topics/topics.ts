@@ -29,8 +29,8 @@ import { configRecord, partitionRecord } from '../image/snapshot.ts'
 import { checkTiering, deletedTier } from '../tiering/tiered-topics.ts'
 
 /**
- * The maximum number of partitions in a cluster without split decisions. In such a cluster, all partition changes
- * caused by a broker failure must fit into one log entry.
+ * The partition limit of a cluster whose controller cannot split a change across log entries (see `SplitDecision`). All
+ * partition changes caused by a broker failure must then fit into one entry.
  */
 export const MAX_UNSPLIT_PARTITIONS = 100_000
 

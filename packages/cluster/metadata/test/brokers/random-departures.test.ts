@@ -66,8 +66,8 @@ test('replaying the records for many leaving brokers gives the same state as one
     using _ = overrideLimits({ decisionPartitions: 2 ** random.below(8) })
     const start = new Fork(cluster.committed, new Map())
     start.write([SPLIT_DECISIONS, ...randomTopics(random)])
-    // Cover both code paths. With 9 or 10 departing brokers, the controller handles one range of topics at a time
-    // (`leaveByRanges`). With 8 or 11, it handles one broker at a time.
+    // Cover both code paths. The controller uses `leaveByRanges` if more than 8 brokers leave, but no more than half of
+    // the 20. Otherwise it handles one broker at a time.
     const gone = someBrokers(random, 8 + random.below(4))
     const brokers = gone.map((brokerId) => ({ brokerId, brokerEpoch: cluster.epoch(brokerId) }))
     const [atomic, divided] = [new Fork(start.follower, new Map()), new Fork(start.follower, new Map())]

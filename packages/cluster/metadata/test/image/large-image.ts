@@ -71,7 +71,8 @@ export function* allPartitions(image: ImageState): Iterable<PartitionImage> {
 }
 
 /**
- * A partition's state after a power failure. This is the worst case for memory that can affect all partitions at once.
+ * A partition's state after a power failure. Of the states that all partitions can be in at once, this one takes the
+ * most memory.
  */
 export function outage({ replicas, directories }: PartitionImage): Change {
   return {

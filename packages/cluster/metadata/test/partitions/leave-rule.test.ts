@@ -162,7 +162,8 @@ test.each([1, 2, 7])('a rack leaves range by range with the same result, in part
   const random = new SeededRandom(`rack-${size}`)
   const cluster = new Harness().start(...Array.from({ length: 18 }, (_, at) => at + 1))
   const replicas = (): number[] => [1 + random.below(4), 5 + random.below(9), 14 + random.below(5)]
-  // Vary `min.insync.replicas`, so that some topics differ from what the rule assumes and need exceptions.
+  // A `brokersLeave` record assumes one `min.insync.replicas` for all topics. Vary the setting, so that some partitions
+  // must be listed as exceptions.
   for (let topic = 0; topic < 6; topic++)
     cluster.topic(`t${topic}`, Array.from({ length: 3 }, replicas), { 'min.insync.replicas': `${1 + (topic % 3)}` })
   const rack = [...cluster.image.brokers.values()].slice(0, 9)

@@ -26,8 +26,8 @@ function noFile(path: string): IoError {
 }
 
 /**
- * Whether an open in `read` mode failed because it also asked for write access. Some systems need write access to sync
- * a file. After such a failure, the file can be opened read-only, but cannot be synced.
+ * Whether opening a file in `read` mode failed for lack of write access. On some systems, that mode requests write
+ * access too, because syncing needs it. The file can then still be opened read-only, but cannot be synced.
  */
 function isReadOnly(error: NodeJS.ErrnoException | null, mode: OpenMode, flags: number): boolean {
   return mode === 'read' && flags !== O_RDONLY && ['EPERM', 'EACCES', 'EROFS', 'EBUSY'].includes(error?.code ?? '')

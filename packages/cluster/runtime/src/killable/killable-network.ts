@@ -77,7 +77,10 @@ function gateStream(stream: ByteStream, gate: CallbackGate): ByteStream {
   }
 }
 
-/** Wraps the connections to other nodes so that their callbacks pass through the gate. */
+/**
+ * Wraps the connections to other nodes, so that their callbacks do not run while the process is paused or after it has
+ * exited.
+ */
 export function killablePeers(inner: Peers, gate: CallbackGate): Peers {
   const inside = (handler: PeerHandler): PeerHandler => ({
     opened: (hello) => gate.run(() => handler.opened(hello))(),

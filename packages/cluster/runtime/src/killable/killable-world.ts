@@ -19,7 +19,7 @@ export interface KillableWorld {
   resume(): void
 }
 
-/** The event paths into a node on which a test can inject latency. */
+/** Lets a test delay a node's network events and disk events separately. */
 export interface LatencyPaths {
   readonly network: LatencyPath
   readonly disk: LatencyPath

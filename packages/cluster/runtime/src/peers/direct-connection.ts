@@ -46,7 +46,7 @@ export class DirectConnection implements EndTurns {
     return (opener === one && this.acceptor === other) || (opener === other && this.acceptor === one)
   }
 
-  /** Delivers the frames that were buffered while the link was silent or a node paused. */
+  /** Delivers the frames that were buffered during a link interruption or a node's pause. */
   wake(): void {
     this.near.schedule()
     this.far.schedule()

@@ -34,7 +34,7 @@ export class GrpcPeers implements Peers {
   readonly security: PeerSecurity | null
 
   /**
-   * `log` receives a warning when something other than a node connects. Without `security` connections are neither
+   * `log` receives a warning when something other than a node connects. If `security` is null, connections are neither
    * encrypted nor authenticated.
    */
   constructor(log: RateLimitedLog | null = null, security: PeerSecurity | null = null) {

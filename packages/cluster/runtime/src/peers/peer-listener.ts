@@ -18,7 +18,8 @@ import { SERVER_OPTIONS } from './peer-service.ts'
 import type { peerService } from './peer-service.ts'
 
 /**
- * The connection limit. It covers every lane from every node of a large cluster, plus reconnects and TLS handshakes.
+ * The connection limit. It leaves room for every node of a large cluster to open each kind of stream, plus reconnects
+ * and TLS handshakes.
  */
 const MAX_CONNECTIONS = 2048
 /** A connection without a stream is closed after this time. */

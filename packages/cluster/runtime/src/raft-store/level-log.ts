@@ -30,12 +30,12 @@ export interface ReadEnd {
   last: number
 }
 
-/** The log is damaged: entries are missing or corrupt, or it does not match its state. */
+/** Thrown if log entries are missing or corrupt, or do not match the `StoredState` that was saved with them. */
 export class LogDamaged extends Error {
   override readonly name = 'LogDamaged'
 }
 
-/** The LevelDB database of a raft store: entries by index, and the state. */
+/** The LevelDB database of a Raft store. It holds the log entries, keyed by index, and the `StoredState`. */
 export class LevelLog {
   private readonly path: string
   private readonly level: Level<Buffer, Buffer>

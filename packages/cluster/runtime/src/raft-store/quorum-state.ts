@@ -7,14 +7,19 @@ import { currentSystem } from '../system.ts'
 import { decodeState, encodeState } from './stored-state.ts'
 import type { StoredState } from './stored-state.ts'
 
-/** Each slot has its own page, so that an incomplete write after a power loss damages only one of them. */
+/**
+ * The file has two slots, each for one version of the state. A slot fills a whole page, so that a write torn by a power
+ * loss cannot damage the other slot.
+ */
 const SLOT_BYTES = 4096
 const SLOTS = 2
 
 /**
- * The file `quorum-state`, which records the state that the log must have. Its two slots are overwritten alternately,
- * and the newest slot with a valid checksum wins. The file never grows, so a sync changes no file system metadata and
- * costs only one write.
+ * The file `quorum-state`, which holds a second copy of the `StoredState`. Comparing it with LevelDB's copy reveals
+ * whether LevelDB has lost writes.
+ *
+ * The file's two slots are overwritten alternately, and the newest slot with a valid checksum wins. The file never
+ * grows, so a sync changes no file system metadata and costs only one write.
  */
 export class QuorumStateFile {
   private readonly handle: FileHandle

@@ -118,7 +118,8 @@ const TURNS: Readonly<Record<string, (env: TimersEnv) => Promise<void>>> = {
     let rounds = 0
     const again = (): void => {
       rounds++
-      // The test waits for a second round, so run one even if the timer has already fired, as it can on a busy machine.
+      // Always run this callback at least twice, because the test waits for that. On a busy machine, the timer can fire
+      // before the first run.
       if (!over || rounds === 1) timers.endOfTurn(again)
     }
     timers.endOfTurn(again)

@@ -43,8 +43,9 @@ export const isArchiving = ({ state }: Run): boolean => state === 'rejected' || 
  * runs cover `[startOffset, endOffset)` without holes. Records from `endOffset` on are available and were never
  * delivered.
  *
- * Finished (acknowledged or archived) runs are dropped from the front, and merged when adjacent. So there are at most
- * twice as many runs as unfinished records, however wide the offset range is.
+ * Finished (acknowledged or archived) runs are dropped from the front, and merged when adjacent. Every finished run
+ * therefore follows an unfinished one. This limits the number of runs to twice the number of unfinished records,
+ * however wide the offset range is.
  */
 export class Runs {
   startOffset: number

@@ -101,8 +101,8 @@ export class Trial {
   private checkLimits(limits: AcquireLimits, taken: readonly ModelRecord[], batches: readonly LogBatch[]): void {
     const { deliveryCountLimit } = this.model.options
     const bytes = batches.reduce((sum, batch) => sum + batch.bytes, 0)
-    // Unless `isRecordLimit` is set, a fetch may exceed the record limit to complete its last batch. In that case,
-    // ignore the records after that batch's first offset.
+    // Unless `isRecordLimit` is set, a fetch may exceed `maxRecords` to complete its last batch. Only the first offset
+    // of that batch then counts toward the limit.
     const limited = taken.filter(({ offset }) => limits.isRecordLimit || offset <= (batches.at(-1)?.firstOffset ?? 0))
     const isLastAttempt = taken.some(({ deliveries }) => deliveries > 2 && deliveries === deliveryCountLimit)
     assert.ok(limited.length <= limits.maxRecords)

@@ -120,7 +120,10 @@ export class BatchCleaner implements BatchVisitor {
   /** The offset after the last tombstone or transaction marker that was removed; 0 if none was. */
   purgedEnd = 0
   private readonly options: CleanerOptions
-  /** Whether the current batch was repaired. If so, it counts as changed even if all its records are retained. */
+  /**
+   * Whether `repairCompacted` modified the current batch. If so, the batch counts as changed even if all its records
+   * are retained.
+   */
   private repaired = false
 
   constructor(options: CleanerOptions) {

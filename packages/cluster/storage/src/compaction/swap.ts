@@ -40,8 +40,8 @@ export interface Swap {
  * 4. The marker is removed, and the directory is synced.
  *
  * If startup (`completeSwaps`) finds a marker, it uses the `.cleaned` file if the size matches, and otherwise
- * `<base>.log`. It removes the segments that start inside the compacted one, which must be old because segments never
- * overlap.
+ * `<base>.log`. Live segments never overlap, so any segment that starts inside the compacted one is old, and startup
+ * removes it.
  *
  * Fails on disk errors. The result is `false` if the swap was cancelled.
  */

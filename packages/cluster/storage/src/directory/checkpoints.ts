@@ -147,8 +147,9 @@ export class DirectoryCheckpoints {
    * Returns the recovery point to checkpoint. It does not advance while a truncation is waiting to be applied to the
    * log's files.
    *
-   * Startup expects the leader epoch file to cover every record below the recovery point. That file cannot be updated
-   * during the wait, because a crash would bring the truncated records back.
+   * During that wait, a crash would bring the truncated records back, so the leader epoch file must keep describing
+   * them instead of the new records. The recovery point must wait too, because startup expects that file to cover every
+   * record below the recovery point.
    */
   private recoveryPointOf({ name, truncation, recoveryPoint }: SegmentedLog): number {
     if (!truncation.isDelayed) return recoveryPoint

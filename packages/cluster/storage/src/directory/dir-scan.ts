@@ -17,8 +17,8 @@ export interface DirScan {
    * The directories that may hold logs, in groups that startup opens one after another. A directory is skipped if its
    * partition or topic ID conflicts with a log from an earlier group.
    *
-   * Directories listed in the checkpoints come first. Names with a random suffix precede plain `<topic>-<partition>`
-   * names, because a log gets a suffix only when its plain name cannot be used.
+   * Directories listed in the checkpoints come first. If a partition has both `orders-0+<id>` and `orders-0`, the
+   * suffixed directory takes precedence: the suffix shows that the log could not use `orders-0`.
    */
   readonly rounds: readonly (readonly string[])[]
   /** The directories of deleted logs. */

@@ -72,7 +72,8 @@ class LogReplay {
         (batch) =>
           nextOffset(batch, 0) <= extent.end && nextOffset(batch, 0) > Math.max(this.log.logStart, this.recoveryPoint),
       )
-      // Apply the same repair that reads apply, so that the comparison with the log finds no false differences.
+      // Reads from the log apply `repairCompacted`. Apply it to the journal's batches too, so that identical batches
+      // compare as equal.
       for (const batch of batches) repairCompacted(batch, 0)
       this.compare(extent, batches, () => this.replay(index + 1))
     })
@@ -85,7 +86,8 @@ class LogReplay {
     if (first === undefined) return then()
     const offset = baseOffset(first, 0)
     if (offset >= log.endOffset) return this.append(extent, batches, then)
-    // The first segment starts inside this batch, so all segments predate a truncation and must be discarded.
+    // The first segment starts in the middle of this journaled batch. Batches never span segments, so the segments must
+    // be left over from before a truncation. Discard them all.
     if (offset < log.logStart) return this.truncate(offset, () => this.append(extent, batches, then))
     const bytes = batches.reduce((sum, batch) => sum + batch.length, 0)
     let slice: LogSlice | null = null

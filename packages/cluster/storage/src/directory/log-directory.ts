@@ -61,8 +61,8 @@ const OPENING_TIMEOUT_US = 30_000_000
 const COMPACTION_DEBT_MS = 60_000
 
 /**
- * Opens a log directory on the world's disk. Call `open` first, and wait for it before any other call. The caller makes
- * sure that no other process uses the directory.
+ * Returns a `LogDirectory` on `world.disk`. Call its `open` method, and wait for the result before any other call. The
+ * caller must ensure that no other process uses the directory.
  */
 export function openLogDirectory(world: World, options: LogDirectoryOptions): LogDirectory {
   return new FileLogDirectory(world, options)
@@ -233,9 +233,9 @@ class FileLogDirectory implements LogDirectory, PartitionDirDeps, StartupDeps, S
   /**
    * Syncs all segments, so that the journal can drop its copy of their changes.
    *
-   * If a truncation has not been applied to the files yet, this method waits for it and then syncs again. The journal
-   * must keep the truncation's entry until then: a sync does not touch the removed segments, so a crash would bring
-   * them back. A truncation can be held up by a full disk, or by a later truncation that is not journaled yet.
+   * If a truncation has not been applied to the files yet, this method waits for it and then syncs again. Until then,
+   * the truncated records are still on disk, and only the journal's entry keeps a crash from bringing them back. A
+   * truncation can be held up by a full disk, or by a later truncation that is not journaled yet.
    */
   private syncRemaining(done: Done<void>, schedule?: () => number): void {
     const again = (): void => {

@@ -166,7 +166,8 @@ class LogLoader {
   }
 
   private withoutTopicId(entries: readonly DirEntry[]): void {
-    // An empty directory with a plain name may not be ours, so leave it. A new log with that name will reuse it.
+    // Leave an empty directory named `<topic>-<partition>` alone, because this node may not have created it. A new log
+    // with that name will reuse it.
     const isOwn = entries.length > 0 || !this.dir.endsWith(`/${this.request.name}`)
     if (isOwn && hasNoData(entries)) this.done(null, { kind: 'unfinished' })
     else if (this.isCheckpointed || this.listing.hasMetadata)
@@ -233,9 +234,9 @@ class LogLoader {
   }
 
   /**
-   * Deletes the segments below the log start that the previous process left behind, and passes the remaining segments
-   * to `next`. Some files may already be gone. The directory is synced before the deletion, because the file names of
-   * the remaining segments may not be durable yet.
+   * Deletes leftover segments below the log start, and passes the remaining segments to `next`. Some files may already
+   * be gone. The directory is synced first, so that a power loss cannot keep the deletions but lose the directory
+   * entries of the remaining segments.
    */
   private dropBelow(logStart: number, next: (segments: Segment[]) => void): void {
     const { world, remover, background } = this.request
@@ -296,9 +297,9 @@ class LogLoader {
    * Opens a log that, according to the journal, was emptied and continues at `initialOffset`. The segments are normally
    * discarded, because the journal can rebuild the log.
    *
-   * However, `writeThrough` appends reach the segments before the journal, so segments written after the log was
-   * emptied must be kept. Such segments begin between `initialOffset` and the log start, and end with a leader epoch
-   * above `removedEpoch`.
+   * However, segments that were written after the log was emptied must be kept: they may hold `writeThrough` appends
+   * that never reached the journal. Two conditions identify such segments. The first one begins between `initialOffset`
+   * and the log start, and the last record has a leader epoch above `removedEpoch`.
    */
   private openEmptied(segments: Segment[], { initialOffset, removedEpoch }: LogChanges): void {
     const restart = (): void => this.openRestarted(initialOffset ?? 0)

@@ -90,7 +90,7 @@ type SegmentContent = (BatchRun | Uint8Array)[]
 class Repair {
   private readonly request: NamedRequest
   private readonly listing: DirListing
-  /** The segments of the repaired log. Any records rescued from the journal start the last segment. */
+  /** The segments of the repaired log. If records were rescued from the journal, the last segment begins with them. */
   private segments: readonly SegmentFile[]
   /** The files that the repair changes, in write order. */
   private readonly files: RepairedFile[] = []

@@ -22,8 +22,8 @@ export interface PartitionDirDeps extends CreationDeps {
 }
 
 /**
- * Tracks the logs of a log directory and their partition directories. A deleted log's name is free for reuse at once,
- * unless a resource shortage delays the rename.
+ * Tracks the logs of a log directory and their partition directories. Deleting a log renames its directory, which frees
+ * the name for reuse. The rename is immediate, unless a resource shortage delays it.
  */
 export class PartitionDirs {
   private readonly directory: PartitionDirDeps

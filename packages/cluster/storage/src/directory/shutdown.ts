@@ -22,7 +22,7 @@ export interface ShutdownDeps extends LogDeps {
   readonly dirs: PartitionDirs
   readonly compactor: Compactor
   readonly checkpoints: DirectoryCheckpoints
-  /** Whether a truncation waits for the journal, or to be applied to the files. */
+  /** Whether any truncation has yet to be journaled or applied to the files. */
   readonly isTruncating: boolean
 }
 

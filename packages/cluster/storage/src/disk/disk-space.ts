@@ -21,7 +21,7 @@ export interface DiskSpaceOptions {
 }
 
 /**
- * Watches the free space of a directory's disk. `full` is true while less than the reserve is free, or after a write
+ * Watches the free space of a directory's disk. `full` is true while less than `reserveBytes` is free, or after a write
  * failed for lack of space.
  */
 export class DiskSpace {
@@ -56,7 +56,10 @@ export class DiskSpace {
     this.timer?.cancel()
   }
 
-  /** Subtracts an append from the free space. Checks the disk at once if that may have fallen to the minimum. */
+  /**
+   * Subtracts an append from the estimated free space. If the estimate falls below `reserveBytes`, checks the disk at
+   * once.
+   */
   wrote(bytes: number): void {
     this.freeBytes -= bytes
     if (!this.full && this.freeBytes < this.options.reserveBytes) this.poll()

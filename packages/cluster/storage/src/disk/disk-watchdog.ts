@@ -43,7 +43,7 @@ export interface DiskWatchdogOptions {
   readonly timeoutMs: number
   /** Called in a later turn when `stalled` has changed. */
   readonly changed: () => void
-  /** Called at each tick of a stall that has lasted longer than startup or shutdown will wait. */
+  /** Called repeatedly once a stall has lasted so long that startup or shutdown should give up. */
   readonly timedOut: (error: IoError) => void
 }
 

@@ -147,9 +147,10 @@ export function parseSwapMarkerName(name: string): number | null {
 }
 
 /**
- * The fields in the name of a file that holds a quarantined log's batches, saved from the journal. `baseOffset` is the
- * file's first offset. The log's segments may hold batches beyond the file's last offset. Such a batch is valid only if
- * its leader epoch is at least `tailEpoch`.
+ * The parsed name of a rescued file. Such a file holds batches that were saved from the journal for a quarantined log.
+ *
+ * `baseOffset` is the file's first offset. The log's segments may hold batches beyond the file's last offset. Those
+ * batches are valid only if their leader epoch is at least `tailEpoch`.
  */
 export interface RescuedName {
   readonly baseOffset: number
@@ -169,8 +170,8 @@ export function parseRescuedName(name: string): RescuedName | null {
 }
 
 /**
- * Returns a name such as `journal-7`. The number in the name says nothing about replay order. That order comes from the
- * group numbers inside the files.
+ * Returns a name such as `journal-7`. The number in the name says nothing about replay order, which follows the
+ * sequence numbers of the writes inside the files.
  */
 export function journalFileName(slot: number): string {
   return `journal-${slot}`

@@ -29,7 +29,10 @@ export interface IoPolicy {
 export interface ViewState {
   readonly io: IoScheduler
   readonly policy: IoPolicy
-  /** The open files whose writeback paces the reads. */
+  /**
+   * The open files that were appended to, if `pacesReads` is set. Reads wait while any of these files has too many
+   * dirty bytes.
+   */
   readonly outputs: Set<FileSyncs>
 }
 

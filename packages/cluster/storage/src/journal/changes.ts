@@ -17,16 +17,15 @@ export interface JournalExtent {
  */
 export class LogChanges {
   /**
-   * The offset at which the log was created or restarted, or null if neither happened. If set, the checkpoints may
-   * describe the previous log.
+   * If the log was created or emptied, the offset at which it then began. Otherwise null. If this is set, the
+   * checkpoints may describe the previous log.
    */
   initialOffset: number | null = null
   /** Whether the log was emptied to continue at `initialOffset`, which makes its old files obsolete. */
   restarted = false
   /**
-   * The offset up to which the records already synced in the segments are valid. A truncation of synced records lowers
-   * it. A large append, which is synced directly in its segment, moves it to the end of that append. Infinity if
-   * neither has happened.
+   * The log end offset before `extents` are appended, or Infinity if the journal does not determine it. Two kinds of
+   * entries set it: a truncation of synced records, and a large append, which is synced directly in its segment.
    */
   validEnd = Number.POSITIVE_INFINITY
   /**

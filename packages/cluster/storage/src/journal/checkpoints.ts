@@ -9,11 +9,11 @@ export interface JournalCheckpointsOptions {
   readonly world: Pick<World, 'clock' | 'timers'>
   readonly fileBytes: number
   /**
-   * Runs a checkpoint, which makes the journal groups numbered below `covered` obsolete. `schedule` is passed to
+   * Runs a checkpoint, which makes the journal writes numbered below `covered` obsolete. `schedule` is passed to
    * `SyncScheduler.sync` to pace the syncs.
    */
   readonly run: (done: Done<void>, covered: number, schedule: () => number) => void
-  /** Returns the first group that is not on disk. */
+  /** Returns the number of the first journal write that is not on disk yet. */
   readonly firstPending: () => number
 }
 

@@ -23,7 +23,7 @@ interface JournalFile {
   readonly file: File
   /** The file position of the next group. */
   position: number
-  /** The number of the last group in the file. */
+  /** The number of the last group (journal write) in the file. */
   last: number
   /** Set if the file takes no more groups, and will be removed instead of reused. */
   isRetired?: true
@@ -94,8 +94,8 @@ export class JournalFiles {
     if (active.position > 0 && active.position + bytes > this.options.fileBytes) return null
     const { position, file } = active
     const end = position + bytes
-    // Do not preallocate for a large write. Filling the file with zeros would double the bytes written, and the file
-    // would have to grow almost as often.
+    // Do not preallocate for a large write. Filling the file with zeros would double the bytes written, and gain
+    // little, because a few large writes would use up the preallocated space.
     if (end <= file.size || isLarge(bytes)) return { file, at: position, growth: 0 }
     const grown = Math.min(
       Math.ceil(end / LIMITS.journalGrowthBytes) * LIMITS.journalGrowthBytes,
@@ -190,7 +190,7 @@ function isLarge(groupBytes: number): boolean {
   return groupBytes >= LIMITS.journalGrowthBytes / 4
 }
 
-/** Writes a new journal id. After `done` startup never replays groups of an earlier journal. */
+/** Writes a new journal ID. Once it is on disk, startup never replays the writes of an earlier journal. */
 export function replaceJournalId(disk: Disk, path: string, journalId: Uint8Array): (done: Done<void>) => void {
   return replaceSmallFile(disk, path, JOURNAL_ID, new TextEncoder().encode(journalIdText(journalId)))
 }

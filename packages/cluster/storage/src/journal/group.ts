@@ -26,7 +26,10 @@ export interface JournaledLog {
 export interface PendingEntry extends JournalEntry {
   readonly log: JournaledLog | null
   readonly generation: Generation
-  /** The pinned slab that holds the entry's batches (`bytes` bytes from `at`), or null if they are in `batches`. */
+  /**
+   * The block of the tail cache that holds the entry's batches, or null if they are in `batches`. The block is pinned.
+   * `at` and `bytes` give the position and size of the batches in it.
+   */
   readonly slab: Slab | null
   readonly at: number
   readonly batches: readonly Uint8Array[]
@@ -59,8 +62,8 @@ export const COMPLETING_ENTRIES = 2
 
 /**
  * Returns how many entries from the front of the queue go into the next group: as many as fit the limits, and at least
- * one. The group is extended if it would end with an `isIncomplete` entry. A crash between that entry and its
- * successors would lower the log start offset.
+ * one. If the last entry is marked `isIncomplete`, the entries that complete it are included too. If they were written
+ * separately, a crash between the two writes would lower the log start offset.
  */
 export function groupCount(
   waiting: readonly { readonly entry: PendingEntry }[],

@@ -43,11 +43,13 @@ export interface JournalOptions {
   readonly isResourceExhausted: (error: IoError) => boolean
   /** Called when a write fails, which must take the whole directory offline. */
   readonly failed: (error: IoError) => void
-  /** Called after a group's appends have been reported as durable, in the same turn. */
+  /** Called after the appends in a journal write have been reported as durable, in the same turn. */
   readonly groupEnded: () => void
   /** Called when the backlog is no longer too large. */
   readonly caughtUp: () => void
-  /** Syncs all segments and writes the checkpoints, so that groups with numbers below `covered` are not needed. */
+  /**
+   * Syncs all segments and writes the checkpoints, which makes the journal writes numbered below `covered` obsolete.
+   */
   readonly checkpoint: JournalCheckpointsOptions['run']
 }
 
@@ -115,8 +117,8 @@ export class Journal {
   }
 
   /**
-   * Opens the first file. Reuses the files that an earlier journal left in these slots. Call it before any other
-   * method.
+   * Opens the first journal file. `slots` lists the files of an earlier journal, which are reused. Call this before any
+   * other method.
    */
   begin(slots: Slots, done: Done<void>): void {
     this.files.adopt(slots, (error) => (error === null ? this.files.roll(done) : done(error)))
@@ -160,8 +162,8 @@ export class Journal {
   }
 
   /**
-   * Adds the creation of a log that begins at `offset`. After `done` a replay ignores all earlier entries of the same
-   * partition.
+   * Journals the creation of a log that begins at `offset`. Once the entry is on disk, a replay ignores all earlier
+   * entries of the same partition.
    */
   addCreation(key: Uint8Array, offset: number, done: Done<void>): void {
     if (this.ended) return done(this.endedError())

@@ -94,9 +94,9 @@ export class AppendSync {
   }
 
   /**
-   * Whether crash recovery would keep the segment files as they are. It may not if the files of a dropped segment
-   * remain, or if the journal still holds a creation, restart or truncation of the log. In those cases, recovery may
-   * delete segments and expect to find their records in the journal.
+   * Whether crash recovery is certain to keep the segment files as they are. This is false while the files of a dropped
+   * segment remain, or while the journal holds an entry that created, emptied or truncated the log. In those cases,
+   * recovery may delete segments and expect to find their records in the journal.
    */
   private get areFilesTrusted(): boolean {
     const { truncation, store, deps } = this.log

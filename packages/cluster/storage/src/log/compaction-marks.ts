@@ -99,7 +99,7 @@ export class CompactionMarks {
     world.timers.after(0, () => inOrder([deps.retryOnExhaustion(flush), deps.retryOnExhaustion(replace)], done))
   }
 
-  /** Returns the offset up to which this log has the records that a mark covers. */
+  /** Returns the mark's offset, capped at the offset where the mark's leader epoch ends in this log. */
   private coveredEnd({ epoch, endOffset }: Mark): number {
     return Math.min(endOffset, this.log.epochEnd(epoch)?.endOffset ?? 0)
   }

@@ -44,7 +44,7 @@ export class SegmentDeleter {
   }
 
   /**
-   * Drops the segments below the log start, a few at a time. Each batch waits until the files of the previous one are
+   * Drops the segments below the log start, a few at a time. The next few wait until the files of the previous ones are
    * renamed.
    */
   private dropBelowStart(): void {
@@ -124,8 +124,8 @@ export class SegmentDeleter {
     const { store } = this.log
     const { hasHole } = store
     store.discardDropped(dropped)
-    // While a power loss could leave a hole in the log, even synced records were not reported as durable. That risk is
-    // now gone, so sync again to report them.
+    // Records are not reported as durable as long as a power loss could leave a hole in the log. If that risk has just
+    // ended, sync again to report them.
     if (hasHole && !store.hasHole) this.sync.syncWithoutJournal()
   }
 }

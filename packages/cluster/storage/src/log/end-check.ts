@@ -6,9 +6,9 @@ import { CorruptLogError } from '../segment/segment-file.ts'
 import type { LogState } from './log-state.ts'
 
 /**
- * Verifies the end of a log that crash recovery skipped because its file sizes matched. It checks the last index entry
- * and all later batches, and quarantines the log if they are damaged. The check runs before the files are first read or
- * compacted.
+ * Verifies the end of a log that crash recovery skipped because the log looked unchanged since its last sync. It checks
+ * the last index entry and all later batches, and quarantines the log if they are damaged. The check runs before the
+ * files are first read or compacted.
  */
 export class LogEndCheck {
   private readonly log: LogState

@@ -51,7 +51,7 @@ export abstract class LogState implements JournaledLog, LogInspection {
   readonly truncation: TruncationState
   readonly tail: LogTail
   readonly journalKey: Uint8Array
-  /** What the directory's scheduler and journal call to sync this log. */
+  /** The methods that sync this log. The directory's sync scheduler and journal call them. */
   abstract readonly sync: SyncTarget & JournaledLog['sync']
   #config: LogConfig
   #events: LogEvents = { durable: () => undefined, failed: () => undefined }

@@ -124,7 +124,10 @@ export class LogOffsets {
     this.#highestRecoveryPoint = Math.max(this.#highestRecoveryPoint, recoveryPoint)
   }
 
-  /** Call this before the journal records that the segment files have the whole log. */
+  /**
+   * Call this before journaling the end offset of a large append. That entry makes crash recovery expect the segment
+   * files to reach the current log end.
+   */
   promiseLargeAppend(): void {
     this.#largeAppendEnd = this.#end
   }

@@ -102,7 +102,8 @@ export class SegmentedLog extends LogState implements PartitionLog {
     this.checkWritable()
     if (this.deps.space.full)
       throw new IoError('ENOSPC', this.dir, 'the disk has less free space than log.dir.min.free.bytes')
-    // A leader that runs an older release may send its followers compacted batches that need repair.
+    // Compaction in older releases left some batches unreadable, and a leader that runs such a release may send them to
+    // this follower.
     for (const batch of batches) repairCompacted(batch, 0)
     this.write(batches, nowMs, writeThrough)
   }
@@ -167,7 +168,7 @@ export class SegmentedLog extends LogState implements PartitionLog {
     }
   }
 
-  /** Adds up sizes and timestamps of the batches, and checks that they continue the log. */
+  /** Checks that the batches continue the log, and returns their total size, last offset and max timestamp. */
   private analyzeAndValidate(batches: readonly Uint8Array[]): RollParams {
     let bytes = 0
     let next = this.endOffset

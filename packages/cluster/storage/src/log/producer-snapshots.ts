@@ -13,7 +13,8 @@ import type { LogSync } from './sync.ts'
 /**
  * Reduces the snapshot rate of logs under bulk load, where creating and removing snapshot files would cost several
  * percent of throughput. A log is under bulk load if large appends make snapshots fall due less than `intervalUs`
- * apart. It then takes only one in every `intervals` snapshots. Disk bandwidth allows only a few such logs at a time.
+ * apart. It then takes only one in every `intervals` snapshots. This affects only a few logs at a time, because a disk
+ * lacks the bandwidth to bulk-load more.
  */
 const BULK = { intervalUs: 1_000_000, intervals: 4 }
 

@@ -2,8 +2,8 @@ import { type Done, isResourceShortage, replaceSmallFile, type World } from '@mi
 import { QUARANTINED } from '../disk/file-names.ts'
 
 /**
- * The content of the quarantine file after a repair. Older releases read it as a quarantine reason, and so do not use
- * the log.
+ * The content of the quarantine file after a repair. Older releases do not recognize this text, so they keep the log
+ * quarantined.
  */
 export const REPAIRED = 'the log was repaired, and lacks what could not be read'
 
@@ -46,7 +46,7 @@ export function markQuarantined(world: World, dir: string, reason: string): Quar
   return mark
 }
 
-/** The interval between messages that the last copy of some records is unreadable. */
+/** The minimum interval between two messages from `lastCopyWarning`. */
 const REPEAT_US = 60_000_000
 
 /**

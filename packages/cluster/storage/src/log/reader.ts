@@ -45,7 +45,7 @@ export interface LogRead {
 }
 
 interface ReadRequest extends LogRead {
-  /** The buffer from `memory`; a restarted read reuses it. */
+  /** The read buffer, allocated from `memory`. A restarted read reuses it. */
   into: Uint8Array
   attempts: number
   /** Whether to read only the first batch, because part of the file is unreadable. */
@@ -251,8 +251,8 @@ export class LogReader {
     const { indexIntervalBytes } = this.log.config
     const allowed = maxBytes + Math.min(indexIntervalBytes, LIMITS.offsetScanBytes)
     const last = segment.index.startBefore(position + allowed)
-    // `last` is the last indexed position within the byte limit. Read only one index interval past it. A batch that
-    // crosses that point cannot fit: the next index entry points just after that batch, and is beyond the limit.
+    // `last` is the last indexed position within the byte limit. Stop reading at `last + indexIntervalBytes`. A batch
+    // that extends further would not fit anyway: it ends at the next indexed position, which is beyond the limit.
     const fitting = last + indexIntervalBytes - position
     return last >= position && allowed - fitting >= LIMITS.wastedReadBytes ? fitting : allowed
   }

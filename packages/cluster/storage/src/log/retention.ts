@@ -131,8 +131,8 @@ export class LogRetention implements RetentionQuery {
       this.deleter.advanceLogStart(first.baseOffset)
       this.logDeletion(reasons)
     }
-    // Whether the active segment holds deletable records. That is common on followers, because replicas roll at
-    // different offsets.
+    // Whether the active segment holds deletable records. On a follower it often does: replicas roll at different
+    // offsets, so the leader's log start can fall inside the follower's active segment.
     const hasExcess = (): boolean =>
       log.logStart > log.active.baseOffset ||
       (log.segments.length === 1 && this.findDeletable(committed, nowMs, check).length === 1)
@@ -316,8 +316,8 @@ export class LogRetention implements RetentionQuery {
 
   private warnOfFuture(timestamp: number, nowMs: number): void {
     const { topic, partition, deps } = this.log
-    // Compare with the wall clock instead of `nowMs`. After downtime, `nowMs` lags behind for a while, so correct
-    // timestamps would appear to be in the future.
+    // Compare with the wall clock instead of `nowMs`, the time that retention uses. After downtime, `nowMs` stays
+    // behind the wall clock for a while, so correct timestamps would appear to be in the future.
     if (timestamp <= deps.world.clock.wallMs() || nowMs - this.warnedMs < WARN_AGAIN_MS) return
     this.warnedMs = nowMs
     const date = new Date(timestamp)

@@ -99,7 +99,7 @@ export class SegmentStore implements BufferedLog {
     this.discardBuffered()
   }
 
-  /** Adds a batch that was written, or will be buffered, to the size and the index of the active segment. */
+  /** Updates the active segment's size and index for a new batch. The caller writes or buffers the batch itself. */
   trackBatch(batch: Uint8Array): void {
     this.active.trackBatch(batch, 0, batch.length, this.#log.config.indexIntervalBytes)
     this.#sizeBytes += batch.length

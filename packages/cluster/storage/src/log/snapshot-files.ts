@@ -73,7 +73,7 @@ export class SnapshotFiles {
     return chain.reverse()
   }
 
-  /** The file, and the increments that cannot be loaded without it. */
+  /** Returns `file` and all incremental snapshots that depend on it. */
   withDependents(file: SnapshotFile): SnapshotFile[] {
     const ends = new Set([file.endOffset])
     return this.files.filter((other) => {

@@ -12,8 +12,8 @@ interface PendingRound {
 }
 
 /**
- * Syncs the files and the directory of one log. A round covers either all earlier writes, or only the sealed segments.
- * Its result is discarded if the log is truncated meanwhile.
+ * Syncs the files and the directory of one log. Each sync (a "round") covers either all writes so far or only the
+ * sealed segments. A round's result is ignored if the log is truncated while the round runs.
  */
 export class LogSync implements SyncTarget {
   readonly appends: AppendSync
@@ -98,8 +98,8 @@ export class LogSync implements SyncTarget {
   }
 
   /**
-   * Whether a crash could still bring back truncated records, or leave a hole where old segments were dropped. This is
-   * possible only without a journal. While it is, no further records are reported as durable.
+   * Whether a crash could still bring back truncated records, or leave a hole where old segments were dropped. While
+   * this is true, no further records are reported as durable. Always false with a journal.
    */
   private get isUncertain(): boolean {
     const { deps, truncation, store } = this.log
@@ -115,8 +115,8 @@ export class LogSync implements SyncTarget {
   beginSync(): SyncWork {
     const { log } = this
     const lower = this.checkpointTooHigh
-    // Ignore a write error, such as a full disk, because a later sync retries the write. The journal keeps its copy of
-    // the buffered appends meanwhile, because checkpoints fail until they are written.
+    // Ignore a write error, such as a full disk, because a later sync retries the write. The buffered appends are safe
+    // meanwhile: the journal keeps them until a checkpoint succeeds, which requires this write.
     if (!log.closed) tryIo(() => log.store.writeBuffered())
     const endOffset = log.writtenEnd
     const waiting = this.waiting

@@ -17,15 +17,16 @@ export type TruncationPhase =
 const APPLIED: TruncationPhase = { kind: 'applied' }
 
 /**
- * Tracks the progress of a log's truncations toward the disk. `LogTruncator` does the I/O.
+ * Tracks whether a log's truncations have reached its files. `LogTruncator` does the I/O. A *restart* is a truncation
+ * that empties the log, which then continues at a new offset.
  *
- * | Phase      | The segment files                | Entered by                                   |
- * |------------|----------------------------------|----------------------------------------------|
- * | applied    | match the log                    | `onApplied`, after the last journal entry    |
- * | truncating | still have the truncated records | `delayTruncation`, unless a restart waits    |
- * | restarting | all belong to the former log     | `delayRestart`                               |
+ * | Phase      | The segment files                | Entered by                                     |
+ * |------------|----------------------------------|------------------------------------------------|
+ * | applied    | match the log                    | `onApplied`, after the last journal entry      |
+ * | truncating | still have the truncated records | `delayTruncation`, unless already `restarting` |
+ * | restarting | all date from before the restart | `delayRestart`                                 |
  *
- * In any phase, the journal, a sync of the files and the removal of producer snapshots may be outstanding.
+ * In any phase, a journal write, a file sync or the removal of producer snapshots may still be pending.
  */
 export class TruncationState {
   #phase = APPLIED
@@ -65,7 +66,9 @@ export class TruncationState {
     return this.#unsynced
   }
 
-  /** The number of the journal group that holds the log's latest truncation, restart or creation. */
+  /**
+   * The sequence number of the journal write ("group") that records the log's latest truncation, restart or creation.
+   */
   get lastGroup(): number {
     return this.#lastGroup
   }
@@ -87,7 +90,10 @@ export class TruncationState {
         : { ...phase, offset: Math.min(phase.offset, offset), detached: [...phase.detached, ...detached] }
   }
 
-  /** Like `delayTruncation`, for a restart that replaces all segments. `formerStart` is the previous log start. */
+  /**
+   * Like `delayTruncation`, but for a log that was emptied and continues at a new offset. `formerStart` is the previous
+   * log start.
+   */
   delayRestart(offset: number, detached: readonly Segment[], formerStart: number): void {
     this.delayTruncation(offset, detached)
     if (this.#phase.kind === 'truncating') this.#phase = { ...this.#phase, kind: 'restarting', formerStart }

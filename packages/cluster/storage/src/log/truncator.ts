@@ -41,8 +41,10 @@ export class LogTruncator {
   }
 
   /**
-   * Truncates the log to `offset`. If the offset falls inside a gap batch, the whole batch is removed, and a shorter
-   * gap batch is returned. The caller must append that batch, so that the log ends exactly at `offset`.
+   * Truncates the log to `offset`. Normally returns null.
+   *
+   * The offset may fall inside a gap batch (an empty batch that stands in for removed records). That batch is then
+   * removed, and a shorter one is returned. The caller must append it, so that the log ends exactly at `offset`.
    */
   truncate(offset: number): Uint8Array | null {
     if (offset < this.log.logStart) this.truncateFullyAt(offset)
@@ -52,17 +54,17 @@ export class LogTruncator {
   }
 
   /**
-   * Handles a truncation that removes no records. An empty last epoch is still removed, because the next append may
-   * have an earlier epoch.
+   * Handles a truncation that removes no records. If the latest leader epoch has no records, it is removed from the
+   * epoch list, because the next append may have an earlier epoch.
    */
   private removeEmptyEpoch(): void {
     const { log } = this
     log.offsets.nextGeneration()
     log.epochs.truncateFromEnd(log.endOffset)
     this.sync.truncated()
-    // The generation has changed, so the journal entries already queued will not advance `durableEnd`. Add a no-op
-    // `trim` entry to advance it. A `truncate` entry would be unsafe, because replaying it would remove records that
-    // exist only in the segments.
+    // Journal entries that were queued before this truncation can no longer advance `durableEnd`, so queue a no-op
+    // `trim` entry that will. A `truncate` entry would be unsafe, because replaying it would remove records that exist
+    // only in the segments.
     this.writeJournal({ op: 'trim', from: log.logStart })
   }
 
@@ -134,13 +136,14 @@ export class LogTruncator {
   }
 
   /**
-   * Whether a truncation must be journaled before it changes the files. This is required at or below any recovery point
-   * that may have been checkpointed. Without the journal entry, startup would treat a log that ends below its recovery
-   * point as corrupt, and a log that ends exactly there as unchanged.
+   * Whether a truncation must be journaled before it changes the files. It must if `offset` is at or below a recovery
+   * point that may have been checkpointed. Otherwise, startup would treat a log that ends below its recovery point as
+   * corrupt, and a log that ends exactly there as unchanged.
    *
-   * The end offset of a large append counts as a recovery point here, because the journal records that the segments are
-   * synced up to it. A truncation inside a provisional segment never waits, because no recovery point covers such a
-   * segment.
+   * A large append is synced directly in its segment, and the journal records that sync. The append's end offset
+   * therefore counts as a recovery point too.
+   *
+   * A truncation inside a provisional segment never waits, because no recovery point covers such a segment.
    */
   private mustWaitForJournal(last: Segment, offset: number): boolean {
     if (last.provisional) return false

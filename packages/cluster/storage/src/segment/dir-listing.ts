@@ -26,7 +26,7 @@ export interface DirListing {
   /** The segments, sorted by base offset. */
   readonly segments: readonly SegmentFiles[]
   readonly snapshots: readonly SnapshotName[]
-  /** Names of deleted files that an earlier process left. */
+  /** Names of files that an earlier process renamed for deletion but did not remove. */
   readonly leftovers: readonly string[]
   /**
    * Names of files that never became part of the log. They are renamed before removal, because the same names may be

@@ -1,7 +1,7 @@
 import { readInt32, readInt64, writeInt32, writeInt64 } from '@millrace/records'
 
 const FIRST_CAPACITY = 16
-/** One buffer shared by all empty tables, because each segment has several. */
+/** All empty tables share this buffer, which saves several allocations per segment. */
 const NO_BYTES = new Uint8Array(0)
 
 /** A table of fixed-size entries, in the format of Kafka's index files. */

@@ -47,7 +47,7 @@ export interface BatchVisitor {
 
 export interface ReadRequest {
   readonly world: World
-  /** The disk view to read from. Defaults to `world.disk`. */
+  /** The `Disk` to read from, such as the one for compaction I/O. Defaults to `world.disk`. */
   readonly disk?: Disk
   readonly throttler: Throttler
   readonly path: string
@@ -58,8 +58,8 @@ export interface ReadRequest {
 }
 
 /**
- * Passes all batches of a segment to a visitor, in short turns. Fails with `CorruptLogError` if the segment is damaged,
- * and with ECLOSED if `alive` returns false.
+ * Passes all batches of a segment to a visitor, yielding to the event loop regularly. Fails with `CorruptLogError` if
+ * the segment is damaged, and with ECLOSED if `alive` returns false.
  */
 export function visitBatches(request: ReadRequest, done: Done<void>): void {
   const { disk = request.world.disk } = request

@@ -151,12 +151,13 @@ export class SegmentIndex {
   }
 
   /**
-   * Like `lookup`, but uses only the part of the segment for which both indexes are known to be complete. Both index
-   * files must be loaded.
+   * Like `lookup`, but safe after a crash, when either index file may lack its last entries. Both files must be loaded.
    *
-   * After a crash, either file may lack its last entries. Two facts each give a safe position, and the later one is
-   * returned. First, the time index is complete up to its last entry, though that entry is far back if timestamps have
-   * stopped rising. Second, below the recovery point, at most the last `MAX_UNWRITTEN_ENTRIES` entries can be missing.
+   * The result is a position up to which both indexes are complete. It is the later of two candidates:
+   *
+   * - The result of `lookup`, capped at the last time index entry. That entry is far back if timestamps stopped rising.
+   * - The result of `lookup`, moved back by `MAX_UNWRITTEN_ENTRIES` entries. Below the recovery point, an index cannot
+   *   lack more entries than that.
    */
   lookupAfterCrash(relativeOffset: number): IndexedPosition {
     const { times, offsets } = this

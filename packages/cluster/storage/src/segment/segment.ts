@@ -54,13 +54,16 @@ export interface BatchBoundary {
   readonly endOffset: number
   /** The leader epoch of the previous batch; -1 if it is unknown. */
   readonly epoch: number
-  /** If a truncation splits a gap batch that begins here, the gap's leader epoch. Otherwise -1. */
+  /**
+   * The leader epoch of the batch at `position`, if it is a gap batch (a placeholder for removed records) and the
+   * truncation offset falls inside it. Otherwise -1.
+   */
   readonly gapEpoch?: number
 }
 
 /**
- * Describes the last batch in the index files: where it ends, its size, and the segment's max timestamp up to that
- * batch.
+ * Describes the last batch that has an entry in the index files: where it ends, its size, and the segment's max
+ * timestamp up to that batch.
  */
 export interface IndexedEnd extends BatchBoundary {
   readonly size: number
@@ -357,7 +360,7 @@ export class Segment implements FileOwner {
   }
 
   private trimIndex(disk: Disk): void {
-    // Ignore a resource shortage, because the next index write removes the entries too.
+    // Ignore a resource shortage. The truncated entries then stay in the files until the next index write removes them.
     const rejected = tryIo(() => this.index.trim(disk))
     if (rejected !== null && !isResourceShortage(rejected)) throw rejected
   }

@@ -255,7 +255,10 @@ export class LogTail {
     return chunk
   }
 
-  /** Lends or copies the cached batches from `from` on. Returns null if that offset is not cached. */
+  /**
+   * Returns the cached batches from offset `from` on, either as views of the cache (see `lend`) or as a copy. Returns
+   * null if that offset is not cached.
+   */
   read(from: number, maxBytes: number, below: number, memory: ReadMemory = UNPOOLED_MEMORY): LogSlice | null {
     const slice = this.peek(from, maxBytes, below)
     if (slice === null || slice.bytes === 0) return slice
@@ -304,7 +307,10 @@ export class LogTail {
     return { parts: regions, bytes: found.bytes, nextOffset: found.nextOffset }
   }
 
-  /** Whether `from` is inside a gap batch. The rest of such a gap must be re-encoded, which requires a copy. */
+  /**
+   * Whether `from` is in the middle of a gap batch (a placeholder for removed records). Such a batch must be rewritten
+   * to start at `from`, which requires a copy.
+   */
   private splitsGap(number: number, from: number): boolean {
     const { slab, at } = this.chunks[number] as Chunk
     const { bytes } = slab

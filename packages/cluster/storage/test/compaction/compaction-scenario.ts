@@ -365,7 +365,9 @@ export class CompactionLife {
       if (last >= this.log.logStart) assert.equal(this.reports.lastBatchOf(producer), last, `last batch of ${producer}`)
   }
 
-  /** Checks that a key's final tombstone is missing only below the log's `purgedEnd`. */
+  /**
+   * Checks that each deleted key still has its last tombstone, unless that tombstone is below the log's `purgedEnd`.
+   */
   private problemOfPurge(all: Read['all']): string | null {
     const { logStart, purgedEnd, highWatermark } = this.log
     const plain = this.history.batches.flatMap(({ kind, records }) => (kind === 'plain' ? records : []))

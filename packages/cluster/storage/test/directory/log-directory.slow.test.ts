@@ -176,7 +176,7 @@ describe('a log directory', () => {
 
   it('restarts a log at another offset; after a power cut either the old or the new log is there', () => {
     const outcomes = Array.from({ length: 60 }, (_, i) => restartAndCrash(i + 1))
-    // All durable records must survive, and the log must be either the restarted log or a part of the old log.
+    // All durable records must survive. Recovery must find either the new log at offset 1,000 or a part of the old log.
     expect(outcomes.filter(({ promised, ends }) => promised && ends !== '1000..1001')).toEqual([])
     expect(outcomes.filter(({ ends }) => !/^(1000\.\.100[01]|[1-5]?[0-9]\.\.([1-5]?[0-9]|60))$/.test(ends))).toEqual([])
     expect(outcomes.filter(({ promised, damaged }) => promised && damaged)).toEqual([])
@@ -234,7 +234,7 @@ describe('a log directory', () => {
   })
 })
 
-/** Restarts a log of 60 records at offset 1,000, followed by a power cut. */
+/** Empties a log of 60 records, continues it at offset 1,000, and then simulates a power loss. */
 function restartAndCrash(seed: number): { seed: number; promised: boolean; ends: string; damaged: boolean } {
   const opened = openDirectory(new SimWorld(seed))
   const { world, directory } = opened

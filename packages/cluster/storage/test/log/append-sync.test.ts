@@ -197,7 +197,8 @@ describe('the sync of a large append', () => {
     world.disk.hangs = (operation, path) => operation === 'sync' && path === FILE
     world.run(70 * SECOND)
     expect([append(LARGE), log.durableEnd, world.disk.hanging.length]).toEqual([false, 2, 1])
-    // The append's sync runs after the checkpoint's sync, so the append still bypasses the journal.
+    // Let the checkpoint's sync finish. The waiting append must then sync its segment, and not fall back to the
+    // journal.
     const { skippedBytes } = journal
     world.disk.hangs = () => false
     world.disk.resume()

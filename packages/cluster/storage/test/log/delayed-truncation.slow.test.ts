@@ -93,7 +93,10 @@ const CUTS: Readonly<Record<string, (run: Living) => void>> = {
   },
 }
 
-/** Checks that the log has either the old records or the new ones, and no old records after the truncation. */
+/**
+ * Checks the log after a crash. If any record appended after the truncation has survived, all truncated records must be
+ * gone.
+ */
 function checkContent({ world, log, found }: Living, kept: number, reported: number): void {
   expect([log.quarantined, found.damaged]).toEqual([null, []])
   expect(log.endOffset).toBeGreaterThanOrEqual(reported)

@@ -98,8 +98,9 @@ export class BucketOwnership {
   private postponedGeneration: number | null = null
   private refusal: Refusal | null = null
   /**
-   * The owner counter that the operator should use to recreate a missing claim. It is taken from the newest snapshot,
-   * so that future snapshots sort after the existing ones.
+   * If this cluster's claim object is missing from the bucket, the operator should recreate it with this
+   * `Owner.counter`. The value is taken from the newest snapshot, so that future snapshots sort after the existing
+   * ones.
    */
   private missingCounter = 1
   private failure: IoError | null = null
@@ -122,8 +123,8 @@ export class BucketOwnership {
   }
 
   /**
-   * Raises the generation if this broker has changed the bucket since it was last raised. Waits at most a second. Call
-   * it before shutdown.
+   * Raises the generation if this broker has changed the bucket during the current generation. Waits at most a second.
+   * Call this before shutdown.
    */
   flush(done: () => void): void {
     const { image, world } = this.deps
@@ -262,9 +263,9 @@ export class BucketOwnership {
   }
 
   /**
-   * Postpones this broker's heartbeat if another broker has just written one. A second check follows shortly, and skips
-   * the write altogether if the heartbeat's generation has advanced. Returns true if the lease was granted without a
-   * write.
+   * Postpones this broker's heartbeat write if another broker has just written the shared heartbeat object. The broker
+   * checks again shortly. If the heartbeat has a newer generation by then, it already covers this broker's changes, and
+   * the write is skipped. Returns true if the lease was granted without a write.
    */
   private shareHeartbeat(listed: Confirmation, heartbeat: Heartbeat): boolean {
     const { image, world, leaseMs } = this.deps

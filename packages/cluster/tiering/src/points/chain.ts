@@ -19,12 +19,14 @@ export interface LogEnd {
 }
 
 /**
- * Returns the extents that a new restore point can reuse. Extents in `sparsePacks` (packs that are mostly garbage) are
- * dropped, so that they are uploaded again.
+ * Returns the uploaded extents that a new restore point can reuse. Extents in `sparsePacks` (packs that are mostly
+ * garbage) are left out, so that they are uploaded again.
  *
- * Nothing is reused if the log has diverged from the chain. To detect that, the chain's last leader epoch is looked up
- * in `note`, which lists the log's recent epochs. A partly uploaded chain may end in an epoch too old for that list, so
- * `source` is tried too. It is where the log ended when the chain's upload was planned.
+ * Nothing is reused if the log has diverged since the upload. This is detected by comparing the last extent's end
+ * offset and leader epoch with the log's recent epochs in `note`.
+ *
+ * After a partial upload, the last extent may be older than all of those epochs. It is therefore enough if `source`
+ * matches instead. `source` is the log's end offset and epoch at the time the upload was planned.
  */
 export function keptExtents(
   chain: readonly Extent[],

@@ -9,8 +9,8 @@ import { listPoints, loadPoint } from './reader.ts'
 const ITEMS_PER_STEP = 2000
 
 /**
- * The objects that one bucket owner's retained restore points still need. Reading the oldest retained point is enough,
- * because each point reuses objects only from its predecessor: once a point drops an object, no later point uses it.
+ * The objects that a cluster's restore points still need. Only the oldest retained point has to be read. Each point
+ * reuses objects only from its predecessor, so once a point stops using an object, no later point uses it.
  */
 export interface References {
   readonly owner: Owner
@@ -20,7 +20,7 @@ export interface References {
   readonly names: ReadonlySet<string>
   /** The oldest retained restore point's tier heads, keyed by `partitionIdKey`. */
   readonly heads: ReadonlyMap<string, TierHead>
-  /** The topics whose remote tier any of the kept points refers to. */
+  /** The topics whose tiered data is needed by at least one retained point. */
   readonly tieredTopics: ReadonlySet<Uuid>
 }
 
@@ -95,8 +95,8 @@ export async function removeData(
 }
 
 /**
- * Returns the partition's oldest tier head that restore points still need, one per bucket owner. Owners whose restore
- * points do not use the topic's remote tier are skipped.
+ * Returns the oldest versions (tier heads) of the partition's remote log that restore points still need. The result has
+ * one head per entry of `kept`, except for entries that need none of the topic's tiered data.
  */
 export function oldestHeads(kept: readonly References[], partition: { topicId: Uuid; partition: number }): TierHead[] {
   return kept

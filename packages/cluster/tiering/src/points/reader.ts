@@ -151,8 +151,10 @@ export async function* readLogs(
 
 /**
  * Orders the pack downloads so that each log is read in offset order. A pack holds extents of many logs, and is
- * downloaded after all earlier extents of those logs. Re-uploaded extents can make packs wait for each other. One of
- * the packs is then downloaded in several parts.
+ * downloaded after all earlier extents of those logs.
+ *
+ * Re-uploaded extents can create a cycle: one log needs pack A before B, and another needs B before A. One of the packs
+ * is then downloaded in several parts.
  */
 function* readOrder(logs: readonly SavedLog[]): Iterable<readonly [string, readonly Cursor[]]> {
   const unreached = new Map<string, number>()

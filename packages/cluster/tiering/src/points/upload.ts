@@ -11,7 +11,7 @@ export interface PackUpload {
   readonly writer: PointWriter
   readonly brokerId: number
   readonly cut: Uuid
-  /** Called before each range is uploaded. Throws if the cut must be abandoned. */
+  /** Called before each range is uploaded. Throws if this restore point must be abandoned. */
   check(next: LogRange): void
   /** Called when an extent has been stored, with its size in bytes and in offsets. */
   stored(bytes: number, offsets: number): void

@@ -178,7 +178,8 @@ export class PointWriter {
       this.assemble(content, points[0]?.sequence ?? 0),
     )
     if (this.deltaBytes > (this.header.base?.bytes ?? LIMITS.unbasedPointBytes)) await this.writeBase(catalog)
-    // Update the header before the write, because even a failed write may reach the bucket.
+    // Update `this.header` before the upload. An upload that reports an error may still have stored the point, so the
+    // next point must carry over its `tieredTopics`.
     this.header = { base: this.header.base, retention, tieredTopics }
     const key = newPointKey({ owner, sequence, takenMs }, this.world.random)
     const bytes = await this.upload(key, encodePoint(this.header, catalog, this.base))
@@ -188,7 +189,10 @@ export class PointWriter {
     return (this.previous = { key, bytes, owner, sequence, takenMs })
   }
 
-  /** Frees space in a full store by removing packs from abandoned cuts that the next point would not use. */
+  /**
+   * Frees space in a full store by removing the packs of abandoned restore points. Packs that the next point can reuse
+   * are kept.
+   */
   async removeAbandoned(isCovered: (topicId: Uuid) => boolean): Promise<void> {
     for (const [key, { topicId }] of this.logs) if (!isCovered(topicId)) this.logs.delete(key)
     const used = await this.bucket.runInTurns(this.usedBytes())
@@ -249,7 +253,7 @@ export class PointWriter {
     return bytes
   }
 
-  /** Builds the catalog of a point, and forgets the logs that are not part of the cut. */
+  /** Builds a restore point's catalog, and stops tracking logs that are not in `content`. */
   private *assemble(
     content: PointContent,
     oldestSequence: number,

@@ -152,8 +152,8 @@ export class ChunkCache {
     for (const chunk of this.queued) if (chunk.demand.isAbandoned(nowUs)) this.remove(chunk)
     for (const [log, chunks] of this.byLog) {
       const { logStart, localStart } = log.bounds()
-      // Drop all of a partition's chunks if all of its records are local, because tiered storage may have been
-      // disabled. Enabling it again would upload the same records as new objects, and the cached chunks would be stale.
+      // If all of a partition's records are local, tiered storage may have been disabled, so drop all of its chunks.
+      // They would be stale if it were enabled again, because the same records would be uploaded as new objects.
       const count = log.isOver() || logStart >= localStart ? chunks.length : findChunkIndex(chunks, logStart)
       for (const chunk of chunks.slice(0, count).toReversed()) this.remove(chunk)
     }

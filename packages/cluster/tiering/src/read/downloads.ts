@@ -42,8 +42,8 @@ export class Downloads {
   /** The lookups, by partition and offset. A failed lookup is kept to remember its backoff. */
   private readonly lookups = new Map<string, Lookup>()
   /**
-   * The logs whose waiting readers the next periodic sweep will wake. Woken readers repeat their requests, which keeps
-   * their chunks pinned.
+   * The logs that have waiting readers. The next periodic sweep wakes these readers, so that they repeat their requests
+   * and keep their chunks pinned.
    */
   private readonly asking = new Set<RemoteLog>()
   /** The logs with sequential readers, and the time of their latest request. */

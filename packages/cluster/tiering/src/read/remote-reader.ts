@@ -163,8 +163,8 @@ export class RemoteReader {
   }
 
   /**
-   * Finds the first record with the highest timestamp below the local log start. The result is null if that timestamp
-   * is less than `minTimestamp`.
+   * Finds the first record with the highest timestamp. Only records below the local log start are searched. The result
+   * is null if that timestamp is less than `minTimestamp`.
    */
   maxTimestamp(log: RemoteLog, minTimestamp: number, done: Done<TimestampHit | null>): void {
     this.search(log, (search) => search.newest(minTimestamp), done)

@@ -21,8 +21,8 @@ export interface Adoption {
   readonly leaderEpoch: number
   readonly lastSegment: RemoteSegment | null
   /**
-   * Describes the segments that may have been committed but are not restored. `segments` is their count. They all
-   * belong to tier head versions above `version`.
+   * Counts the segments that are not restored because the chosen manifest does not list them. Only segments written for
+   * a tier head version above `version` are counted, because only those may hold data that is still needed.
    */
   readonly unlisted: { readonly segments: number; readonly version: number }
   /** Evidence that uploaded records cannot be restored. */
@@ -59,9 +59,8 @@ export function withoutObjects(known: KnownPartition): Adoption {
 }
 
 /**
- * Chooses the newest manifest whose objects all exist. Even a manifest that the controller never committed is safe to
- * use, because leaders upload only committed records. This function lists the partition's objects and reads manifests
- * and pages, but downloads no segments.
+ * Chooses the newest manifest whose objects all exist. The manifest is safe to use even if the controller never
+ * committed it, because leaders upload only records below the high watermark. No segments are downloaded.
  */
 export async function adopt(bucket: Bucket, known: KnownPartition): Promise<Adoption> {
   let before = ''
@@ -140,7 +139,9 @@ async function findCandidates(
   return candidates
 }
 
-/** The manifest of the snapshot's head, and its possible successors. */
+/**
+ * Returns the manifest that was current at the cluster snapshot, and all manifests that may have been committed since.
+ */
 function findManifests(objects: readonly Stored[], known: KnownPartition): readonly Stored[] {
   return objects.filter(
     (entry) => entry.kind === 'manifest' && (isNewer(entry, known) || entry.name === known.head?.manifest),
@@ -215,9 +216,10 @@ function chooseAdoption(known: KnownPartition, objects: readonly Stored[], candi
 }
 
 /**
- * Whether `candidate` is a manifest left over from a failed attempt, so that its missing objects do not indicate
- * damage. That is assumed if it ends no later than the `chosen` manifest, or still lists old segments that `chosen` has
- * dropped.
+ * Whether `candidate` appears to be left over from a failed upload. If so, its missing objects do not indicate damage.
+ * There are two signs, and either is enough:
+ * - Its end offset is no higher than that of `chosen`.
+ * - It still lists old segments that `chosen` has dropped.
  */
 function isSuperseded(candidate: Candidate, chosen: Candidate): boolean {
   if (candidate === chosen || candidate.manifest === null || chosen.manifest === null) return false
@@ -232,12 +234,13 @@ function candidateEnd({ manifest }: Candidate): number {
 }
 
 /**
- * Returns a tier head version. Any segment up to this version is certainly garbage unless the chosen manifest lists it.
+ * Returns the tier head version up to which the chosen manifest is authoritative. If the manifest omits a segment of
+ * this version or an older one, that segment is garbage rather than lost data.
  */
 function settledVersion({ head }: KnownPartition, chosen: Candidate | null): number {
   if (chosen === null) return head?.manifest === null ? head.version : 0
-  // The chosen manifest's version qualifies only if the tier head names that manifest. Otherwise, a different manifest
-  // with the same version may have been committed, and its segments are not garbage.
+  // Step back one version unless the tier head proves that this manifest was committed. Another manifest with the same
+  // version may have been committed instead, and its segments would not be garbage.
   return chosen.name === head?.manifest ? chosen.version : chosen.version - 1
 }
 

@@ -65,15 +65,15 @@ export class Takeover {
   async claim(attempt: Uuid): Promise<Owner> {
     const { bucket, token } = this.deps
     await this.checkNotOvertaken()
-    // The new counter must exceed those of existing snapshots and restore points too, so that this cluster's objects
-    // sort last. The claims alone are not enough, because a copied bucket may lack them.
+    // Choose an owner counter above all counters in the bucket, so that this cluster's objects sort last. Check the
+    // snapshots and restore points as well as the claims, because a copied bucket may lack the claims.
     const saved = (await bucket.snapshots()).at(-1)?.owner
     const last = (await bucket.owners()).at(-1)
     const counter =
       Math.max(last?.counter ?? 0, saved?.counter ?? 0, (await listPoints(bucket)).at(-1)?.owner.counter ?? 0) + 1
     await bucket.put(claimKey(last?.token === token ? last : { counter, token }, attempt), new Uint8Array(0))
-    // Wait for removal leases to expire. If the store rejects the old cluster's heartbeats, that cluster appears to be
-    // down, but can still remove objects until it sees the new claim.
+    // Wait until the old cluster can no longer remove objects. If the store rejects its heartbeats, it appears to be
+    // down, but its brokers may go on removing objects for this fraction of a lease.
     await bucket.sleep(REMOVAL_LEASE_SHARE * longestLeaseMs(await this.otherHeartbeats()))
     for (let late = 0; late < MAX_LATE_HEARTBEATS; late++) {
       await this.confirm()

@@ -14,7 +14,7 @@ export interface LocalSegment {
   readonly size: number
 }
 
-/** What the state machine sees of a partition during one leader epoch. Functions return the current state. */
+/** The tiering state machine's view of a partition during one leader epoch. The methods return the current state. */
 export interface LeaderPartition {
   readonly id: TieredPartition
   readonly leaderEpoch: number

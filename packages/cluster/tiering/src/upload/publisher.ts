@@ -34,13 +34,13 @@ export interface PublisherEvents {
 }
 
 /**
- * Replaces a partition's manifest.
+ * Uploads a partition's sealed segments, and commits a new manifest that lists them.
  *
- * | state    | next step                                             | after a failure                           |
- * |----------|-------------------------------------------------------|-------------------------------------------|
- * | no draft | upload the sealed segments from the head's end on     | again under a new name                    |
- * | uploaded | write pages and a manifest, without expired segments  | again under new names; the segments stay  |
- * | proposed | commit                                                | the same commit, until the head changes   |
+ * | state    | next step                                            | after a failure                           |
+ * |----------|------------------------------------------------------|-------------------------------------------|
+ * | no draft | upload the sealed segments after the tier head's end | retry with a new object name              |
+ * | uploaded | write pages and a manifest, without expired segments | retry with new names; reuse the segments  |
+ * | proposed | send the commit to the controller                    | resend it until the tier head changes     |
  */
 export class Publisher implements Job {
   readonly action = 'upload to the remote tier'
@@ -94,8 +94,8 @@ export class Publisher implements Job {
   private *upload(): Task<Draft> {
     const { led } = this
     const draft: Draft = { base: led.head(), segments: [], proposal: null }
-    // If the manifest lists expired segments, set `this.draft` before uploading, in case the store is full. After a
-    // failed upload, the retry then goes straight to writing a new manifest, which frees the expired segments.
+    // A full store must not prevent the removal of expired segments. Saving the draft now means that if the upload
+    // fails, the retry goes straight to writing a new manifest, which frees those segments.
     if (this.retention.isManifestBehind) this.draft = draft
     const untilUs = led.nowUs() + LINGER_US
     for (let range = this.nextRange(); range !== null; range = this.nextRange()) {
@@ -162,7 +162,10 @@ export class Publisher implements Job {
     }
   }
 
-  /** Drops what is below the start offset, and moves the oldest segments to pages. */
+  /**
+   * Builds the contents of the next manifest. Entries below the start offset are dropped, and the oldest segment
+   * entries move into separate manifest pages.
+   */
   private *rearrange(
     all: Pick<Manifest, 'startOffset' | 'pages' | 'segments'>,
     newName: () => string,

@@ -57,8 +57,8 @@ export class Sweeper implements Job {
    */
   private readonly retained: (Garbage & { readonly version: number })[] = []
   /**
-   * Set if some objects are being kept for restore points without being listed in `retained`. Once no restore point
-   * needs a tier head older than this version, a sweep runs to find and remove those objects.
+   * Schedules a sweep for obsolete objects that restore points still need but `retained` does not list. The sweep runs
+   * once no restore point needs a tier head older than this version. Null if there are no such objects.
    */
   private sweepAtVersion: number | null = null
   private sweepAtUs: number

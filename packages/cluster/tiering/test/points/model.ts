@@ -168,7 +168,7 @@ export class Model {
     this.restart()
   }
 
-  /** Takes a restore point. The cut is abandoned after `maxPacks` packs, as if it had timed out. */
+  /** Takes a restore point. To simulate a timeout, the upload fails after `maxPacks` pack objects. */
   async take({ maxPacks = Infinity } = {}): Promise<ListedPoint> {
     const { writer } = this
     const takenMs = (this.nowMs += MINUTE_MS)
@@ -195,7 +195,7 @@ export class Model {
     await this.writer.verify()
   }
 
-  /** Reads a restore point, and compares it with the logs as they were at its cut. */
+  /** Reads a restore point, and checks that it matches the logs at the time it was taken. */
   async check(listed: ListedPoint): Promise<void> {
     const point = await openPoint(this.bucket, listed)
     assert.deepEqual(await checkPoint(this.bucket, point), [])

@@ -42,7 +42,7 @@ export function findRepairProblem({ signals }: ChangeEvents): string | null {
   return 'Nothing was repaired: the connector has no signaling table. Create one, and set signal.data.collection.'
 }
 
-/** A table that is read and repaired in the same way as by an incremental snapshot. */
+/** Creates a source table for verification. It uses the incremental snapshot mechanism to read and repair rows. */
 export function sourceTable(name: string, database: VerifiedDatabase): SourceTable {
   return { name, open: () => VerifiedTable.open(name, database) }
 }
@@ -68,8 +68,8 @@ class VerifiedTable implements OpenSourceTable {
   static async open(name: string, database: VerifiedDatabase): Promise<VerifiedTable> {
     const described = await whenUnlocked(database, (chunks) => chunks.describe(name))
     const table = new VerifiedTable(name, database, described)
-    // A table without a primary key cannot be read in chunks, so skip the sample row. This is not an error yet: the
-    // table's records may still have keys, and may share a topic with another table that is being verified.
+    // Without a primary key, no sample row can be read. Open the table anyway, because its records may still have keys
+    // and share a topic with another table that is being verified. Calling `rows` on it will throw.
     if (described.table.key.length === 0) return table
     const first = await table.chunk({ after: null, until: null, size: 1 })
     table.row = first?.rows[0]?.row ?? table.row

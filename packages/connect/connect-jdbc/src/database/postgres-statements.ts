@@ -71,9 +71,9 @@ export function toColumnArrays({ columns, rows }: Pick<Write, 'columns' | 'rows'
 }
 
 /**
- * Selects a table's `Constraints` as JSON, including those of its partitions. A foreign key on a partition sets
- * `hasUnknownEffects`, because the sink does not know partitions by name. The query detects such keys by the internal
- * triggers that enforce them.
+ * Selects a table's `Constraints` as JSON, including those of its partitions. The sink knows only the table's own name,
+ * so it cannot follow foreign keys on the partitions. Such keys set `hasUnknownEffects` instead. The query detects them
+ * by the internal triggers that enforce them.
  */
 export const CONSTRAINTS = `
   SELECT json_build_object(

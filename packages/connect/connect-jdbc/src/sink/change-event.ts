@@ -18,7 +18,7 @@ export interface ChangeEvent {
   readonly isFromLog: boolean
 }
 
-/** The defaults for a plain record without a change event envelope: a row, or null for a delete. */
+/** The field values for a plain row or a tombstone, which has no change event envelope. */
 const PLAIN = { before: null, source: null, isFromLog: false } as const
 
 /** Reads a row, a tombstone, or a change event in the format of Debezium. Throws if the value is something else. */

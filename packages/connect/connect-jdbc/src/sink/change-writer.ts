@@ -143,8 +143,8 @@ export class ChangeWriter {
     if (operation !== 'truncate' && (row.keyLength === 0 || this.options.mode === 'insert')) return false
     if (this.database.isRowConflict(error)) return true
     if (!isPartial(row)) return false
-    // Also defer a change that omits an unchanged large value, if its row does not exist. The change may be a
-    // redelivery from before the row was deleted. The delete will then be redelivered too, and will supersede it.
+    // This change omits an unchanged large value. If its row does not exist, it may be a redelivered change to a row
+    // that was since deleted. Waiting helps then, because the delete will be redelivered too and supersede the change.
     return (await this.hasAny(table, [row, ...oldKeys])) === false
   }
 

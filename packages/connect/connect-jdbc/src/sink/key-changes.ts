@@ -110,9 +110,9 @@ export function incompleteKeyChanges(
     const halves = own.slice(own.findLastIndex((record) => !isOldKeyHalf(record)) + 1)
     const key = halves.at(-1)?.key.value
     const start = halves.findLastIndex((half) => !isDeepStrictEqual(half.key.value, key)) + 1
-    // A source that restarts in the middle of a key change may resume at an earlier key change. The delete of the
-    // interrupted change must then not be applied. The sink can tell only because the next delete has an earlier log
-    // position, so hold back both deletes to keep them in one batch.
+    // Also hold back an earlier delete if its log position is higher than the last delete's. This means that the source
+    // restarted in the middle of a key change and went back in its log. The earlier delete must then be dropped, which
+    // `joinKeyChanges` can do only if both deletes are in one batch.
     const positions = halves.map(tryParsePosition)
     const last = positions.findLast((position) => position !== null) ?? null
     return halves.slice(positions.findIndex((position, at) => at === start || isBefore(last, position)))

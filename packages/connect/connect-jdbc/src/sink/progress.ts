@@ -319,8 +319,8 @@ function after(
   const found = parseLogPosition(event)
   if (found !== null && isBefore(found, last.position) && !wasOvertaken(last.recent, step, found))
     return { applied: { ...read, skipsTombstone: event.operation === 'delete' }, isDuplicate: true }
-  // A change that is older than the checkpoint may overwrite newer data. Move the position back in that case, so that
-  // the newer changes are applied again instead of being skipped as duplicates.
+  // If this change arrived late, the position moves backwards. That is intended: the late change may overwrite newer
+  // data, so the newer changes must be applied again when they are redelivered.
   const position = advancePosition(found, last.position)
   const recent = found === null ? last.recent : withChange(last.recent, step, found)
   return { applied: { ...read, position, recent, skipsTombstone: false }, isDuplicate: false }

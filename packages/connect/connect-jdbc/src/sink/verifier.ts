@@ -51,8 +51,10 @@ export class JdbcVerifier implements SinkVerifier {
   private readonly layouts: Layouts
   private readonly targets = new Map<string, Target>()
   /**
-   * The state of each partition. `position` is the highest source log position seen so far. `repeated` names the latest
-   * record's table if that record replayed an older change, and is null otherwise.
+   * The state of each partition:
+   * - `position`: the highest source log position seen so far.
+   * - `repeated`: the name of the table for which the latest record replayed an old change, or null if it was not a
+   *   replay.
    */
   private readonly partitions = new Map<string, { position: LogPosition | null; repeated: string | null }>()
 

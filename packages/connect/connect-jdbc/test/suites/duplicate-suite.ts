@@ -148,8 +148,8 @@ export function describeDuplicates(open: () => Promise<TestDatabase>): void {
       await before.put(from(4, [sentBack(letter)]))
       expect(before.rejected.map(({ record }) => record.offset)).toEqual(stage === 'sink' ? [1, 4] : [4])
       await database.query(`DELETE FROM ${table} WHERE id = 2`)
-      // Deliver the dead letter and an already applied change to two tasks in turn. The first task applies the dead
-      // letter, so it counts one duplicate. For the second task, both records are duplicates.
+      // Deliver the dead letter and an already applied change to two tasks in turn. For the first task, only the
+      // already applied change is a duplicate. For the second task, both records are.
       for (const duplicates of [1, 2]) {
         await using run = await runSink(jdbcSink, own)
         await run.put(from(5, [sentBack(letter), records[2] as RecordToPut]))

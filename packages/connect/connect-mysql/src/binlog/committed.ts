@@ -15,7 +15,7 @@ export interface CommittedOptions {
 const MAX_BYTES = 32 << 20
 /**
  * The maximum number of buffered events. A byte limit alone is not enough, because an event object takes far more
- * memory than the bytes of a small row. The number must stay low enough to pass all events to one call with `...`.
+ * memory than the bytes of a small row. Keep it below V8's argument limit, because the events are spread into one call.
  */
 const MAX_EVENTS = 50_000
 const OTHER: EventData = Object.freeze({ kind: 'other' })

@@ -317,7 +317,8 @@ export class ChangeReader {
     const { cursor, deps } = this
     const known = this.tables.get(event.table)
     const skipped = cursor.skippedRows
-    // Transaction metadata numbers every record, so rows delivered before a restart must still be counted.
+    // With this setting, each record carries its position in the transaction. Rows that were delivered before a restart
+    // must then still be counted.
     const isNumbered = deps.config['provide.transaction.metadata']
     let row = 0
     if (known !== null && (skipped !== Infinity || isNumbered) && this.isFromIncludedServer()) {

@@ -73,7 +73,10 @@ export class ReplacedTables {
     await this.deps.setStatus(null)
   }
 
-  /** Restarts an unfinished reread if the table has lost its key, because reading in chunks needs a key. */
+  /**
+   * Handles a table that loses its key while it is being reread in chunks. Chunks need a key, so the table is read
+   * again from the start, in one pass.
+   */
   private async *onAltered(change: TableChange, cause: Cause): Records {
     if (!this.deps.rereads.has(change.path) || !(await this.isKeyless(change.path))) return
     yield* this.read(change, cause, { truncates: true, withRows: true })
@@ -125,10 +128,10 @@ export class ReplacedTables {
   }
 
   /**
-   * Stores the table's columns as `view` sees them. Returns true if streaming should skip the table's changes from
-   * `coordinates` up to `view.position`. The rows in the view already reflect those changes.
+   * Stores the table's columns as the transaction `view` sees them.
    *
-   * They are skipped in two cases:
+   * The rows in `view` already reflect the table's changes from `coordinates` up to `view.position`. Returns true if
+   * streaming must skip those changes, for either of two reasons:
    * - Their columns are unknown, so they cannot be decoded.
    * - The table has no key, so consumers could not detect duplicates.
    */

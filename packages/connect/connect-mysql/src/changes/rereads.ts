@@ -18,8 +18,8 @@ export interface RereadsDeps extends RowsDeps {
 /** The offset field with the remaining tables and the last key that was written. */
 const FIELD = 'replaced_tables'
 /**
- * The delay before the first chunk is read. It gives the migration tool time to run its last statements, and lets the
- * writes that the table swap blocked complete.
+ * The delay before the first chunk is read. It leaves time for the migration tool's last statements, and for any writes
+ * that were blocked during the table swap.
  */
 const DELAY_MS = 500
 const RETRY_MS = 3_000

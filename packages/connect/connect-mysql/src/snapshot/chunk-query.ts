@@ -4,7 +4,12 @@ import { quotedName } from '../tables/catalog.ts'
 import type { ColumnShape, TableShape } from '../tables/shape.ts'
 import { selectList } from './columns.ts'
 
-/** The SQL fragments that read a key column as text, and compare the column with a value read that way. */
+/**
+ * The SQL fragments for one key column:
+ * - `compared`: the expression to use in comparisons.
+ * - `text`: the expression that selects the value as text.
+ * - `literal`: turns a selected value back into an SQL literal.
+ */
 interface KeyColumn {
   readonly compared: string
   readonly text: string

@@ -24,8 +24,8 @@ export interface Version extends TableShape {
    */
   readonly isAssumed?: true
   /**
-   * Set if the table was reread at the position `since`. This is the start of a binlog range that ends at `since`. The
-   * table's changes in that range are skipped, because the reread rows already reflect them.
+   * If set, the table's changes from this binlog position up to `since` are skipped. The table was reread at `since`,
+   * so the emitted rows already reflect those changes.
    */
   readonly covers?: BinlogCoordinates
 }
@@ -121,9 +121,9 @@ export class SchemaHistory {
   }
 
   /**
-   * Called when the connector starts to track GTIDs. Gives the existing versions an empty GTID set, which sorts before
-   * all other sets. Their file positions alone would not keep them in order after a failover to a server with different
-   * binlog file numbers.
+   * Called when the connector starts to track GTIDs. Gives the existing versions an empty GTID set, so that they sort
+   * before all later versions. File positions cannot guarantee that order, because a failover changes the binlog file
+   * numbers.
    */
   beginGtids(coordinates: BinlogCoordinates): void {
     const isEarlier = ({ since }: Version): boolean => since.gtids === null && isReached(since, coordinates)

@@ -135,8 +135,8 @@ export class TableVersions {
 
   /**
    * Returns a table's version at a position, without using a table map. If that version's columns are unknown, this
-   * reads the current structure from the catalog. Older versions are no fallback, because they may describe a different
-   * table with the same name.
+   * reads the current structure from the catalog. It never falls back to an older version, which may describe a
+   * different table with the same name.
    */
   async last(path: Path, coordinates: BinlogCoordinates): Promise<TableShape | null> {
     return withColumns(this.history.until(path, coordinates).at(-1)) ?? (await this.deps.current(path))

@@ -89,16 +89,15 @@ export class LoggedTables {
     const { table, name } = description
     const { overlap } = this.deps
     const isRepeated = commitLsn < overlap.lsn
-    // Replaying changes on top of a newer snapshot gives the correct rows only if every change reaches the topic. If
-    // the table had a different name at the time of this change, the topic misses it. `leave` detects that case, and
-    // marks the topic as out of date.
+    // Changes from before the snapshot are replayed on top of it, which is correct only if all of them reach the same
+    // topic. A change made under another table name does not. In that case, `leave` marks the topic as out of date.
     if (isRepeated) this.topics.leave(id, name)
     else this.topics.observeChange(id, name, description)
     if (name === null) return table
     if (isRepeated && overlap.newTables.includes(id)) return null
     // Skip the change if the topic still has the rows of an earlier table with this name. The new table will get a
-    // snapshot, which includes the change. But if truncate events are disabled, the topic is never cleared, so it needs
-    // every delete.
+    // snapshot, which includes the change. New changes are not skipped if truncate events are disabled: the topic is
+    // then never cleared, so a skipped delete could leave its row there.
     return this.topics.hasOther(name, id) && (isRepeated || this.hasTruncations) ? null : table
   }
 

@@ -75,10 +75,11 @@ const WAIT_MS = 1_000
 const REJECTED = /^(42|3F|53[34]|25006|55000)/
 
 /**
- * Snapshots tables that were created, gained a key or replaced another table after the connector started. It also
- * rereads the rows that `DeferredKeys` reports as possibly missing. The rows are emitted at their exact WAL position:
+ * Takes a snapshot of each table that is created, gains a key or replaces another table after the connector has
+ * started. It also rereads the rows that `DeferredKeys` reports as possibly missing. These steps emit the rows at their
+ * exact WAL position:
  *
- * 1. Search the catalog for such tables, and note the WAL position.
+ * 1. Search the catalog for tables to read, and note the WAL position.
  * 2. Stream up to that position, because the WAL may still have changes to earlier tables with the same names.
  * 3. For each table in turn, take a snapshot, stream up to the snapshot's LSN, and emit the rows.
  *

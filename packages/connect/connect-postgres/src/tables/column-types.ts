@@ -232,7 +232,10 @@ export function unavailableValue({ type, values: element, name, fields = [] }: S
   return type === 'array' && element !== undefined ? unavailableList(element, placeholder) : undefined
 }
 
-/** Encodes the "unavailable" placeholder as an array: its bytes for numbers, and its bits for booleans. */
+/**
+ * Encodes the "unavailable" placeholder for an array column. A numeric array gets one element per byte of the
+ * placeholder, and a boolean array gets one per bit.
+ */
 function unavailableList(element: Schema, placeholder: string): readonly unknown[] | undefined {
   const bytes = [...Buffer.from(placeholder)]
   if (/^(int|float)/.test(element.type)) return bytes

@@ -56,8 +56,8 @@ async function findMark(
   const { source, topic, offset } = record
   const own = topicIdMark(topicId)
   const inTopic = (root === '' ? '' : root + slash) + topic + slash
-  // Search the record's directory first, then the topic's whole directory. With time-based partitioning, older objects
-  // are in other subdirectories, which come first in the listing.
+  // Search the record's directory first. Fall back to the topic's whole directory, because time-based partitioning puts
+  // older objects in other subdirectories. That listing starts with the oldest subdirectories.
   for (const Prefix of [inTopic + directory + slash + namePrefix(source, plus), inTopic]) {
     let found: readonly { readonly Key: string; readonly mark: string }[] = []
     // Keep paging, because objects of other partitions can fill many pages before this partition's first object.

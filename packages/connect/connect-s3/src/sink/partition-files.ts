@@ -50,10 +50,10 @@ interface Rotated {
  * Writes the objects of one topic partition. All open objects are rotated together, as one generation. Every record up
  * to the end of that generation is then stored, so its end offset can be committed.
  *
- * A generation becomes visible in S3 only after the previous generation's offset is committed. This prevents duplicates
- * after a crash. Objects are named after their first record, so the generation that starts at the committed offset
- * overwrites its earlier copy. It may end at a different offset, though. Later generations then get different names,
- * and would not overwrite their earlier copies.
+ * To prevent duplicates, a generation becomes visible in S3 only after the previous generation's offset is committed. A
+ * crash thus leaves at most one uncommitted generation in the bucket. The next task overwrites it, because the task
+ * starts at the same offset, and objects are named after their first record. A second uncommitted generation might
+ * never be overwritten, because the next task may rotate at a different offset.
  */
 export class PartitionFiles {
   /** The offset after the last accepted record. */

@@ -6,7 +6,10 @@ interface Token {
   readonly text: string
 }
 
-/** Formats one pattern field. The UTC fields of `local` hold the local time. */
+/**
+ * Formats one part of a pattern, such as `MM`. `length` is its number of letters. `local` is shifted so that its
+ * `getUTC…` methods return the local time.
+ */
 type Field = (local: Date, length: number, locale: string) => string
 
 const number =

@@ -8,7 +8,7 @@ export interface Progress {
   readonly begunMs: number
   /** The time of the first record, by `timestamp.extractor`. */
   readonly firstMs: number
-  /** The start of the latest time-based directory. */
+  /** With time-based partitioning, the start time of the newest directory's time window. */
   readonly latestDirMs: number
 }
 

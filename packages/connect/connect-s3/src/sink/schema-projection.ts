@@ -28,8 +28,8 @@ export class KnownSchemas {
 export function canProject(own: Schema, current: Schema, compatibility: Compatibility): boolean {
   if (own === current) return true
   if (compatibility === 'NONE' || own.version === undefined || current.version === undefined) return false
-  // Require the same schema name and different version numbers. Equal numbers do not prove that the schemas match,
-  // because change events keep their version when a column is added.
+  // Convert only between different versions of the same named schema. Two schemas with the same version number can
+  // still differ, because change events keep their version when a column is added.
   if (own.name !== current.name) return false
   return compatibility === 'FORWARD' ? own.version > current.version : own.version < current.version
 }

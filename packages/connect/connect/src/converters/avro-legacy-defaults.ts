@@ -1,8 +1,9 @@
 // Reads struct, array and map defaults in the legacy format of earlier releases. That is JsonConverter's format, with
 // bytes and decimals in Base64. Such a default is valid Avro, but an Avro reader decodes it to a different value.
 //
-// The Avro converter marks each field whose default would look different in the legacy format. So in a
-// converter-generated schema, an unmarked default can be read in the legacy format.
+// The current Avro converter marks a field if its default differs between the two formats. An unmarked default in a
+// converter-generated schema is therefore either a legacy default or the same in both formats. Either way, it can be
+// read in the legacy format.
 import { isDeepStrictEqual } from 'node:util'
 import type { Schema } from '../schema.ts'
 import { DataError } from './data-error.ts'
@@ -43,8 +44,8 @@ function isLegacyForm(schema: Schema, value: unknown, json: unknown): boolean {
 }
 
 /**
- * Parses JSON for comparison, dropping null fields. Such a field may be named differently in the two formats, because
- * the legacy format kept names that Avro does not allow.
+ * Parses JSON and drops its null fields, so that their names do not affect a comparison. Field names can differ between
+ * the two formats, because the legacy format kept names that Avro does not allow.
  */
 function parseWithoutNulls(text: string): unknown {
   return JSON.parse(text, (_, item: unknown) => item ?? undefined)

@@ -83,7 +83,7 @@ interface NamingContext {
   readonly type: (name: string) => string
   /** The record types already defined in the schema, by full name. */
   readonly used: Map<string, Schema>
-  /** How many anonymous types the schema has. */
+  /** The counters for numbering anonymous types: the last number used for each base name. */
   readonly nameless: Map<string, number>
   /** The namespace that encloses the current type. */
   readonly namespace: string
@@ -107,9 +107,9 @@ function optionalAvro(schema: Schema, names: NamingContext): AvroSchema {
 
 function plainAvro(schema: Schema, names: NamingContext): AvroSchema {
   if (isUnionSchema(schema)) {
-    // This struct represents a union. Drop its name, so that it is written as an anonymous record. All union structs
-    // have the same name, which different Avro records cannot share. Readers would also mistake a record with that name
-    // for a real Avro union.
+    // Write a struct that represents a union as an anonymous record. Its name is dropped for two reasons. All union
+    // structs have the same name, but Avro record names must be unique. Also, readers would mistake a record with that
+    // name for a real Avro union.
     const { name: _, ...struct } = schema
     return plainAvro(struct, names)
   }

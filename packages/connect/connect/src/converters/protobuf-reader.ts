@@ -120,7 +120,10 @@ class MessageReaders {
     return field.hasPresence && (!isProto2 || this.options.optionalForProto2)
   }
 
-  /** Whether a field's schema is optional. By default this includes fields that can never be null. */
+  /**
+   * Whether a field's Connect schema is optional. By default, it is optional unless the field is declared `required`.
+   * With `optionalForNullables` or `wrapperForNullables`, the field must also be nullable.
+   */
   private isOptional(field: Field): boolean {
     if (field.required) return false
     const { optionalForNullables, wrapperForNullables } = this.options

@@ -61,9 +61,9 @@ async function registryConnection(
   const inheriting = sources.filter((key) => /_INHERIT\s*$/i.test(settings[key] ?? ''))
   const sasl = passwordOrToken(connection.sasl) ?? undefined
   const tls = isShared ? connection.tls : withDefaultCas(connection.tls)
-  // A credentials source such as `SASL_INHERIT` reuses the cluster connection's credentials. If there are any, apply
-  // them below, and hide the setting from `registryOptions`. That function would reject it, because it cannot see
-  // credentials that were passed in code.
+  // A setting with a value such as `SASL_INHERIT` asks to reuse the cluster connection's credentials. If the connection
+  // has credentials, handle that setting below instead of passing it on. `registryOptions` would reject the setting,
+  // because it cannot see credentials that were passed in code.
   const options = await registryOptions(filter(settings, (key) => !sasl || !inheriting.includes(key)))
   if (inheriting.length > 0 && options.auth !== undefined)
     throw new MillraceError(

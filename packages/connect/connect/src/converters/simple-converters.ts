@@ -8,7 +8,7 @@ import { anyJson } from './json-values.ts'
 
 const OPTIONAL_BYTES: Schema = Object.freeze({ type: 'bytes', optional: true })
 
-/** `StringConverter`: strings in UTF-8. Other values are converted to strings, structs and lists to JSON. */
+/** Kafka's `StringConverter`, which writes values as UTF-8 text. Structs and lists are written as JSON. */
 export const stringConverter: Converter = {
   encode(_topic, { schema, value }) {
     if (value === null || value === undefined) return null

@@ -127,7 +127,7 @@ class FileSourceTask implements SourceTask<ConfigOf<typeof CONFIG>> {
         `${path} has a line with more than 100 MiB, which no broker accepts. Split it, or name another file.`,
       )
     const end = this.bufferStart + length
-    // Grow the read size with the buffer, because each read copies the whole incomplete line.
+    // Read larger chunks as a line gets longer. Each read copies the whole buffer, so many small reads would be slow.
     const size = Math.max(CHUNK_BYTES, length)
     const { bytesRead, buffer } = await this.file.read(Buffer.alloc(size), 0, size, end)
     this.buffer = Buffer.concat([this.buffer, buffer.subarray(0, bytesRead)])

@@ -20,8 +20,8 @@ export interface SourceRun extends AsyncDisposable {
   /** The input that was skipped after a task passed it to `context.reject`. */
   readonly rejected: readonly { readonly position: SourcePosition; readonly error: unknown }[]
   /**
-   * The committed offsets. They cover the records that `take` has returned, and any offset-only items directly after
-   * them.
+   * The committed offsets. They cover the records that `take` has returned. If a task emitted positions without a
+   * record directly after those records, these positions are covered too.
    */
   readonly offsets: readonly SourcePosition[]
   /**

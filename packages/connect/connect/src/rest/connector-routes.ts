@@ -209,8 +209,8 @@ function taskParam(request: FastifyRequest): number {
 }
 
 /**
- * Returns the requested connector, or throws a 404. Kafka Connect words that error differently for different endpoints,
- * so callers can pass the start of the message as `unknown`.
+ * Returns the requested connector, or throws a 404. Kafka Connect's 404 message varies by endpoint. If the `unknown`
+ * parameter is given, the message is that text followed by the connector name.
  */
 export function requireConnector(worker: RestWorker, request: FastifyRequest, unknown?: string): StoredConnector {
   const name = nameParam(request)

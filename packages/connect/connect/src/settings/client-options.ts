@@ -57,10 +57,7 @@ export function sinkGroupId(connector: string, properties: Properties): string {
   return properties['consumer.override.group.id'] ?? `connect-${connector}`
 }
 
-/**
- * Consumer settings that the worker applies to sinks itself, so they have an effect although they do not map to client
- * options.
- */
+/** Consumer settings that the worker implements itself for sinks, instead of mapping them to client options. */
 const SINK_CONSUMER_KEYS = ['group.id', 'max.poll.records']
 
 /** Returns the connector's client overrides that have no effect. */

@@ -1,13 +1,13 @@
 import { bySimilarity } from '@millrace/base'
 
-/** A status names at most this many entries, so that it remains readable. */
+/** The maximum number of unmatched entries to list in a status text, so that the text stays readable. */
 const MAX_NAMED = 3
 /** The maximum number of names to search for a spelling suggestion, which keeps the search fast. */
 const MAX_NAMES = 10_000
 
 /**
- * Returns a status text that lists the entries of a setting that match nothing, and suggests the closest existing name
- * for each. Returns an empty string if `missing` is empty.
+ * Returns a status text that lists the unmatched entries (`missing`) of the setting `key`. For each entry, the text
+ * suggests the closest of the existing `names`. Returns an empty string if `missing` is empty.
  *
  * `names` may be qualified, as in `schema.table`, and an entry may omit some of the qualifiers.
  */

@@ -52,7 +52,7 @@ export class TopicLog {
   private readonly positions = new Map<number, number>()
   /** The records that `applyCommitted` has applied but the consumer has not reached yet, by key. */
   private readonly ahead = new Map<string, StoredRecord>()
-  /** The topic's `restoreCount` when it was first read. */
+  /** The topic's `restoreCount` at the first read. If the count rises later, the cluster was restored from a backup. */
   private restores: number | null = null
   private consumer: Consumer | null = null
   private waiting: PromiseWithResolvers<void>[] = []
@@ -99,7 +99,7 @@ export class TopicLog {
     }
   }
 
-  /** Resolves when everything that is in the topic now was applied. */
+  /** Resolves once all records up to the current end of the topic have been applied. */
   readToEnd(): Promise<void> {
     this.nextSearch ??= this.search.then(() => {
       this.nextSearch = null

@@ -5,8 +5,10 @@ import type { PartitionOrigin } from '../connector.ts'
 import type { TopicPartition } from '../record.ts'
 
 /**
- * Implements `SinkContext.origin`. A missing `DescribeConfigs` ACL causes only a warning. Sinks also call this for a
- * topic that was merely recreated rather than migrated, and must not fail in that case.
+ * Implements `SinkContext.origin`: returns where a migrated partition was copied from.
+ *
+ * Without the `DescribeConfigs` ACL, this logs a warning and returns null. It must not fail, because sinks call it
+ * whenever a topic's ID has changed, even if the topic was only deleted and recreated.
  */
 export async function partitionOrigin(
   { admin, log }: { readonly admin: Admin; readonly log: Logger },

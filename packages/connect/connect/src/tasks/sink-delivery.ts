@@ -50,7 +50,7 @@ export class SinkDelivery<Config> {
    * Whether a call to the task has exceeded its grace period. From then on, no task method other than `stop` is called.
    */
   private isStuck = false
-  /** How many times the task was removed from the consumer group and has not been told yet. */
+  /** The number of removals from the consumer group that have not been reported to the task yet. */
   private unreportedLosses = 0
   private last: Promise<unknown> = Promise.resolve()
   private readonly partitions = new Map<string, Progress>()
@@ -129,8 +129,8 @@ export class SinkDelivery<Config> {
   }
 
   /**
-   * Implements `SinkContext.certainty`. A running task method has no other way to learn of lost partitions, because
-   * `close` is called only after that method returns.
+   * Rejects if the task has lost its partitions. Tasks call this as `SinkContext.certainty`. A running task method has
+   * no other way to find out, because `close` is called only after that method returns.
    */
   async confirmOwnership(): Promise<void> {
     await this.options.membershipConfirmed()

@@ -273,7 +273,10 @@ export class SinkLoop<Config> {
     })
   }
 
-  /** Seeks to an offset. The partition gets a new `source` object, so records fetched earlier are dropped. */
+  /**
+   * Seeks to an offset, and replaces the partition's `source` object. Records fetched before the seek still refer to
+   * the old object, which is how `SinkDelivery` recognizes and drops them.
+   */
   private seek({ topic, partition, offset }: SinkOffset): void {
     const topicPartition = { topic, partition }
     if (!this.sources.has(partitionKey(topicPartition))) return

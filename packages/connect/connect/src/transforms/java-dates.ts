@@ -54,7 +54,10 @@ interface ParsedFields {
 
 interface DateField {
   write(date: Date, length: number): string
-  /** The regular expression for a field that has this many letters in the pattern. */
+  /**
+   * Returns the regular expression for parsing this field. `length` is the number of letters that stand for the field
+   * in the date pattern, such as 3 for `MMM`.
+   */
   expected(length: number): string
   read?(text: string, found: ParsedFields, length: number): void
 }

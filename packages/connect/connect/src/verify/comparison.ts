@@ -10,8 +10,8 @@ export interface TopicChange {
 }
 
 /**
- * The two sides of a comparison: a connector's topics and its tables. The methods that wait resolve with null on
- * success, or with the reason why they gave up.
+ * The two sides of a comparison: a connector's topics and its tables. `tablesCaughtUp` and `topicsCaughtUp` resolve
+ * with null on success, or with the reason why they gave up waiting.
  */
 export interface Sides {
   readonly copy: 'topic' | 'table'

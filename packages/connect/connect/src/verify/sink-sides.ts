@@ -114,8 +114,8 @@ export class SinkSides implements Sides {
   }
 
   /**
-   * Returns the topics whose records have all been deleted. It takes a record to determine which table a topic is
-   * written to, so the report names these topics instead of their tables.
+   * Returns the topics whose records have all been deleted. Without a record, there is no way to find a topic's target
+   * table, so the report names the topic instead.
    */
   private emptied(): readonly string[] {
     return [...this.topics.shortened].filter((topic) => !this.withRecords.has(topic)).map((topic) => `topic ${topic}`)

@@ -32,7 +32,7 @@ export interface VerificationDeps {
 type Outcome = Pick<VerifyReport, 'tables' | 'advice'>
 
 const BUFFER_BYTES = 32 << 20
-/** A repair gets several attempts, because a task restart can lose its signals. */
+/** A repair may need several attempts, because the signals that it sends to the task can be lost in a task restart. */
 const REPAIR_ATTEMPTS = 3
 
 /** Compares the topics of a connector with its tables. Rejects if it cannot start or continue. */

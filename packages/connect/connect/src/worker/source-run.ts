@@ -56,9 +56,10 @@ export class SourceRun<Keys extends ConfigKeys> {
     const close = (timeoutMs: number): Promise<unknown> =>
       Promise.all([producer, offsetProducer].map((writer) => writer.close({ timeoutMs })))
     const { signal } = stopController
-    // If the task has been reassigned by the time it is stopped, close its producers without flushing. Defer this check
-    // to a microtask: the signal may fire in the middle of a task restart, and calling `mayWrite` at that point is
-    // unsafe because it can remove tasks from this worker.
+    // When the task is stopped, check whether it has been reassigned. If so, close its producers without flushing.
+    //
+    // The check is deferred to a microtask because `mayWrite` has a side effect: it can remove tasks from this worker.
+    // That is unsafe in the middle of a task restart, which is when the signal may fire.
     const lost = (): void => queueMicrotask(() => void (mayWrite() || close(0)))
     signal.addEventListener('abort', lost, { once: true })
     try {

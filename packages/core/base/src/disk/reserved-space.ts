@@ -43,7 +43,7 @@ export class ReservedSpace {
     })
   }
 
-  /** Creates the file. `done` receives the error of the disk, or null. */
+  /** Creates the file. `done` receives the I/O error, or null on success. */
   create(done: (refused: IoError | null) => void): void {
     this.state = 'making'
     this.disk.open(this.path, 'create', (error, file) => {

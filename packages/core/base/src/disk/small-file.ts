@@ -45,11 +45,11 @@ export function replaceSmallFile(
 }
 
 /**
- * Syncs an open file, closes it, and renames it to its final name in the same directory. Content and name are on disk
- * when `done` is called.
+ * Syncs an open file, closes it, renames it to its final name in the same directory, and syncs that directory. Content
+ * and name are on disk when `done` reports success.
  *
- * Without the first sync, a power failure could leave an empty file under the final name. Without the sync of the
- * directory:
+ * Without the file sync, a power failure could leave an empty file under the final name. Without the directory sync,
+ * this could happen:
  * 1. The rename succeeds, but only in the page cache.
  * 2. The caller relies on the new content, and deletes data that only the old content refers to.
  * 3. The power fails. The old file is back, and its data is gone.
@@ -67,7 +67,7 @@ export function publishFile(disk: Disk, file: File, path: string, done: Done<voi
   })
 }
 
-/** Appends to a file; returns the error of the disk, or null. */
+/** Appends to a file. Returns the I/O error, or null on success. */
 export function tryAppend(file: File, parts: readonly Uint8Array[]): IoError | null {
   try {
     file.appendBlocking(parts)

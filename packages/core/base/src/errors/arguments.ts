@@ -112,7 +112,7 @@ export const simple: Validator = {
   fits: (value) => ['string', 'number', 'boolean'].includes(typeof value),
 }
 
-/** Accepts any number of at least `min`, including infinity. */
+/** Accepts numbers greater than or equal to `min`, including infinity. */
 export function numberAtLeast(min: number): Validator {
   return { expected: `a number of at least ${min}`, fits: (value) => typeof value === 'number' && value >= min }
 }

@@ -1,4 +1,4 @@
-/** Node's `Buffer` type. Pure packages compile without Node's types, so they see only a `Uint8Array`. */
+/** Node's `Buffer` type, or `Uint8Array` in packages that are compiled without Node's types. */
 type NodeBuffer = typeof globalThis extends { Buffer: { isBuffer(value: unknown): value is infer B } } ? B : Uint8Array
 
 declare const Buffer: {

@@ -34,7 +34,7 @@ export const LIMIT_TABLE = {
   openFiles: limit(1024, 1),
   /** The maximum size of one log read, regardless of how much a client requests. */
   readBytes: limit(8 * MIB, 128),
-  /** The minimum bytes read at once, so that small limits do not cause many small reads. */
+  /** The minimum size of a disk read from a log, so that a small fetch size does not cause many tiny reads. */
   readAheadBytes: limit(16 * KIB, 64),
   /**
    * The maximum size of a read that only searches for an offset. With a large `index.interval.bytes`, the search takes
@@ -98,8 +98,8 @@ export const LIMIT_TABLE = {
    */
   largeAppendBytes: limit(96 * KIB, 1),
   /**
-   * The lowest limit on a disk's in-flight bytes. The limit adapts to the disk's latency, and can grow to 64 times this
-   * value.
+   * The minimum size of a disk's I/O window, which limits the bytes in flight. The window adapts to the disk's latency,
+   * and can grow to 64 times this size.
    */
   ioWindowBytes: limit(512 * KIB, 4 * KIB),
   /**
@@ -156,8 +156,8 @@ export const LIMIT_TABLE = {
    */
   parallelSyncs: limit(2, 1),
   /**
-   * The maximum steps of background work (such as segments or batches) per event loop turn. The time limit is usually
-   * reached first.
+   * How many steps of background work may run per event loop turn. A step handles a segment or a batch, for example.
+   * Each turn also has a time limit, which is usually reached first.
    */
   backgroundSteps: limit(50_000, 1),
   /**
@@ -167,7 +167,10 @@ export const LIMIT_TABLE = {
   backgroundInflateBytes: limit(MIB, 0),
   /** How many segments of a log are renamed for deletion per event loop turn. */
   removedSegments: limit(64, 1),
-  /** If a deleted log's directory has more files than this, they are removed one by one. */
+  /**
+   * If a deleted log's directory has more files than this, the files are removed one by one instead of with a single
+   * recursive call.
+   */
   removedDirectoryFiles: limit(256, 0),
   /** The read size for scanning the records of a segment. */
   recordChunkBytes: limit(512 * KIB, 512),
@@ -187,7 +190,7 @@ export const LIMIT_TABLE = {
   replicationWindowBytes: limit(8 * MIB, 512),
   /** The limit on batch bytes in one frame to a follower. */
   replicationFrameBytes: limit(MIB, 256),
-  /** The transport rejects frames of more than 16 MiB, so a batch larger than this is sent in pieces. */
+  /** A batch above this size is replicated in pieces, because the transport limits frames to 16 MiB. */
   replicationPieceBytes: limit(4 * MIB, 64),
   /**
    * The maximum number of messages of each kind in one frame from a follower to a leader. The limit matters when a

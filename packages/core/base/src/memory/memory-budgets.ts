@@ -102,7 +102,7 @@ export interface Budgets {
    * second budget of the same size.
    */
   readonly requestBytes: number
-  /** The memory for the keys of the log that a log directory is compacting. */
+  /** The memory for compaction's key map, per log directory. */
   readonly compactionKeyBytes: number
   /** The size of an authorizer's decision cache. */
   readonly decisionBytes: number

@@ -3,7 +3,10 @@ export interface BackoffOptions {
   /** The delay after the first failure. It doubles with each further failure. */
   readonly first: number
   readonly max: number
-  /** The jitter, which desynchronizes clients that failed together. Default 0.4: from 80 % to 120 %. */
+  /**
+   * The random variation of the delay, so that clients that failed together do not retry together. The default of 0.4
+   * varies the delay by ±20 %.
+   */
   readonly jitter?: number
 }
 

@@ -81,8 +81,8 @@ export interface CoordinatorMachine<Request> {
   /** Whether the request can be handled while the log accepts no records. */
   isReadOnly(request: Request): boolean
   /**
-   * Runs the work that is due. `earliestMs` is the earliest that the current time can be, allowing for clock error. Use
-   * it to decide whether timestamped state has expired, so that a clock that runs ahead cannot expire anything early.
+   * Runs the work that is due. `earliestMs` is a lower bound on the true current time, allowing for clock error. Use it
+   * for expiry checks on stored timestamps, so that a fast clock cannot expire anything early.
    */
   tick(nowMs: number, wallMs?: number, earliestMs?: number): Decision
   /** When `tick` must be called next; Infinity when nothing is planned. */

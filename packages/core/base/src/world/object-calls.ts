@@ -15,7 +15,7 @@ type Untimed = (source: ObjectSource) => ObjectSource
 
 /**
  * After an upload's last piece, the store needs extra time to send its buffer and join the parts. The timeout is
- * therefore multiplied by 1 + floor(object size / `bytes`), but by at most `maxTimeouts`.
+ * therefore multiplied by 1 + floor(object size / `bytes`). This factor is capped at `maxTimeouts`.
  */
 const COMPLETION = { bytes: 8 * 2 ** 20, maxTimeouts: 10 }
 

@@ -53,7 +53,7 @@ export interface ByteRange {
  */
 export type ObjectSource = (done: ObjectDone<readonly Uint8Array[] | null>) => void
 
-/** The pieces of an object, for the implementations of a store. */
+/** The content of an object as a sequence of pieces. Object store implementations use this form internally. */
 export type ObjectContent = AsyncIterable<readonly Uint8Array[]> | Iterable<readonly Uint8Array[]>
 
 /**
@@ -73,7 +73,7 @@ export interface ObjectStore {
   readonly url: string
   /** Writes an object. The caller may reuse the bytes once the call has succeeded. */
   put(key: string, bytes: Uint8Array, done: ObjectDone<void>): ObjectCall
-  /** Writes an object of any size with bounded memory. An error of the source fails the call. */
+  /** Writes an object of any size with bounded memory. The upload fails if `source` reports an error. */
   upload(key: string, source: ObjectSource, done: ObjectDone<void>): ObjectCall
   /** Reads exactly the given range, or the whole object if `range` is null. */
   get(key: string, range: ByteRange | null, done: ObjectDone<Uint8Array>): ObjectCall

@@ -44,7 +44,7 @@ export interface Clock {
   /** Milliseconds since 1970, by the clock of the node. */
   wallMs(): number
   /**
-   * Returns the earliest that the current time can be, allowing for clock error. Use it to decide whether something has
+   * Returns a lower bound on the true current time, allowing for clock error. Use it to decide whether something has
    * expired. Only clocks that can estimate their error, such as a broker's clock, have this method.
    */
   earliestMs?(): number
@@ -57,7 +57,7 @@ export interface Clock {
  */
 export const MAX_TIMER_MS = 2 ** 31 - 1
 
-/** Converts a duration from an application to integer milliseconds for a Node timer. */
+/** Makes a user-supplied duration valid for a Node timer, by rounding it up and capping it at `MAX_TIMER_MS`. */
 export function timerMs(ms: number): number {
   return Math.min(Math.ceil(ms), MAX_TIMER_MS)
 }

@@ -53,7 +53,7 @@ describe('the budgets of a process', () => {
   it('let every component make progress with far too little memory', () => {
     using _ = limitMemory(MIB, NODE)
     expect(Object.values(BUDGETS).filter((value) => !(Number.isInteger(value) && value > 0))).toEqual([])
-    // The minimum is two parallel searches, because a single user may run one fewer than the limit.
+    // One search slot is always kept for other users, so a limit of 1 would not let a logged-in user search at all.
     expect(BUDGETS.parallelSearches).toBe(2)
   })
 

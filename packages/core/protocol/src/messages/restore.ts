@@ -45,7 +45,7 @@ export const RestoreClusterRequest = message({
     action: since(1, string, 'cluster'),
     /** Selects the newest restore point at or before this time. -1 selects the newest of all. */
     atMs: since(1, int64, -1),
-    /** Whether to restore from the cluster snapshot, ignoring the restore points. */
+    /** Whether to ignore the restore points, and instead restore from the newest metadata snapshot in the bucket. */
     fromSnapshot: since(1, bool, false),
     topic: since(1, string, ''),
     newName: since(1, string, ''),

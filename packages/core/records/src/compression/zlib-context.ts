@@ -29,7 +29,7 @@ class ZlibContext<Stream extends Transform> {
   }
 
   inflate(bytes: Uint8Array, into: Uint8Array, limit: number): number | null {
-    // Ignore the `error` event: an error destroys the stream immediately, before the event arrives.
+    // Ignore the `error` event, which arrives too late. Errors are detected below through `stream.destroyed`.
     const stream = (this.stream ??= this.create().on('error', () => undefined))
     const handle = Reflect.get(stream, '_handle') as Handle | undefined
     const state: unknown = Reflect.get(stream, '_writeState')

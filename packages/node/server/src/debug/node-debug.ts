@@ -25,7 +25,7 @@ export interface NodeDebugDeps {
   readonly image: () => ClusterImage
   /** Reads a path of this node's HTTP endpoint. */
   readonly readOwn: (path: string) => Promise<HttpResponse>
-  /** Reads a path of another node, over the connections between nodes. */
+  /** Fetches a path from another node's HTTP endpoint, over an inter-node connection. */
   readonly readOther: (node: number, path: string) => Promise<string>
 }
 

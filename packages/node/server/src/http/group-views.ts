@@ -9,7 +9,7 @@ export function isoTime(ms: number | null): string | null {
 }
 
 /**
- * Converts the time until retention deletes unread records to JSON fields. JSON has no infinity, so
+ * Builds the JSON fields that say how soon retention will delete unread records. JSON has no infinity, so
  * `secondsToRetention` is null in two cases: the time is unknown (`losesRecords` is null), or no record will be lost
  * (`losesRecords` is false).
  */

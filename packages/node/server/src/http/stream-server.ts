@@ -10,7 +10,7 @@ export interface StreamServerDeps {
   readonly connections: HttpConnections
 }
 
-/** Runs a Node HTTP server on the streams of a node, which can use TLS or be simulated. */
+/** Runs a `node:http` server on `ByteStreams` instead of its own sockets. The streams can use TLS or be simulated. */
 export class StreamServer {
   private readonly deps: StreamServerDeps
   private listener: Listener | null = null

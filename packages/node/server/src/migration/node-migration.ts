@@ -132,8 +132,8 @@ export class NodeMigration {
   }
 
   /**
-   * Reconnects to the source cluster if its settings have changed. `running.follower` is reused, because it remembers
-   * which ACLs the source had.
+   * Reconnects to the source cluster if the connection settings have changed. The `MetadataSync` in `running.follower`
+   * is kept, because it remembers which ACLs the source had.
    */
   private async reconnect(running: Running): Promise<void> {
     const former = running.link
@@ -176,8 +176,8 @@ export class NodeMigration {
   }
 
   /**
-   * Whether this node does the cluster-wide mirroring work. The node that leads the first online mirror partition does
-   * it, with topics sorted by name.
+   * Whether this node does the cluster-wide mirroring work, such as copying group offsets. That work goes to the leader
+   * of the first online mirror partition, ordered by topic name and partition number.
    */
   private get follows(): boolean {
     const { image, config } = this.deps.broker

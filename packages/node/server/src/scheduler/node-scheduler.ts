@@ -24,7 +24,10 @@ export interface NodeSchedulerDeps {
   readonly openCluster: () => Promise<NodeCluster>
 }
 
-/** A schedule topic with a replica on this broker. */
+/**
+ * A schedule topic with a replica on this broker. It holds records until they are due for delivery to the topic
+ * `target`.
+ */
 interface HostedSchedule {
   readonly target: string
   readonly isLeader: boolean
@@ -98,7 +101,7 @@ export class NodeScheduler {
     this.runtime?.addMetrics(into, { reported: this.status(), running: [...this.running.values()] })
   }
 
-  /** Returns the waiting retries in the schedule topics that this broker leads. */
+  /** Summarizes each group's pending delayed retries, from the schedule topics that this broker leads. */
   retries(): readonly WaitingRetries[] {
     return this.status().flatMap(({ retries }) => retries ?? [])
   }
@@ -129,7 +132,8 @@ export class NodeScheduler {
 
   private *hosted(): Generator<readonly [id: string, HostedSchedule], void> {
     const { image, config } = this.deps.broker.context
-    // Run no scheduler during a restore, because some logs are restored sooner than others.
+    // Run no scheduler during a restore, because a schedule topic may be restored before the other logs that delivery
+    // needs.
     if (restoreAttempt(image) !== null) return
     for (const target of this.targets) {
       const { id = '', partitions: [partition] = [] } = image.topicByName(scheduleTopic(target)) ?? {}

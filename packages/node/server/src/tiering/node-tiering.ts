@@ -32,7 +32,10 @@ const RUNNING: RestoreClusterResponse = {
   progress: '',
   report: new Uint8Array(0),
 }
-/** How many requests are remembered, and how many may run at once. Both limits apply per action. */
+/**
+ * How many restore requests are remembered, and how many may run at once. Each `action`, such as `delete`, is counted
+ * separately.
+ */
 const KEPT_RESTORES = 8
 const MAX_RUNNING = 4
 const MAX_MESSAGE_LENGTH = 8000

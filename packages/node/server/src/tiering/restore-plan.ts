@@ -89,8 +89,8 @@ const BATCH_OVERHEAD_BYTES = 128
 export async function planFromSnapshot(bucket: Bucket, target: RestoreTarget): Promise<RestorePlan> {
   target.progress('reading the snapshot')
   const { token } = target
-  // Ignore snapshots that this cluster wrote during an interrupted restore. Only the lost cluster's snapshots reveal
-  // which data is damaged and which offsets must be lowered.
+  // Ignore snapshots that this cluster wrote during an interrupted restore. Only the lost cluster's snapshots show
+  // which data is damaged, and which group offsets lie beyond the end of the restored logs.
   const snapshots = (await bucket.snapshots()).filter(({ owner }) => owner.token !== token)
   const prefixes = (await bucket.list({ prefix: TOPICS_PREFIX, delimited: true })).commonPrefixes.flatMap(
     (prefix) => parseTopicPrefix(prefix) ?? [],

@@ -154,7 +154,10 @@ function checkNotStale({ takenMs, logs, image: saved }: RestorePoint, snapshot: 
 
 interface Planning {
   readonly point: RestorePoint
-  /** The amount to add to the version of each saved tier head (the metadata about a partition's tiered data). */
+  /**
+   * Added to the version of each restored tier head (the metadata about a partition's tiered data), to skip any
+   * versions that were used after the restore point.
+   */
   readonly gap: number
   /** The topic defaults at the restore point that the current brokers no longer apply. */
   readonly defaults: Properties
@@ -228,9 +231,9 @@ async function planPartition(
   // restore point may not list them, because this topic's uploads do not trigger new restore points.
   if (log === undefined)
     return known.head === null && !isTiered(point.image, topic) ? withoutObjects(known) : adopt(bucket, known)
-  // If the restore point has no tier head for the partition, use an empty one. Later restore points may need objects
-  // that the partition uploaded afterwards. The bucket cleanup deletes those objects as failed uploads, unless the
-  // partition has a tier head with a higher version.
+  // The partition may have made its first uploads after this restore point, and later restore points may need those
+  // objects. The bucket cleanup would delete them as failed uploads, unless the partition has a tier head with a higher
+  // version than theirs. So if no tier head was saved, use an empty one.
   const saved = log.head ?? (isTiered(point.image, topic) || uploadedTopics.has(topicId) ? NO_TIER_HEAD : null)
   const head = saved && {
     ...saved,

@@ -119,7 +119,9 @@ async function intactPointBefore({ bucket, progress }: PointReader, damaged: Lis
   return null
 }
 
-/** Verifies a restore point by reading all its record batches, from both packs and the remote tier. */
+/**
+ * Verifies a restore point by reading all its record batches, from both the backup objects (packs) and the remote tier.
+ */
 export async function verifyPoint(reader: PointReader, atMs: number): Promise<BackupVerification> {
   const { bucket, progress } = reader
   const point = await readPoint(reader, choosePoint(bucket, await relatedPoints(bucket), atMs))
@@ -146,7 +148,7 @@ export async function verifyPoint(reader: PointReader, atMs: number): Promise<Ba
   return { pointAt: point.takenMs, partitions: logs.length, bytes, excludedTopics, damage }
 }
 
-/** Returns the total size of the logs, in packs and in the remote tier. */
+/** Returns the total size of the saved logs, including their tiered segments. */
 export function totalBytes(logs: readonly SavedLog[]): number {
   return logs.reduce((sum, log) => sum + tailBytes(log) + (log.head?.bytes ?? 0), 0)
 }

@@ -38,8 +38,8 @@ async function salvage(
   if (log === undefined || head === null || (await checkTier(bucket, partition, head)) === null) return planned
   const { version, startOffset } = head
   const segments = await intactSegments(bucket, partition, head)
-  // Count the segments that the new manifest omits. A nonzero count protects them from the bucket cleanup, because they
-  // may hold the only copy of their records.
+  // The segments that the new manifest omits may hold the only copy of their records. Count them, because a nonzero
+  // count stops the bucket cleanup from deleting them.
   const unlisted = { segments: Math.max(0, head.segments - segments.length), version: 0 }
   const last = segments.at(-1)
   if (last === undefined) return { ...planned, unlisted, head: { ...NO_TIER_HEAD, version, startOffset } }

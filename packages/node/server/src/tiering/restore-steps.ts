@@ -91,12 +91,12 @@ export function restoredTopic(
     if (unlisted.segments > 0) holds.push({ belowEpoch: leaderEpoch, aboveVersion: unlisted.version })
     if (holds.length > 0) records.push(holdsRecord(topicId, partition, holds))
   }
-  // An abandoned partition has objects in the bucket but is not restored. It still needs an empty tier head. Otherwise
+  // An abandoned partition has objects in the bucket but is not restored. Give it an empty tier head anyway. Otherwise
   // the bucket cleanup would delete objects that later restore points need, and a second restore would bring the
   // abandoned records back.
   //
-  // The head's version must exceed the versions of those objects, so use the new leader epoch. If the partition is
-  // added again, its versions continue from that number.
+  // The head needs a higher version than those objects have. The new leader epoch is used as the version, since `gap`
+  // makes it a large number. If the partition is added again, its versions continue from there.
   for (const partition of abandonedPartitions)
     records.push({ name: 'tierHead', value: { ...NO_TIER_HEAD, topicId, partition, version: leaderEpoch } })
   return { topicId, name, partitions: partitions.length, replicationFactor, leaderEpoch, records }

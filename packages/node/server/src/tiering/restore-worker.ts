@@ -254,7 +254,7 @@ export class RestoreWorker {
     for (; !tiering.reads.reader.admitDownload(bytes); status.steps++) await bucket.sleep(PACE_MS)
   }
 
-  /** Reads the saved extents that have not been written to the logs yet. */
+  /** Reads the saved batches that have not been written to the logs yet. */
   private async *readRest(
     point: RestorePoint,
     writers: ReadonlyMap<SavedLog, LogWriter>,

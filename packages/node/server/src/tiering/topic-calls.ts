@@ -106,7 +106,8 @@ function drain(broker: BrokerContext, { topicId, attempt }: { topicId: Uuid; att
 
 /**
  * Completes the restored logs of an undeleted topic. Appends the transaction markers that each log has missed since the
- * restore point, and a gap batch up to `nextOffset`. Returns the partitions in which these appends are committed.
+ * restore point, and then a batch without data that advances the log to `nextOffset`. Returns the partitions in which
+ * these appends are committed.
  */
 function complete(broker: BrokerContext, { topicId, incarnation, transactions, ends }: Completion): number[] {
   const { image, world } = broker

@@ -41,7 +41,7 @@ interface Source {
 
 /** A description of what an undelete will create or resume. Planning has no side effects. */
 export interface UndeletePlan extends Source {
-  /** The topic, and the companion topics that were deleted with it. */
+  /** The topic, and the companion topics (such as its schedule topic) that were deleted with it. */
   readonly topics: readonly RestoredTopic[]
   readonly notes: readonly string[]
 }

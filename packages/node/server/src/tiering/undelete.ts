@@ -67,7 +67,9 @@ class Undeletion {
   private readonly history: History
   private readonly logs: ReadonlyMap<string, RestoredLog>
   private readonly deletedGroups = new Set<string>()
-  /** The highest group position in each partition that was added after the restore point. */
+  /**
+   * The partitions that were added after the restore point, each with the highest offset that a group reached in it.
+   */
   private readonly added = new Map<number, number>()
 
   constructor(context: UndeleteContext, plan: UndeletePlan, { offsets, queues, transactions }: History) {

@@ -39,7 +39,10 @@ export class Feed {
     return this.write(this.phases.shift() ?? [])
   }
 
-  /** Writes all input partition by partition, last partition first. A fault could produce such an order. */
+  /**
+   * Writes all the input one partition at a time, starting with the last partition. A fault could produce such an
+   * order.
+   */
   async writeByPartition(): Promise<void> {
     for (const records of [...Map.groupBy(this.phases.splice(0).flat(), partitionName).values()].reverse())
       await this.write(records)

@@ -132,7 +132,10 @@ function selectEvents(
   return selected.slice(0, SHOWN_EVENTS)
 }
 
-/** Adds the first record of each Produce request to its text. */
+/**
+ * Prepares events for the report. The description of each Produce event is extended with the first record of the
+ * request.
+ */
 export function describeEvents(events: readonly RecordedEvent[], ignore: readonly string[]): readonly ServiceEvent[] {
   const normalize = normalizer(ignore)
   return events.map(({ results: [first, ...rest], ...event }) => {

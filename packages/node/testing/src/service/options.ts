@@ -27,7 +27,10 @@ export interface ServiceCheckOptions {
   readonly effects?: string | ((runDirectory: string) => readonly unknown[] | Promise<readonly unknown[]>)
   /** A shell command or a function that clears the effects and the stored state of the service before each run. */
   readonly reset?: string | ((runDirectory: string) => unknown)
-  /** What is not compared: fields such as `createdAt`, `value.meta.id` or `headers`, or text as `/PATTERN/`. */
+  /**
+   * What to leave out when results are compared. Each entry is either a field, such as `createdAt`, `value.meta.id` or
+   * `headers`, or a regular expression for text to ignore, written as `/PATTERN/`.
+   */
   readonly ignore?: readonly string[]
   /**
    * The scenarios to run. If you list them, the check passes only if each one manages to inject its fault. Default: all

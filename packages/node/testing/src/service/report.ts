@@ -18,9 +18,9 @@ export interface ServiceEvent {
 /** A result that differs from the run without faults. */
 export interface ServiceDifference {
   readonly kind: 'lost' | 'doubled' | 'unexpected' | 'reordered'
-  /** The output topic, or null for an effect. */
+  /** The output topic, or null for a side effect outside Kafka (see the `effects` option). */
   readonly topic: string | null
-  /** The record or the effect, without its ignored parts. */
+  /** The record or side effect as text, without the parts that match the `ignore` option. */
   readonly record: string
   /** How many times the result occurs without faults. */
   readonly expected: number
@@ -41,7 +41,7 @@ export interface ServiceFinding {
 
 /** One run of the service, on a new cluster. */
 export interface ServiceRunResult {
-  /** The scenario, or `no-faults-1` and so on. */
+  /** The name of the scenario. Runs without faults are named `no-faults-1`, `no-faults-2` and so on. */
   readonly name: string
   /** The fault, as a sentence. */
   readonly description: string

@@ -6,7 +6,10 @@ import { invalid } from './options.ts'
 export interface Result {
   /** The topic, or null for an effect. */
   readonly topic: string | null
-  /** JSON values: `key`, `value` and `headers` for a record, and `effect` for an effect. */
+  /**
+   * The result's fields as JSON values. A record has `key`, `value` and `headers`. A side effect has the single field
+   * `effect`.
+   */
   readonly fields: Readonly<Record<string, unknown>>
 }
 

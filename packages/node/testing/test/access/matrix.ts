@@ -32,8 +32,8 @@ import {
 import { EVERYTHING, RULE_SETS, type RuleSet } from './rules.ts'
 
 /**
- * The node's settings for this test. Everyone may access resources without ACLs, so that the `Operator` client can do
- * the initial setup.
+ * The node's settings for this test. A resource that has no ACLs is open to everyone, so that the `Operator` client can
+ * do the initial setup.
  */
 export const PROPERTIES = {
   'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',

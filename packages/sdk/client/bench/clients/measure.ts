@@ -1,6 +1,6 @@
 // The process that benchmarks one client. `measure` receives a job from `compare.ts`, runs it, and replies with a
-// sample. Each other file in this directory drives one client as its documentation recommends for speed, always with
-// acks=all.
+// sample. The other files in this directory are the drivers, one per client. Each follows its client's documented
+// performance advice, but always uses acks=all.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { payload } from '../payload.ts'
 

@@ -3,7 +3,7 @@ import { payload } from '../payload.ts'
 import { PARTITIONS } from './programs.ts'
 
 const VALUE = payload(100)
-/** How often due records are sent. More frequent requests would take CPU time from the consumer on a small machine. */
+/** The interval between sends. More frequent requests would take CPU time from the consumer on a small machine. */
 const TICK_MS = 5
 
 /** Reads the monotonic clock that all processes of the machine share. */

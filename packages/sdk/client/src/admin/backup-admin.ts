@@ -24,7 +24,10 @@ import type {
   UndeleteReport,
 } from './restore.ts'
 
-/** The methods of `Admin` that take and use restore points. Apache Kafka has no counterpart to them. */
+/**
+ * The backup and restore methods of `Admin`, which Apache Kafka does not support. They work with restore points:
+ * backups of the whole cluster at one instant, stored in its bucket.
+ */
 export class BackupAdmin {
   private readonly backupCalls: AdminCalls
 

@@ -42,7 +42,10 @@ export interface QuotaFilter {
   readonly clientId?: string | null | { readonly any: true }
   /** Selects the quotas of this IP address, of the default address (null), or of any address. */
   readonly ip?: string | null | { readonly any: true }
-  /** Leaves out the entities that have a component which the filter does not name. Default false. */
+  /**
+   * Matches only entities that have no fields besides those in the filter. For example, a filter for a user then
+   * excludes that user's per-client quotas. Default false.
+   */
   readonly strict?: boolean
 }
 

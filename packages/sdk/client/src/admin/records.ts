@@ -142,7 +142,7 @@ function explainRefusal(outcome: Outcome<number>): Outcome<number> {
   return Object.assign(outcome, { fix })
 }
 
-/** Produce up to version 12, the last that identifies topics by name. */
+/** The Produce API, limited to version 12. Later versions identify topics by ID instead of by name. */
 const ProduceByNameApi = withMaxVersion(12, ProduceApi)
 
 /** Writes a batch unchanged. Resolves with its base offset once all in-sync replicas have the batch. */

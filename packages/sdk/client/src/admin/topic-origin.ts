@@ -6,8 +6,9 @@ export interface TopicOrigin {
   readonly topicId: string
   readonly isPromoted: boolean
   /**
-   * Each partition's end offset when the mirror topic was promoted. From that offset on, the topic's records are no
-   * longer copies of the source's records. An entry is null or missing if the offset is unknown.
+   * Each partition's end offset when the topic was promoted, that is, when it stopped mirroring its source. Only the
+   * records before that offset are copies of the source's records. An entry is null or missing if the offset is
+   * unknown.
    */
   readonly endOffsets: readonly (number | null)[]
 }

@@ -69,8 +69,8 @@ const MIN_BYTES = 16 * 1024
  */
 const MAX_THROTTLE_MS = 30_000
 /**
- * How long throttled fetches may return no data before the read fails. The read could otherwise wait forever, because
- * Apache Kafka never sends a batch that is larger than ten seconds' worth of quota.
+ * A read fails if throttling has kept its fetches empty for this long. It could otherwise wait forever, because Apache
+ * Kafka never sends a batch that is larger than ten seconds' worth of quota.
  */
 const MAX_WITHHELD_MS = 120_000
 const WITHHELD =

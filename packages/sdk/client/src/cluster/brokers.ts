@@ -29,8 +29,8 @@ const HEAD_START_MS = 1_000
  */
 const FAILURE_BACKOFF_MS = 2_000
 /**
- * How long the client remembers which broker last answered a lookup for a subject, such as a topic. The entry must
- * usually last until the next lookup, which uses it to choose a different broker.
+ * How long the client remembers which broker answered the last lookup for a subject, such as a topic. This must exceed
+ * the usual time between lookups, so that the next lookup can go to a different broker.
  */
 const IDLE_MS = 3_600_000
 
@@ -130,8 +130,8 @@ export class Brokers {
       }
       const sendOverOwn = (): Promise<R> => pool.connect(from).then(sendOver)
       const borrowed = mayBorrow && pool.existing(from) === null ? this.idleConnection(from) : null
-      // The connection may be shared with a producer, which can close it at any time. If so, retry on a connection from
-      // `pool`. Only closing `pool` itself cancels the request.
+      // The connection may be shared with a producer. If the producer closes it, retry on a connection from `pool`.
+      // Only closing `pool` itself cancels the request.
       const response = await (borrowed === null ? sendOverOwn() : sendOver(borrowed)).catch((error: Error) =>
         error instanceof ClosedError && !isOver() ? sendOverOwn() : Promise.reject(error),
       )

@@ -97,9 +97,9 @@ export class Connection {
   private readonly broken = Promise.withResolvers<never>()
 
   /**
-   * Correlation IDs continue from the `previous` connection, as in the Java client and librdkafka. This lets a Millrace
-   * broker tell a reconnecting client from a new one. The broker needs to know that when it is cut off from its cluster
-   * and redirects clients to other brokers.
+   * Correlation IDs continue from the `previous` connection, as in the Java client and librdkafka. When a Millrace
+   * broker is cut off from its cluster and redirects clients to other brokers, it relies on these IDs to tell a
+   * reconnecting client from a new one.
    */
   constructor(address: Address, options: ConnectionOptions, previous?: Connection) {
     this.correlationId = previous?.correlationId ?? 0

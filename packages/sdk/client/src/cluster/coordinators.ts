@@ -52,7 +52,7 @@ export const MANY_KEYS = 4
 /** The cached coordinator of a group that was unused for this long may be evicted. */
 const IDLE_MS = 60_000
 
-/** What the coordinators are looked up for. */
+/** The purpose of a coordinator lookup. */
 interface Purpose {
   readonly kind: keyof typeof KINDS
   /** The permission to report as missing if a lookup is denied. */

@@ -5,7 +5,7 @@ import type { Cluster } from './cluster.ts'
 import type { ConnectionPool } from './connection-pool.ts'
 import { type Connection, PROMPT_MS } from './connection.ts'
 
-/** How often to check, while a request is pending, whether another broker has taken over the role. */
+/** While a request is pending, how often to check whether another broker has taken over as leader or coordinator. */
 const CHECK_MS = 1_000
 
 /**

@@ -10,7 +10,10 @@ interface Write {
 
 interface Renewal {
   readonly group: string
-  /** The partitions whose offsets a transaction may have changed since the renewal began. */
+  /**
+   * The partitions whose offsets a transaction may have changed since this renewal began. A renewal recommits offsets
+   * so that they do not expire.
+   */
   readonly changed: Set<string>
   /** The partitions whose offsets the renewal is committing. */
   readonly claimed: Set<string>
@@ -28,8 +31,8 @@ interface RenewalControls {
    */
   readonly claim: (partition: TopicPartition) => boolean
   /**
-   * Reports that the renewal's commit got no response. From now until the renewal ends, a transaction fails if it
-   * commits an offset for a claimed partition. If the transaction waited instead, it would block the revocation of its
+   * Reports that the renewal's commit got no response. Until the renewal ends, a transaction that commits an offset for
+   * one of the claimed partitions fails instead of waiting. Waiting would block the revocation of the consumer's
    * partitions.
    */
   readonly unanswered: () => void

@@ -20,8 +20,8 @@ export function socketError(
 }
 
 /**
- * Records on an error which connection failed with it. The property is not enumerable, so it does not affect how errors
- * compare or print.
+ * Adds a `connection` property to the error, which identifies the failed connection. The property is not enumerable, so
+ * it does not affect how errors compare or print.
  */
 export function withOrigin(error: Error, connection: NonNullable<ConnectionError['connection']>): Error {
   if (!(error instanceof ConnectionError || error instanceof TimeoutError)) return error

@@ -26,7 +26,7 @@ export interface FetchRange {
   readonly unresolvedStart: StartPosition | 'committed' | null
   /** Reading stops before this offset. */
   readonly end: number
-  /** Whether reading also stops at the log end offset as of the start of the read. */
+  /** Whether to stop at the end offset that the partition had when reading began, if that comes before `end`. */
   readonly untilEnd: boolean
 }
 
@@ -163,8 +163,8 @@ export class OwnedPartition implements TopicPartition {
   /** The first known position after the group assigned the partition. */
   startOffset: number | null = null
   /**
-   * The lowest offset that the application may commit. A lower offset must be left over from an earlier time when this
-   * consumer owned the partition, and committing it would undo other members' progress.
+   * The lowest offset that the application may commit. A lower offset can only come from an earlier assignment of the
+   * partition to this consumer. Committing it would undo the progress that other members have made since.
    */
   lowest = 0
   /**
@@ -234,8 +234,8 @@ export class OwnedPartition implements TopicPartition {
     this.state = state
     this.cursor.queue.discard()
     if (state === 'released') return
-    // Committing the in-progress records of a lost partition must fail. Forget the committed offset, or that commit
-    // could be skipped as redundant.
+    // If a handler that is still running commits for this lost partition, it must get an error. Forget the committed
+    // offset, so that such a commit is not silently skipped as redundant.
     if (this.running > 0) this.committed = UNKNOWN_OFFSET
     this.lossController.abort()
   }

@@ -1,13 +1,13 @@
 /**
- * The handler time charged to a topic or partition is clamped to the queue's virtual time (`servedMs`) plus or minus
- * this value. This bounds how long any of them has to wait for its turn.
+ * The queue tracks how much handler time each topic or partition has used (`usedMs`). That figure is kept within this
+ * distance of the queue's own clock (`servedMs`), which limits how long any of them has to wait for its turn.
  */
 const MAX_LEAD_MS = 1_000
 /** The head start, in handler time, that an idle topic or partition gets over busy ones. */
 const IDLE_CREDIT_MS = 20
 /**
- * A handler call is treated as a one-off stall, and charged only in part, if it takes longer than this and also longer
- * than every recent call for the same topic or partition.
+ * Limits how much handler time a one-off stall adds to `usedMs`. A call counts for at most this long, or for as long as
+ * the slowest recent call of the same topic or partition, whichever is greater.
  */
 const MIN_STALL_MS = 100
 const PEAK_DECAY = 0.99
@@ -87,8 +87,8 @@ export class FairQueue<T> {
   }
 
   /**
-   * Records that a batch took all buffered records of its partition. After `perTurn` such batches, the member's turn
-   * ends: its used time is raised to the highest of any member, so that the others go first.
+   * Counts a batch that emptied its partition's buffer. After `perTurn` such batches, the member's turn ends: its
+   * `usedMs` is raised to the highest of any member, so that the others go first.
    */
   countCompleteBatch(member: Member<T>, perTurn: number): void {
     if (++member.completeBatches < perTurn) return

@@ -42,8 +42,8 @@ const SLICE_MS = 20
 const PLANNED_PER_MS = 100
 
 /**
- * Moves a consumer's records from the brokers to the application: supplies the scheduler with a clock, and executes its
- * decisions.
+ * Moves a consumer's records from the brokers to the application. The `Scheduler` decides what to fetch and dispatch,
+ * but has no timers and does no I/O. This class tells it the time and carries out its decisions.
  */
 export class FetchLoop {
   readonly scheduler: Scheduler

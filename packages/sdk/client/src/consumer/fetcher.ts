@@ -18,7 +18,7 @@ import type { FetchPlan, Scheduler } from './scheduler.ts'
 type PartitionData = FetchResponse['responses'][number]['partitions'][number]
 type RequestedPosition = FetchPosition & { readonly cursor: Cursor }
 
-/** The interval at which a fully assigned topic is checked for new partitions. */
+/** How often to check for new partitions, if the consumer was assigned a whole topic. */
 const NEW_PARTITIONS_MS = 3_000
 /** The maximum wait of a fetch that omits some of the broker's partitions because memory is short. */
 const PARTIAL_WAIT_MS = 50
@@ -105,7 +105,10 @@ export class Fetcher {
     return dueMs
   }
 
-  /** Whether a cursor can be fetched from `lastLeader` or a follower. If not, starts the missing lookup. */
+  /**
+   * Whether the cursor is ready to fetch from `lastLeader` or a follower. If its leader or start offset is unknown,
+   * starts looking that up.
+   */
   private prepareFetch(cursor: Cursor, nowMs: number): boolean {
     const { cluster, group } = this.deps
     const { topic, partition, range } = cursor

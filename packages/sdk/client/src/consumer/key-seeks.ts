@@ -23,9 +23,9 @@ export class KeySeeks {
     const own = this.calls.filter((call) => offsetOf(call) === offset)
     const first = own.find((call) => !this.sought.has(call))
     if (first !== undefined) this.sought.add(first)
-    // Guess whether a handler is seeking to its own record. While the record at `offset` is being handled, the first
-    // seek to it is attributed to its handler. Further seeks are too, with one exception: if the preceding record is
-    // failing, they count as attempts to skip that record.
+    // Guess whether the seek comes from the handler of the record at `offset`. While that handler runs, assume so for
+    // the first seek to `offset`. Assume so for later seeks too, unless the preceding record is failing: they are then
+    // probably attempts to skip it.
     const isOwn = first !== undefined || (own.length > 0 && (previous?.failures ?? 0) === 0)
     if (isOwn) return offset >= position ? null : []
     if (offset > position + 1 && this.calls.some((call) => offsetOf(call) === offset - 1)) return null

@@ -59,7 +59,8 @@ export class OffsetFetcher {
     let { end } = range
     if (range.untilEnd) end = isRecreated ? logEnd.offset : Math.min(end, logEnd.offset)
     owner.replaceCursor({ topicId, start: { offset, epoch: -1 }, unresolvedStart: null, end })
-    // Force the next commit, because the same offset may now be reached again with different records.
+    // Forget the committed offset, so that the next commit is not skipped as redundant. After the reset, the same
+    // offset may refer to a different record.
     owner.committed = UNKNOWN_OFFSET
     if (isRecreated) this.onRecreated(owner)
   }

@@ -46,7 +46,10 @@ export class RecordQueue {
   bytes = 0
   openBytes = 0
   entryBytes = 0
-  /** When this queue was first seen waiting during a memory shortage. Reset to null whenever an entry finishes. */
+  /**
+   * When the scheduler first noticed, during a memory shortage, that this queue could not dispatch its buffered
+   * records. Reset to null whenever an entry finishes.
+   */
   idleSince: number | null = null
   /** The first offset seen in the last leader epoch. */
   epochStart: number
@@ -324,7 +327,7 @@ export class RecordQueue {
     this.chargeEntries(-entry.bytes - entry.overhead)
   }
 
-  /** Accounts for the next records of the open batch, which were appended to an entry. */
+  /** Updates the offsets and memory counters after `count` records have moved from the open batch to `entry`. */
   private attribute(entry: Entry, count: number, bytes: number): void {
     const { batch } = this
     this.at += count

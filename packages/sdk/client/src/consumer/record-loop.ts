@@ -77,9 +77,11 @@ export class RecordLoop<K, V> {
   }
 
   /**
-   * Takes another batch within the current iteration of the loop, or returns null if none is buffered. An undecodable
-   * record that was skipped gives an empty batch. The earlier batches of this iteration are marked as handled, but
-   * their partitions are not released until the next iteration.
+   * Takes another batch within the current iteration of the loop, or returns null if none is buffered. The batch is
+   * empty if an undecodable record was skipped.
+   *
+   * The earlier batches of this iteration are marked as handled. Their tasks end only at the next iteration, so their
+   * partitions cannot be handed over before then.
    */
   async joinBatch(): Promise<Batch<K, V> | null> {
     const { fetchLoop, decoder } = this.deps

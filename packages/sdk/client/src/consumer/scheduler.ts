@@ -5,7 +5,7 @@ import type { Entry } from './entries.ts'
 import type { MemoryBudget } from './queue.ts'
 import { type Account, Turns } from './turns.ts'
 
-/** An entry that the application is handling. */
+/** A record, or a batch of records, that the application is handling. */
 export interface Task {
   readonly cursor: Cursor
   readonly entry: Entry
@@ -49,8 +49,8 @@ export interface FetchPlan {
 }
 
 /**
- * How long the buffer must stay full before the memory reserve is used. A fast application frees space within this
- * time, and so never needs the reserve.
+ * How long the buffer must stay full before fetches may use the reserved part of `prefetchBytes` (see `Scheduler`). A
+ * fast application frees space within this time, and so never needs the reserve.
  */
 const RESERVE_AFTER_MS = 50
 /** During a memory shortage, a partition that makes no progress for this long drops its buffered records. */
@@ -96,11 +96,20 @@ export class Scheduler {
    * cursors after every record would be slower.
    */
   private current: Cursor | null = null
-  /** The size of the largest record, tracked so that one oversized record does not block other partitions. */
+  /**
+   * The size of the largest record so far. It is added to the memory limit, so that one oversized record does not block
+   * other partitions.
+   */
   private largestRecord = 0
-  /** The time since which the memory limit has kept an idle application from receiving records. */
+  /**
+   * When the current memory shortage began, or null if there is none. In a shortage, the application is idle but gets
+   * no records because of the memory limit.
+   */
   private shortSince: number | null = null
-  /** The time since which at least half of the memory has been in use, which determines `usesReserve`. */
+  /**
+   * When memory use reached half of `prefetchBytes`, or null while it is lower. `usesReserve` is derived from this
+   * time.
+   */
   private fullSince: number | null = null
   private usesReserve = false
   private turns = 0

@@ -18,7 +18,9 @@ interface Source {
   readonly owner?: object
 }
 
-/** A cursor's entries in the fair queue of topics and in its topic's fair queue of partitions. */
+/**
+ * Tracks a cursor's use of the handlers at two levels: its topic among all topics, and its partition within that topic.
+ */
 export interface Account<Cursor> {
   readonly topic: Member<FairQueue<Cursor>>
   readonly partition: Member<Cursor>

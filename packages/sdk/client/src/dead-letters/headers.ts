@@ -16,8 +16,8 @@ interface Writer {
   /** Like `keys`, but for headers that other writers add too. A match does not identify the writer. */
   readonly sharedKeys?: RegExp
   /**
-   * Matches the first of the headers that this writer adds for one failure. A record can fail repeatedly, and the
-   * headers before the last match belong to earlier failures. Null if all of the writer's headers describe attempts of
+   * Matches the header that begins the description of a failure. A record that failed repeatedly has several such
+   * headers, and the last one begins the most recent failure. Null if all of the writer's headers describe attempts of
    * a single failure.
    */
   readonly first: RegExp | null

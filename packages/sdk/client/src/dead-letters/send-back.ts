@@ -1,6 +1,6 @@
-// Sends dead letters back exactly once. Each transaction writes records together with the marks that say that they were
-// sent. All runs (calls of `sendBack`) for a topic share one transactional ID, so a new run fences the others. It then
-// rereads the marks, and so cannot miss a mark that another run has committed.
+// Sends dead letters back exactly once. Each transaction writes the records together with their "sent" marks. All runs
+// (calls of `sendBack`) for a topic share one transactional ID, so a new run fences the others. The new run then
+// rereads the marks, so it sees everything that the others have committed.
 import { ErrorCode, MillraceError, timerMs } from '@millrace/base'
 import { closeOnAbort, CloseDeadline } from '../closing.ts'
 import { AbortError, KafkaError, TransactionTimeoutError } from '../errors.ts'
@@ -83,7 +83,10 @@ class SendBackRun {
   /** Aborts the open transaction. */
   private readonly overdue = new AbortController()
   private readonly skipped = { alreadySent: 0, noPayload: 0, noOrigin: 0, otherOrigin: 0 }
-  /** The `first` position of each dead letter that this run sends, used to skip duplicates. */
+  /**
+   * The records that this run has chosen to send, each identified by the position of its first dead letter. Further
+   * dead letters of the same record are skipped.
+   */
   private readonly taken = new WeakSet<DeadLetterPosition>()
   private sent = 0
   private rejected: SendBackResult['rejected'] = null

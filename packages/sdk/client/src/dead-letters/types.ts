@@ -166,6 +166,9 @@ export interface SendBackResult {
    * may not describe are omitted.
    */
   readonly groups: readonly string[]
-  /** The number of groups that could not be checked. */
+  /**
+   * The number of groups that may be missing from `groups`, because the call could not check whether they read the
+   * origin topic.
+   */
   readonly uncheckedGroups: number
 }

@@ -50,8 +50,8 @@ export class GroupPartitions implements RebalanceListener {
   private readonly deps: GroupPartitionsDeps
   private readonly settings: GroupSettings
   /**
-   * The partitions that this member has owned before. Each value becomes `OwnedPartition.lostAt` if the partition is
-   * assigned to this member again.
+   * The partitions that this member has owned before, each with the highest offset that it had reached when it lost the
+   * partition (see `OwnedPartition.lostAt`). The offset is 0 if the partition was always released normally.
    */
   private readonly previouslyOwned = new Map<string, number>()
   /**
@@ -198,8 +198,8 @@ export class GroupPartitions implements RebalanceListener {
     )
     if (pending.length === 0) return
     const partitions = pending.map(({ topic, partition }) => ({ topic, partition }))
-    // Run `onRevoke` only after `onRevokeCalls` is updated, so that it cannot be called twice. If it throws or closes
-    // the consumer, this method is entered again for the same partitions.
+    // Call `onRevoke` asynchronously, so that `onRevokeCalls` is updated first. If the callback throws or closes the
+    // consumer, this method runs again for the same partitions, and must not call it a second time.
     const call = Promise.resolve(partitions).then(this.deps.onRevoke)
     for (const owned of pending) this.onRevokeCalls.set(owned, call)
   }

@@ -20,7 +20,10 @@ export interface PendingRecord {
   /** When the record was accepted, in milliseconds since the Unix epoch. */
   readonly date: number
   readonly deadline: number
-  /** The flush epoch in which the record was sent. See `Flushes`. */
+  /**
+   * The flush epoch in which the record was sent. Each `flush` call starts a new epoch, and waits only for the records
+   * of earlier ones.
+   */
   readonly epoch: number
   /**
    * Tracks which batch holds the record, so that an `AbortSignal` can withdraw it. Null if the record was sent without
@@ -63,7 +66,7 @@ export class ProducerBatch {
   readonly openedAt: number
   /** The delivery deadline of the first record. */
   readonly deadline: number
-  /** The flush epoch of the first record, which is the lowest in the batch. */
+  /** The `PendingRecord.epoch` of the batch's first record. It determines which `flush` calls wait for this batch. */
   readonly epoch: number
   /** The settings that `send` has overridden, or undefined to use the producer's settings. */
   readonly delivery: Delivery | undefined

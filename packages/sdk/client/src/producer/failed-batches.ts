@@ -103,7 +103,10 @@ export class FailedBatches {
     if (isNewLeader && batch.failures === 1) queue.notBefore = 0
   }
 
-  /** Splits a batch that the broker rejected as too large into halves, and lowers the limit for later batches. */
+  /**
+   * Halves a batch that the broker rejected as too large, and queues both halves. Also lowers the size limit for later
+   * batches.
+   */
   private splitBatch({ queue, batch }: SentBatch): void {
     // In a transaction, try to reuse the sequence numbers, because a new epoch would needlessly fail the transaction.
     if (this.deps.canRenumber || !queue.reclaimSequences(batch)) queue.abandonSequences(batch)

@@ -46,7 +46,7 @@ export class ProducerIdentity implements ProducerIds {
     this.cluster = cluster
   }
 
-  /** Starts the request whose result the next call of `prepare` returns. */
+  /** Requests the producer ID in advance, for the next call of `prepare`. */
   prefetch(): void {
     const id = this.obtain()
     if (id instanceof Promise) this.prefetched = { id, untilMs: this.cluster.world.now() + PREFETCH_MS }

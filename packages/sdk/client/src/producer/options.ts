@@ -203,7 +203,7 @@ export function deliveryOverride(settings: ProducerSettings, options: SendOption
 
 type WithoutDefault = 'compressionLevel' | 'transactionalId' | 'maxRequestBytes' | 'responseTimeoutMs' | 'retryDelay'
 
-/** The options for sending with their defaults. */
+/** `SendingOptions` with the defaults applied. */
 export type ProducerSettings = Required<Omit<SendingOptions, WithoutDefault>> & Pick<SendingOptions, WithoutDefault>
 
 const DEFAULTS: Omit<ProducerSettings, 'idempotent'> = {

@@ -232,9 +232,9 @@ export class PartitionQueue {
   }
 
   /**
-   * Whether retrying the next batch could show that the unresolved batches were written (see `markUnresolved`). The
-   * broker would have to recognize the retry as a duplicate, so this requires that the next batch may already be in the
-   * log.
+   * Whether retrying the next batch could prove that the unresolved batches were written (see `markUnresolved`). The
+   * proof is that the broker recognizes the retry as a duplicate. That cannot happen if the next batch is known not to
+   * be in the log.
    */
   private get hasWitness(): boolean {
     const next = this.batches[this.unresolvedCount]

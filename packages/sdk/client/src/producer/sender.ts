@@ -223,7 +223,8 @@ export class ProducerSender {
   }
 
   /**
-   * Returns when a queue's next batch is due. A full buffer disables `lingerMs`, because no more records can arrive.
+   * Returns the time at which a queue's next batch is due. A full buffer disables `lingerMs`, because no more records
+   * can arrive.
    */
   private dueAt(queue: PartitionQueue): number {
     return queue.dueAt(this.isFull ? Number.POSITIVE_INFINITY : this.hooks.flushes.flushedEpoch)

@@ -51,7 +51,10 @@ export class Attempts<K, V> {
     this.deadLetters = topic === undefined ? null : new DeadLetterWriter({ ...deps, topic })
   }
 
-  /** Checks the topics for dead letters and retries, and returns the topics to subscribe to. */
+  /**
+   * Checks that the dead letter topic and the retry topic are usable, if they are configured. Returns the topics to
+   * subscribe to.
+   */
   async prepare(topics: QueueOptions['topics']): Promise<QueueOptions['topics']> {
     await this.deadLetters?.check()
     return (await this.retries?.prepare(topics)) ?? topics
@@ -94,7 +97,10 @@ export class Attempts<K, V> {
     return isLimitKnown && job.deliveryCount + 1 < deliveryLimit
   }
 
-  /** Whether the record must run alone; see `Isolation`. */
+  /**
+   * Whether the job has been delivered so often that it is suspected of crashing workers. Such a job must run alone
+   * (see `Isolation`).
+   */
   isSuspect(job: Job): boolean {
     return job.deliveryCount >= this.firstSuspectDelivery
   }

@@ -125,7 +125,7 @@ export class Prefetch {
   }
 }
 
-/** How much of its demand a fetch has acquired. */
+/** Whether a fetch acquired none, some or all of the jobs that it asked for. */
 const FILL = { empty: 0, partial: 1, full: 2 } as const
 
 /** Uses past fetches to estimate a broker's round-trip time, and whether the broker has jobs waiting. */

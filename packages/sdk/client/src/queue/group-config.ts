@@ -24,7 +24,7 @@ const GROUP_RESOURCE = 32
 const GROUP_SOURCE = 8
 const DEFAULT_DELIVERY_LIMIT = 5
 const REFRESH_MS = 30_000
-/** The maximum age of a config value used in a decision, and also the longest wait for a refresh. */
+/** The default `maxAgeMs` of `refresh`. It is also how long `refresh` waits for the brokers to respond. */
 const FRESH_MS = 1_000
 
 export interface ConfigDeps {

@@ -2,10 +2,8 @@
 // its delivery limit is therefore treated as a suspect:
 //
 // 1. A suspect runs alone, and the worker fetches no more jobs while it holds one.
-// 2. A suspect starts only after all requests have completed, so earlier jobs are acknowledged and no other suspect is
-//    in flight.
-// 3. Suspects that are held together run in reverse order at each delivery, so jobs that waited behind the culprit run
-//    before it next time.
+// 2. A suspect waits for all requests to complete, so earlier jobs are acknowledged and no other suspect is in flight.
+// 3. The order of suspects flips with each delivery, so jobs that waited behind the culprit run before it next time.
 // 4. At startup and after a suspect, the worker ramps up from one job per fetch, so it rarely holds several suspects.
 import type { ClientTimer, ClientWorld } from '../world.ts'
 import type { Demand } from './demand.ts'

@@ -35,7 +35,7 @@ export class Job {
   lockedUntilMs = 0
   /** The acknowledgement to send, or null while the job is unfinished. */
   outcome: Acknowledgement['type'] | null = null
-  /** The failure to report in the dead letter, saved for the retry if writing the dead letter has failed. */
+  /** Set if writing the job's dead letter has failed. It keeps the handler's error for the next attempt to write it. */
   failure: HandlerFailure | null = null
   /** Why the lock was lost; null while it is held. */
   loss: Error | null = null

@@ -88,10 +88,12 @@ export class Queue<K = Uint8Array, V = Uint8Array> implements AsyncDisposable {
   }
 
   /**
-   * Joins the group, and calls the handler for each record until the queue is closed. A record is accepted when its
-   * handler resolves. When the handler throws, the record is attempted again after the delay of `retry`, by any worker.
-   * After the last attempt or a `NonRetriableError` it is written to `deadLetter`, or rejected. Rejects if the worker
-   * cannot continue, for example because it lacks an ACL. Call it only once.
+   * Joins the group, and calls the handler for each record until the queue is closed. Call it only once. The promise
+   * rejects if the worker cannot continue, for example because it lacks an ACL.
+   *
+   * A record is accepted when its handler resolves. If the handler throws, any worker may retry the record after the
+   * `retry` delay. After the last attempt or a `NonRetriableError`, the record is written to `deadLetter`. Without that
+   * option, it is acknowledged with `reject`.
    */
   async run(options: QueueRunOptions, handler: RecordHandler<K, V>): Promise<void>
   async run(handler: RecordHandler<K, V>): Promise<void>

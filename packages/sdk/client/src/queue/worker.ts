@@ -43,7 +43,10 @@ const KEPT = 8
  * because the running handlers may never return.
  */
 const KEPT_MS = 300_000
-/** Jobs are started for this long before yielding to the event loop, for heartbeats and renewals. */
+/**
+ * How long the worker keeps starting jobs before it yields to the event loop, so that heartbeats and lock renewals can
+ * be sent.
+ */
 const SLICE_MS = 20
 
 /**

@@ -91,8 +91,8 @@ export class BatchReader {
   }
 
   /**
-   * The offset after the last batch that was read, including control records and gaps, but not above the end of the
-   * range.
+   * The next offset to read: the end of the last batch that was read, capped at `range.below`. It also advances past
+   * control records and offset gaps.
    */
   get next(): number {
     return Math.min(this.nextRead, this.range.below)

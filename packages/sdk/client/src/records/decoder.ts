@@ -40,7 +40,7 @@ export class RecordDecoder<K, V> {
   private readonly isPlain: boolean
   /** The record parts (key, value) whose formats may have to load data first. */
   private readonly loadingParts: readonly Part[]
-  /** Records that a format rejected before it decoded them. */
+  /** The records that are undecodable because a format's `prepareDecode` failed, each with the error. */
   private readonly refused = new WeakMap<ConsumedRecord, { readonly part: Part; readonly cause: unknown }>()
 
   constructor(options: DecodingOptions<K, V>, retryPolicy: RetryPolicy) {
@@ -124,7 +124,10 @@ export class RecordDecoder<K, V> {
     }
   }
 
-  /** Loads the missing data sequentially, because most records need the same schema. */
+  /**
+   * Loads the missing data for one record at a time. Most records share a schema, so the first load usually covers the
+   * rest.
+   */
   private async load(first: Loading, others: Iterable<Loading>, timeoutMs: number): Promise<void> {
     const options = { ...this.retryPolicy, timeoutMs }
     await this.awaitLoad(first, options)

@@ -41,7 +41,7 @@ export interface Format<T> {
   readonly readerSchema?: ReaderSchema | undefined
 }
 
-/** Lets an application upgrade the decoded values that it has stored after a schema change. */
+/** After a schema change, lets an application upgrade the values that it decoded and stored earlier. */
 export interface ReaderSchema {
   /** A short version identifier. It changes whenever the same bytes may decode to a different value than before. */
   readonly id: string

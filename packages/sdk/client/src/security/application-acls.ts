@@ -29,9 +29,7 @@ export type ApplicationKind =
  * names.
  */
 export interface Application {
-  /**
-   * The user that the application authenticates as. A name with a type, such as `Group:ops`, is used as the principal.
-   */
+  /** The user that the application authenticates as. A full principal, such as `Group:ops`, is also accepted. */
   readonly user: string
   readonly kind: ApplicationKind
   /** The topics that the application reads. For `producer` and `send-back`, the topics that it writes. */

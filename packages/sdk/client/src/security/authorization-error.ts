@@ -82,8 +82,8 @@ export class AuthorizationError extends KafkaError {
 }
 
 /**
- * If access to a schedule topic was denied, adds the target topic, which receives the scheduled records when they are
- * due. Millrace checks only the target topic's ACLs, while Apache Kafka needs ACLs on both topics.
+ * Adds the target topic of each denied schedule topic to `resourceNames`. The target receives the scheduled records
+ * when they are due. Millrace checks only the target's ACLs, while Apache Kafka needs ACLs on both topics.
  */
 function withTargets(denial: Denial): Denial {
   if (denial.resourceType !== 'topic') return denial

@@ -72,7 +72,7 @@ export interface ClientMetrics extends Readonly<ClientCounts> {
   /** The number of blocked partitions. A partition is blocked when its unhandled records fill its share of memory. */
   readonly blockedPartitions: number
   readonly requests: readonly RequestMetrics[]
-  /** The lag of the partitions that group members of this client read, as of the last fetch. */
+  /** The lag of each partition assigned to this client's group consumers, as of the last fetch. */
   readonly lag: readonly MemberLag[]
 }
 

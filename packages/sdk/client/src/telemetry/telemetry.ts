@@ -43,7 +43,7 @@ export interface ProduceEvent {
   readonly error: Error | null
 }
 
-/** An attempt to handle a record completed. */
+/** Reports a successful or failed attempt to handle a record. */
 export interface HandleEvent {
   readonly group: string
   readonly topic: string
@@ -59,8 +59,8 @@ export type RebalanceReason =
   /** The group rebalanced. */
   | 'rebalance'
   /**
-   * The member has lost its partitions, and other members may already own them. This happens when its session expires.
-   * It also happens after a process pause, if `close` times out while waiting for the coordinator.
+   * The member has lost its partitions, and other members may already own them. Either its session has expired, or the
+   * process was paused and `close` then timed out waiting for the coordinator.
    */
   | 'fenced'
 

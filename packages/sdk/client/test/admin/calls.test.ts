@@ -139,7 +139,9 @@ describe('a call with several items', () => {
   })
 })
 
-/** A test case for an admin call that does a lookup (the API `request`) and then makes a change (the API `change`). */
+/**
+ * A test case for an admin call that sends two requests: `request` looks something up, and `change` then modifies it.
+ */
 type LimitedCall = readonly [
   what: string,
   request: Api,

@@ -121,7 +121,9 @@ interface FormatReports extends Disposable {
   readonly warnings: readonly unknown[]
 }
 
-/** Collects what the client reports about partitions that wait for a format. */
+/**
+ * Collects the events and warnings that the client emits when a partition is blocked by a schema that fails to load.
+ */
 function formatReports(): FormatReports {
   const events: FormatEvent[] = []
   const warnings: unknown[] = []

@@ -54,7 +54,7 @@ describe('a partition whose offset a transaction is about to commit', () => {
     await expect.poll(() => cluster.count(OffsetFetchApi)).toBeGreaterThan(requested + 1)
     isOpen = false
     await expect.poll(() => seen.length).toBe(2)
-    // Wait for several fetches, so that a duplicate start of the partition would have time to show.
+    // Wait for several fetches. If the consumer had started reading the partition twice, duplicates would show by then.
     const fetches = cluster.count(FetchApi)
     await expect.poll(() => cluster.count(FetchApi)).toBeGreaterThan(fetches + 15)
     cluster.write(TOPIC, 0, 'c')

@@ -10,7 +10,9 @@ const hasAuthorizer = await admin.acls.list().then(
   () => false,
 )
 
-/** The code names of a batch's outcomes; null for items that succeeded. */
+/**
+ * Awaits a call that must fail with `BatchError`. Returns each item's error code name, or null if the item succeeded.
+ */
 async function codesOf(batch: Promise<unknown>): Promise<readonly (string | null)[]> {
   const error = (await batch.then(
     () => new Error('it did not fail'),

@@ -219,8 +219,8 @@ test('no worker fetches before the leader knows where its group starts', async (
   // This call creates the internal topics.
   await own.client.admin.shareGroups.alterOffsets('earlier', [{ topic: 'jobs', partition: 0, offset: 0 }])
   await own.inSync(undefined, { timeoutMs: 60_000 })
-  // The partition leader is cut off from the controller below. Use several groups, so that it can still reach some of
-  // their coordinators.
+  // The test will cut the link between the partition leader and the controller. Use several groups, so that some have a
+  // coordinator that the leader can still reach.
   const groups = Array.from({ length: 9 }, (_, at) => `workers-${at}`)
   const served = new Set<string>()
   await using client = createClientIn(PROCESS, {

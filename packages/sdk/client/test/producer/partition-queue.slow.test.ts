@@ -138,7 +138,7 @@ describe('an idempotent producer with several batches of a partition in flight',
       const { values, epochs, failures } = await sendThrough(chaos, seed)
       expect(values).toEqual([WANTED, WANTED, WANTED])
       expect(failures).toEqual([])
-      // No batch was given up, so there is only one epoch.
+      // The producer bumps its epoch after a batch fails permanently. No batch did, so the epoch is still 0.
       expect([...epochs]).toEqual([0])
     }
   })

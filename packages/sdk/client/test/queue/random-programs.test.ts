@@ -17,7 +17,7 @@ class Program {
   readonly clients: Client[] = []
   readonly runs: Promise<void>[] = []
   readonly handled = new Set<Slot>()
-  /** The records whose accept or reject the broker has confirmed. */
+  /** The records for which the broker has confirmed an `accept` or `reject` acknowledgement. */
   readonly confirmed = new Map<Slot, Acknowledgement['type']>()
   readonly problems: string[] = []
   /**

@@ -82,7 +82,7 @@ describe('a client with TLS and a login', () => {
     await Promise.all(sent)
     expect(cluster.count(SaslAuthenticateApi)).toBeGreaterThanOrEqual(8)
     expect(cluster.values('t')).toEqual(values)
-    // Re-authentication must reuse the existing metadata and produce connections.
+    // Re-authentication must happen on the existing connections, without opening new ones.
     expect(cluster.connections).toBeLessThanOrEqual(3)
   })
 
@@ -132,8 +132,7 @@ describe('a client with TLS and a login', () => {
     await using cluster = await clusterWithLogin()
     const error = await failure(cluster, { tls, sasl: { ...sasl, password } })
     expect(error).toMatchObject({ retriable: false, message: expect.stringContaining(message) as string })
-    // The failure must count as an access error, so that a consumer does not blame the current record when a handler
-    // throws it.
+    // A handler may throw this error. It must count as an access error, or the consumer would blame the current record.
     const producer = cluster.client({ tls, sasl: { ...sasl, password } }).producer()
     expect([error, await failureOf(producer.send({ topic: 't', value: 'x' }))].map(isAccessError)).toEqual([true, true])
   })

@@ -71,8 +71,8 @@ export function createAdmin(context: KafkaContext, { retry }: AdminConfig = {}):
 }
 
 /**
- * Rethrows broker errors and timeouts as KafkaJS errors. Converting them early avoids the
- * `KafkaJSNumberOfRetriesExceeded` wrapper, which the session never adds to a KafkaJS error.
+ * Rethrows broker errors and timeouts as KafkaJS errors. This keeps the session from wrapping them in
+ * `KafkaJSNumberOfRetriesExceeded`, because it never wraps an error that is already a KafkaJS error.
  */
 function rethrowUnwrapped(error: unknown): never {
   const translated = toKafkaJSError(error)

@@ -70,9 +70,9 @@ async function callEachBatch(
   let resolved: number | null = null
   let hasEnded = false
   const hasSought = controls.watchSeeks(batch)
-  // While the handler runs, any seek makes the batch stale. Once it has returned, only the application's seeks count.
-  // This excludes the adapter's own seeks, which redeliver unresolved messages or skip messages that were resolved
-  // late.
+  // While the handler runs, any seek makes the batch stale. After the handler returns, this package may itself seek, to
+  // redeliver unresolved messages or to skip those that were resolved late. So from then on, only the application's
+  // seeks make the batch stale.
   const isStale = (): boolean => hasSought() || (!hasEnded && batch.interruption === 'seek')
   const seekPast = (offset: number): void => {
     if (!isStale() && batch.interruption !== 'rebalance')

@@ -22,7 +22,9 @@ import { describeBatch } from './messages.ts'
 import { PartitionControls } from './partition-controls.ts'
 import type { ConsumerConfig, ConsumerRunConfig } from './types.ts'
 
-/** How long a partition without a leader may delay `GROUP_JOIN`. */
+/**
+ * How long the `GROUP_JOIN` event waits for the start offsets, which are unavailable while a partition has no leader.
+ */
 const POSITIONS_WAIT_MS = 2_000
 
 /** Identifies the handler call in whose async context the current code runs. */

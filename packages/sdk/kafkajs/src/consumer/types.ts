@@ -68,9 +68,9 @@ export type Batch = TopicPartition & {
   firstOffset(): string | null
   /** The last offset of the batch, including transaction markers after its last message. */
   lastOffset(): string
-  /** The number of offsets after `lastOffset`. */
+  /** The lag at the end of this batch: `highWatermark - 1 - lastOffset`. */
   offsetLag(): string
-  /** The number of offsets after `firstOffset`. */
+  /** The lag after the first message of this batch: `highWatermark - 1 - firstOffset`. */
   offsetLagLow(): string
 }
 

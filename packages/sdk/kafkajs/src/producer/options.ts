@@ -12,7 +12,9 @@ const RECONNECT_MS = 250
  */
 const OUTAGE_FACTOR = 3
 
-/** The options of the client's producers. Throws an error that names an invalid option. */
+/**
+ * Converts a KafkaJS config to the native producer's options. If an option is invalid, throws an error that names it.
+ */
 export function producerOptions(
   kafka: KafkaConfig,
   config: ProducerConfig,

@@ -90,7 +90,7 @@ export class Router {
 
   /**
    * Looks up a topic's metadata, and retries for as long as the send itself would be retried. A single lookup would
-   * time out too early, especially one that an earlier send started and this send only shares.
+   * time out too early. Sends also share lookups, so this send may join one that is about to time out.
    */
   private async waitForMetadata(topic: string): Promise<TopicMetadata> {
     const startedAt = performance.now()

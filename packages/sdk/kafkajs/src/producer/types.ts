@@ -77,7 +77,10 @@ export type Sender = {
 export type Transaction = Sender & {
   /** Adds offsets, which are sent with the commit. */
   sendOffsets(offsets: { consumerGroupId: string } & Offsets): Promise<void>
-  /** Waits for all messages and commits. If any message was not written, aborts the transaction and rejects. */
+  /**
+   * Waits for all sends to finish, and then commits the transaction. If any message was not written, aborts the
+   * transaction and rejects.
+   */
   commit(): Promise<void>
   /** Aborts the transaction. Consumers skip its messages, unless they have `readUncommitted`. */
   abort(): Promise<void>

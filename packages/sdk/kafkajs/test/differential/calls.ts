@@ -119,7 +119,9 @@ const CALLS: Readonly<Record<string, (context: Context) => Promise<unknown>>> = 
   deleteUnknownGroup: ({ admin }) => admin.deleteGroups(['unknown']),
 }
 
-/** Writing calls are listed several times, so that the reading calls have data to find. */
+/**
+ * `send` and `transaction` are repeated so that they are picked more often, which gives the other calls data to read.
+ */
 const CALL_NAMES = [...Object.keys(CALLS), 'send', 'send', 'send', 'transaction', 'transaction']
 
 export async function runCalls(

@@ -5,9 +5,9 @@ import type { Choices } from './choices.ts'
 
 export const RETRIES = 2
 /**
- * The handler may fail only on this many records, just before a partition's last record. That part of the log has no
- * offset gaps. If the first record after a gap failed, KafkaJS and this package would commit different but equivalent
- * offsets.
+ * Failures are injected only into the `FAILING_RECORDS` records that precede a partition's last record, where the log
+ * has no offset gaps. If the first record after a gap failed, KafkaJS and this package would commit different but
+ * equivalent offsets.
  */
 const FAILING_RECORDS = 3
 
@@ -53,7 +53,7 @@ export interface Round extends RoundOptions {
 
 export interface ConsumerProgram {
   readonly partitions: number
-  /** Whether transactions are written, whose markers and aborted records leave gaps in the offsets. */
+  /** Whether the program writes transactions. Their markers and aborted records leave gaps in the offsets. */
   readonly hasTransactions: boolean
   readonly readUncommitted: boolean
   readonly rounds: readonly Round[]

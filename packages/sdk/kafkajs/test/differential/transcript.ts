@@ -35,8 +35,8 @@ export class Transcript {
   }
 
   /**
-   * Returns the properties by which applications distinguish errors. Broker error texts differ on purpose, and are
-   * omitted.
+   * Returns the properties by which applications distinguish errors. The message of a broker error is omitted, because
+   * this package deliberately words it differently from KafkaJS.
    */
   describeError(error: unknown): object {
     const { name, message, retriable, type, code, retryCount, errors } = error as Record<string, unknown>

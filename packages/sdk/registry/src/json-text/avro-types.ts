@@ -42,7 +42,9 @@ function exactDecimal(avsc: Library): LogicalClass {
 }
 
 interface TimeForm {
-  /** Converts a count of time units. Returns null if the time is invalid. */
+  /**
+   * Converts the number that Avro stores, such as days or milliseconds, to a time. Returns null if the time is invalid.
+   */
   readonly value: (units: bigint) => Instant | string | null
   readonly units: (text: string) => bigint | null
 }

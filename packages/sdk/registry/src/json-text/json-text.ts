@@ -16,12 +16,12 @@ import { exactProtobuf } from './protobuf-form.ts'
 
 export type ExactOptions = AvroOptions & ProtobufOptions & { readonly checkPatterns?: boolean }
 
-/** A schema language that encodes from JSON text and decodes to lossless values. */
+/** A variant of `SchemaLanguage` whose encoders take JSON text, and whose decoders return a lossless `RecordValue`. */
 interface ExactLanguage extends Pick<SchemaLanguage<string>, 'recordName' | 'encoder'> {
   readonly decoder: SchemaLanguage<RecordValue>['decoder']
 }
 
-/** Loads a schema language that represents values as JSON text. */
+/** Loads the encoder and decoder for a schema type. The encoder takes JSON text, and the decoder returns JSON text. */
 export async function loadJsonText(type: SchemaType, options: ExactOptions): Promise<SchemaLanguage<string>> {
   const language = await loadExact(type, options)
   return {
@@ -33,7 +33,7 @@ export async function loadJsonText(type: SchemaType, options: ExactOptions): Pro
   }
 }
 
-/** Loads a schema language that represents values as `RecordValue`, the typed form of the JSON text. */
+/** Like `loadJsonText`, but each value is a `RecordValue` instead of JSON text. */
 export async function loadValues(type: SchemaType, options: ExactOptions): Promise<SchemaLanguage<RecordValue>> {
   const language = await loadExact(type, options)
   return {

@@ -85,8 +85,9 @@ export class Decimal {
     const [a, b] = [normalize(this), normalize(step)]
     if (a.sign === 0 || b.sign === 0) return a.sign === 0
     const zeros = a.point - a.digits.length - (b.point - b.digits.length)
-    // Append at most 4n zeros for an n-digit divisor, to keep the bigint small. More zeros cannot change the result:
-    // each only adds the factors 2 and 5, and the divisor is below 2^(4n), so it has fewer than 4n of either.
+    // Append at most 4n zeros for an n-digit divisor, to keep the bigint small. Each zero multiplies the dividend by 2
+    // × 5. The divisor is below 2^(4n), so it contains each of these prime factors fewer than 4n times. Further zeros
+    // therefore cannot change the result.
     return (
       zeros >= 0 && (BigInt(a.digits) * 10n ** BigInt(Math.min(zeros, 4 * b.digits.length))) % BigInt(b.digits) === 0n
     )

@@ -7,7 +7,9 @@ interface Options {
   readonly elsewhere?: ReadonlySet<string>
   /** Whether extra properties (see `Extras`) are sorted by name. */
   readonly sorted?: boolean
-  /** Whether all named types within the outermost one are written by name. */
+  /**
+   * If true, only the outermost named type is written in full. For the named types inside it, only the name is written.
+   */
   readonly shallow?: boolean
   /** Whether aliases without a namespace are written without a leading dot, as earlier releases stored them. */
   readonly plainAliases?: boolean

@@ -48,7 +48,7 @@ function locateMessage(message: Message, position: Pick<MessagePosition, 'index'
   return { name: message.name, ...position, nested }
 }
 
-/** Adds an index note to each message that does not have one yet. */
+/** Adds a `Message index: N` comment to each message that does not have one yet. */
 export function withIndexes(types: readonly (Message | Enum)[]): readonly (Message | Enum)[] {
   let index = -1
   return types.map((type) => {
@@ -76,7 +76,7 @@ export function plainComment(comment: string): string {
   return comment.replace(NOTE, '').trim()
 }
 
-/** Removes all index notes, which yields the text that older registries stored. */
+/** Removes all `Message index: N` comments. The result is the text that older registries stored. */
 export function withoutIndexes(text: string): string {
   return text.replaceAll(NOTE_IN_TEXT, '')
 }

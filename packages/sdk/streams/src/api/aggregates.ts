@@ -245,8 +245,8 @@ interface Part<V> {
 }
 
 /**
- * Restores the dates and byte arrays in a term (see `Terms`) that was stored as JSON. The term is recomputed from
- * `value`, and the result is used if it has the same JSON. Otherwise the stored term is returned.
+ * Recovers the dates and byte arrays that a term (see `Terms`) lost when it was stored as JSON. Recomputes the term
+ * from `value`, and returns the new term if its JSON equals the stored term's. Otherwise returns the stored term.
  */
 function withTypes(term: unknown, { of }: Split, value: unknown): unknown {
   if (typeof term === 'number') return term

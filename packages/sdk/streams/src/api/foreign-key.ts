@@ -30,8 +30,9 @@ export function joinForeignKey(
   const subscribing = builder.step({
     type: 'subscribe',
     inputs: [left.input],
-    // Write the store of emitted rows last, so that a left row is never marked as emitted before its result is stored.
-    // If a crash interrupts the commit, the row stays unmarked and can be repaired at the next start.
+    // This store records which left rows have been emitted (see `EmittedRows`). A commit writes it last, so that a row
+    // is never marked as emitted before its result is stored. If a crash interrupts the commit, the row stays unmarked
+    // and can be repaired at the next start.
     stores: [{ ...emittedStore(join.left.emitted, left.key, name), writeOrder: 'last' }],
     create: subscribe(join),
   })
@@ -45,8 +46,9 @@ export function joinForeignKey(
     type: 'answer',
     name: `${name}-answer`,
     inputs: [subscriptions.input, right.input],
-    // Write the store of emitted rows last. A right row must not be marked as emitted until the pending updates for its
-    // subscribers (the left rows that refer to it) are stored.
+    // The second store records which right rows have been emitted (see `EmittedRows`). A commit writes it last, because
+    // the pending updates for a row's subscribers must be stored first. Subscribers are the left rows that refer to the
+    // row.
     stores: [subscribers, { ...emittedStore(join.right.emitted, right.key, name), writeOrder: 'last' }],
     reads: right.reads,
     create: respond(subscribers.name, join.right),
@@ -70,7 +72,8 @@ export function joinForeignKey(
 }
 
 /**
- * The key format of join responses. The subscriber's key is already encoded, so this only converts from and to Base64.
+ * The key format for writing to the join's `-answers` topic. `from` already holds the left row's encoded key as Base64,
+ * so only the Base64 conversion is needed.
  */
 const subscriberKey: Format<Subscriber> = {
   encode: ({ from }) => Buffer.from(from, 'base64'),

@@ -46,8 +46,8 @@ export type WindowOptions =
     })
   | (Lateness & {
       /**
-       * The size of sliding windows. A new window results whenever a record enters or leaves a sliding time span of
-       * this length.
+       * The size of a window that slides continuously over time. Each time a record enters or leaves it, the new
+       * content counts as a separate window.
        */
       readonly sliding: Duration
     })

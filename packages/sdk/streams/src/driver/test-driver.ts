@@ -118,7 +118,7 @@ export class TestDriver {
     this.worker.restart()
   }
 
-  /** The counters of a step, such as that of `late` records. */
+  /** Returns a step's counters by name. For example, `late` is the number of late records. */
   counters(step: string): Readonly<Record<string, number>> {
     return this.worker.counters(step)
   }
@@ -160,7 +160,7 @@ export class TestTopic<K, V> {
     this.formats = formats
   }
 
-  /** Writes a record, and processes it before it returns. */
+  /** Writes a record to the topic. The application processes the record before this call returns. */
   send({ key = null, value, timestamp = this.worker.now, headers = NO_HEADERS, partition }: TestRecord<K, V>): void {
     const encode = (part: 'key' | 'value', data: unknown): Uint8Array | null =>
       data === null ? null : this.formats[part].encode(data, { topic: this.name, part })
@@ -174,7 +174,7 @@ export class TestTopic<K, V> {
     this.worker.send(record, partition)
   }
 
-  /** The records since the last call, one partition after the other. */
+  /** Returns the records that were written since the last read, ordered by partition. */
   read(): StreamRecord<K | null, V | null>[] {
     return this.worker.records(this.name).flatMap((records, partition) => {
       const fresh = records.slice(this.positions[partition] ?? 0)

@@ -12,8 +12,8 @@ export interface Description {
    */
   readonly earlier?: Readonly<Record<string, number>>
   /**
-   * Whether two record keys that are objects count as equal if only the order of their fields differs. Absent if the
-   * application was first started with a library release that lacked this feature.
+   * Whether record keys such as `{ a, b }` and `{ b, a }`, which differ only in field order, count as equal. Absent if
+   * the application was first started with a library release that lacked this feature.
    */
   readonly hasSortedKeys?: boolean
   /**

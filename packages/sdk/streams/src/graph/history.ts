@@ -8,7 +8,8 @@ import { subTopologyName, type SubTopology, type Topology } from './topology.ts'
 export interface History {
   /**
    * Maps each step's name to the application version that added it. Steps that have existed from the start are omitted.
-   * Names can be reused: in a commit from an older version, the same name means a step that has since been removed.
+   * This tells a step apart from a removed step of the same name: if a step was added in version 5, offsets committed
+   * by version 4 do not belong to it.
    */
   readonly since: Readonly<Record<string, number>>
   /** The steps that a version has dropped. */

@@ -23,8 +23,8 @@ export interface Past {
    */
   readonly isReused?: (step: string) => boolean
   /**
-   * Returns whether the tasks that read these topics are still backfilling their record of emitted rows
-   * (`EmittedRows`). That happens after an upgrade from a library release that kept no such record.
+   * Returns whether the tasks that read these topics are still backfilling their `EmittedRows` stores. That happens
+   * after an upgrade from a library release that did not track which rows a step had emitted.
    */
   readonly isAdopting?: (topics: readonly string[]) => boolean
 }

@@ -53,7 +53,7 @@ export class Lineage {
     return this.upstream(this.predecessors(step), ({ stores }) => stores.length === 0)
   }
 
-  /** The stateful steps that the records of these topics reach, also through internal topics. */
+  /** Returns the stateful steps downstream of these topics. The search continues through internal topics. */
   fedBy(topics: readonly string[]): NodeDescription[] {
     return this.downstream(topics).filter(({ stores }) => stores.length > 0)
   }

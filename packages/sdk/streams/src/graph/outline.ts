@@ -13,8 +13,9 @@ export function buildOutline({ application, parts, globalTables, internalTopics,
   const listed = new Set(parts.flatMap(({ nodes }) => nodes.flatMap(({ stores }) => stores)))
   const changelogs = internalTopics.filter(({ kind }) => kind === 'changelog')
   const all = changelogs.map(({ name }) => name.slice(`${application}-`.length, -'-changelog'.length))
-  // The description's nodes omit stores that earlier library releases did not have (`isAdded`). Find those stores in
-  // the list of changelog topics, where they directly follow a described store of the same sub-topology.
+  // A node's `stores` list omits the stores that earlier library releases did not have (`isAdded`). Recover them from
+  // the list of changelog topics. There, the omitted stores come directly after a listed store of the same
+  // sub-topology.
   const withAdded = (store: string): StoreSpec[] => {
     const later = all.slice(all.indexOf(store) + 1)
     const end = later.findIndex((name) => listed.has(name))

@@ -32,7 +32,10 @@ const last: { bytes: Uint8Array | null; names: readonly string[]; values: readon
 /** The generated object readers. All tasks share this cache, so that V8 has to optimize each reader only once. */
 const readers = new Map<string, Read>()
 
-/** Returns true if an object is known to have the fields that were read from these bytes. */
+/**
+ * Whether `object` still has exactly the fields and values that were parsed from `bytes`. Always false unless `bytes`
+ * is the most recently parsed object.
+ */
 export function isUnchanged(object: unknown, bytes: Uint8Array): boolean {
   if (bytes !== last.bytes) return false
   const fields = object as Readonly<Record<string, unknown>>

@@ -12,8 +12,8 @@ export interface SnapshotOptions {
   /** A directory that all workers share, or another storage, such as S3 with `@millrace/streams-s3`. */
   readonly to: string | SnapshotStorage
   /**
-   * How often each task takes a snapshot. At most 12 hours, because changelogs retain tombstones for a day. Default: 10
-   * minutes.
+   * How often each task takes a snapshot. Default: 10 minutes. The maximum is 12 hours: changelogs retain tombstones
+   * for only a day, so a restore from a day-old snapshot could miss deletions.
    */
   readonly every?: Duration
 }

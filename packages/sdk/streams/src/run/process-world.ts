@@ -3,7 +3,7 @@ import { constants, existsSync, realpathSync } from 'node:fs'
 import { copyFile, link, mkdir, readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises'
 import { hostname } from 'node:os'
 import { join } from 'node:path'
-// The timers are imported, so that the fake timers of a test do not stop the worker.
+// Import the timer functions instead of using the globals, so that a test's fake timers do not stall the worker.
 import { setImmediate, setInterval, setTimeout } from 'node:timers'
 import { timerMs } from '@millrace/base'
 import type { ClientTimer } from '@millrace/client/internal'

@@ -181,9 +181,9 @@ function resultTopics({ nodes }: Topology): NewTopic[] {
 }
 
 /**
- * Determines the partition count of every topic. A new repartition topic takes the count of its co-partition group. If
- * no topic in the group has a count yet, look at the sub-topologies that write to the group: the highest partition
- * count among their inputs is used.
+ * Determines the partition count of every topic. A new repartition topic gets the same count as the topics that it must
+ * be co-partitioned with. If none of these topics has a count yet, they all get the highest task count among the
+ * sub-topologies that write to them.
  */
 function partitionCounts(topology: Topology, existing: PartitionCounts): Map<string, number> {
   const counts = knownCounts(topology, existing)

@@ -108,13 +108,12 @@ export class AggregateOperator {
     }
   }
 
-  /** Records in the states that a value could not be added, so that it is not subtracted later. */
+  /** Puts a value for which `add` threw on the `UNCOUNTED` list, so that it is not subtracted later. */
   private withFailed(left: States | undefined, value: unknown): States | undefined {
     const states = left ?? this.combined.start()
     const isRefused = (run: () => States): boolean => orNothing(run).error !== undefined
-    // An invalid value can never be subtracted, so it need not be recorded. A failing `remove` does not prove that the
-    // value is invalid, because the group's current state may be the cause. Adding the value to an empty state must
-    // fail too.
+    // Do not list a value that is invalid in itself, because subtracting it will always fail anyway. A failing `remove`
+    // could also be caused by the current state, so confirm that `add` rejects the value even on an empty state.
     if (isRefused(() => this.combined.remove(states, value)) && isRefused(() => this.combined.add(undefined, value)))
       return left
     return withUncounted(states, [...readUncounted(states), hashValue(value)])

@@ -42,7 +42,8 @@ export function asOf({ stores, keepMs, waitMs, table, kind, merge }: AsOfJoin): 
       if (items.length === 1 && items[0]?.value === null) versions.delete(key, timestamp)
       else if (first > 0) versions.set(key, { items, last: 0 }, timestamp)
       const last = items.at(-1)
-      // Set the deletion's timer again, in case the original was set with a shorter `keep`.
+      // The key is deleted, but its older versions are still retained, so schedule another cleanup. The original
+      // cleanup timer may have been set with a shorter `keep`.
       if (items.length > 1 && last?.value === null) timers.set(last.time + keepMs, key)
     }
     const timers = context.timers(stores.timers, forget, 'records')

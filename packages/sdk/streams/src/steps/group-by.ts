@@ -42,7 +42,10 @@ type Membership = readonly [group: Stored, value: Stored, terms: unknown]
 /** Wraps an error from an aggregate's function, so that it is reported under the aggregate step's name. */
 class TermsError extends Error {}
 
-/** Rekeys the values of a table: a change is subtracted from the old group and added to the new one. */
+/**
+ * Groups a table's values by a new key. When a row changes, its old value is subtracted from its old group, and its new
+ * value is added to its new group.
+ */
 export function groupBy(step: GroupBy): OperatorFactory {
   return (context) => {
     const writers = step.groupings.map((grouping) => new GroupWriter(context, step, grouping))

@@ -80,8 +80,8 @@ export class HeldRows {
   }
 
   /**
-   * Buffers a row, and returns the time at which to call `release`. A row with a timestamp far in the future is not
-   * held until that time. It is released together with the last buffered rows of its key.
+   * Buffers a row, and returns the time at which to call `release`. If the row's timestamp is implausibly far in the
+   * future and its key already has buffered rows, it is released with the last of those rows.
    */
   add({ key, value, bytes, timestamp, headers }: Row, waitMs = 0): number {
     const before = this.context.isPlausible(timestamp) ? undefined : this.keys.get(this.context.keyId(key))

@@ -41,7 +41,10 @@ export class LocalDays {
     return start
   }
 
-  /** The first instant with the local time `clock`, or the next one if that local time is skipped. */
+  /**
+   * Converts the local time `clock` to UTC. If a clock change repeats that local time, returns its first occurrence. If
+   * a clock change skips it, returns the moment of the change.
+   */
   private firstTime(clock: number): number {
     const [before, after] = [this.offsetAt(clock - DAY_MS), this.offsetAt(clock + DAY_MS)]
     if (before === after) return clock - before

@@ -49,7 +49,10 @@ export class StreamJoinOperator {
   private readonly setTimer: (end: number, key: unknown) => void
   private readonly emit: (row: Row) => void
   private readonly late: (row: Row) => void
-  /** The time span of each stored list of a key's records. A record's matches lie in two or three lists. */
+  /**
+   * A key's records are stored in lists, one per time interval of this length. A join window overlaps at most three
+   * lists.
+   */
   private readonly spanMs: number
 
   constructor(context: StepContext, join: StreamJoin) {

@@ -5,9 +5,9 @@ import type { StepContext } from '../task/step-context.ts'
 import type { Store, StoreSpec } from '../task/store.ts'
 
 /**
- * A left row that subscribes to a right key: the row's key in Base64, and its partition. The partition is explicit
- * because it cannot be computed from `from`, since the left topic may encode the key differently. It is missing in
- * messages and state written by earlier library releases.
+ * A left row that subscribes to a right key. `from` is the row's key in Base64. `partition` cannot be computed from it,
+ * because the left topic may encode the key differently. Messages and state from earlier library releases have no
+ * `partition`.
  */
 export interface Subscriber {
   readonly from: string

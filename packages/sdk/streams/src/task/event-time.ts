@@ -5,9 +5,8 @@ import type { RecordHeader } from '@millrace/client'
 
 const DAY_MS = 86_400_000
 /**
- * Limits how long an idle input holds back the watermark for the result of an upstream timer. The result must be due
- * within the input's `delayMs` plus `MAX_HOLD_MS`. Without the limit, a timer that is a month away would stall the
- * other inputs.
+ * An idle input still holds back the watermark if an upstream timer will soon send it a result. "Soon" means within the
+ * input's `delayMs` plus this time. Without the limit, a timer that is a month away would stall the other inputs.
  */
 const MAX_HOLD_MS = 2 * 3_600_000
 /** The time that a task needs to restart and discover the upstream tasks of added partitions. */
@@ -205,8 +204,8 @@ interface Writer {
 }
 
 /**
- * Returns the partition number in an upstream task's ID, which is used to identify that task. The sub-topology number
- * in the ID is ignored, because it can change between application versions.
+ * Identifies an upstream task by its partition number alone: task `1_3` gives `3`. The sub-topology number is dropped,
+ * because it can change between application versions.
  */
 function writerId(task: string): string {
   return task.slice(task.lastIndexOf('_') + 1)
@@ -221,8 +220,9 @@ export class RepartitionWatermark implements Watermark {
   next = Infinity
   readonly delayMs: number
   /**
-   * An upstream task that was idle at the last commit may have received records since. Unless it sends a marker, it
-   * counts as active until `idleAt`, which is `idleMs` after the partition is first read to its end.
+   * When to stop waiting for upstream tasks that were idle at the last commit. They may have received records since, so
+   * each counts as active until this time, or until it sends a marker. Set to `idleMs` after the partition is first
+   * read to its end.
    */
   idleAt = Infinity
   private awaitsWriters = true
@@ -264,9 +264,9 @@ export class RepartitionWatermark implements Watermark {
   marker({ from: task, time: reported, isIdle, next = Infinity, aheadMs = 0 }: Marker, now: number): void {
     const last = this.writers.get(writerId(task))
     const time = Math.max(reported ?? -Infinity, last?.time ?? -Infinity)
-    // An idle task's event time is estimated as `time + (now - idleFrom)`, but should count from `reported`. So add
-    // `time - reported` to `idleFrom`. The reported watermark can be below `time` if a new application version delays
-    // its results longer.
+    // `reported` can be below `time` if a new application version delays its results longer. An idle task's estimated
+    // event time must still start from `reported`. The estimate is `time + (now - idleFrom)`, so add the difference to
+    // `idleFrom`.
     const idleFrom = isIdle ? now - aheadMs + (reported === null ? 0 : time - reported) : null
     const expiresAt = last?.expiresAt === Infinity ? Infinity : now + this.idleMs + DISCOVERY_MS
     this.writers.set(writerId(task), { task, time, idleFrom, next, isRestored: false, expiresAt })

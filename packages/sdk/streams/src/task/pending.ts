@@ -12,7 +12,7 @@ const MAX_WAIT_MS = 3_600_000
 export class Pending {
   count = 0
   private readonly host: Pick<TaskHost, 'isTurnOver' | 'answered'>
-  /** Callbacks that emit the results deferred to a later turn, oldest first. */
+  /** Callbacks that emit results, oldest first. They were deferred because the task had used up its time slice. */
   private readonly results: (() => void)[] = []
   /** The pending timeouts: at most one per running call and per partial batch. */
   private readonly timeouts = new Set<{ readonly time: number; readonly run: () => void }>()

@@ -67,8 +67,10 @@ function resultWriter(node: SinkNode, { send, limits, now }: Destination): (row:
 
 /**
  * Returns a function that writes table changes to a repartition topic. A value that cannot be written is sent as
- * missing. The old and the new value are checked separately, so a value is dropped either both when it is added and
- * when it is retracted, or not at all. Downstream steps thus never subtract a value that they did not add.
+ * missing.
+ *
+ * A change's old and new values are checked separately. A value that was dropped when it was added is therefore dropped
+ * again when it is retracted, and vice versa. This way, downstream steps subtract exactly the values that they added.
  */
 function changeWriter(node: SinkNode, { send, limits, now }: Destination): (row: Row) => void {
   const write = (row: Row): void => {

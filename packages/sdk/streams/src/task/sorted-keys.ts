@@ -14,9 +14,9 @@ import { sortedFormat } from './keys.ts'
 export function withSortedKeys(topology: Topology, stored?: Description): Topology {
   const { name, nodes } = topology
   const own = new Set(nodes.flatMap((node) => (node.kind === 'sink' && node.role === 'repartition' ? node.topic : [])))
-  // External producers choose partitions from unsorted keys. A repartition topic that is joined with an input topic
-  // must do the same to be co-partitioned. It stays unsorted even if a later version removes the join, so that its keys
-  // do not move.
+  // External producers partition by unsorted keys. So if a repartition topic is joined with an input topic, its keys
+  // must be unsorted too, or the topics would not be co-partitioned. The keys stay unsorted even if a later application
+  // version removes the join, so that they do not change partition.
   const kept = stored === undefined ? [] : unsortedTopics(stored)
   const isUnsorted = (topic: string): boolean => !own.has(topic) || kept.includes(topic)
   const groups = joinedTopics(topology.parts).filter((group) => group.some(isUnsorted))
@@ -37,8 +37,8 @@ export function withSortedKeys(topology: Topology, stored?: Description): Topolo
 }
 
 /**
- * Returns the repartition topics that the stored version partitions by unsorted keys. If the description has no such
- * list, as with earlier library releases, the list is derived from its joins.
+ * Returns the repartition topics that are partitioned by unsorted keys, according to a stored topology description.
+ * Earlier library releases did not store this list, so it is then derived from the topology's joins.
  */
 export function unsortedTopics(stored: Description): readonly string[] {
   return stored.unsortedTopics ?? withSortedKeys(buildOutline(stored)).unsortedTopics ?? []

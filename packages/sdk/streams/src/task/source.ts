@@ -13,9 +13,11 @@ import { ownTime } from './topic-limits.ts'
 export const OLD_VALUE = 'millrace-old'
 
 /**
- * The name prefixes of the headers that carry the aggregate `Terms` of a change's new and old value. The aggregate
- * step's name is appended, because earlier library releases forward these headers, and a later aggregate must not
- * mistake them for its own.
+ * The name prefixes of two headers of a table change. One carries what the new value adds to an aggregate, and the
+ * other what the old value had added (see `Terms`).
+ *
+ * The aggregate step's name follows the prefix. Earlier library releases forward these headers, so without the name a
+ * downstream aggregate could mistake them for its own.
  *
  * Both prefixes must have the same length. If the record that adds a value fits the topic's size limit, the record that
  * retracts it then fits too.
@@ -167,9 +169,9 @@ export function firstRecord(sources: readonly Source[], heads: readonly Consumed
     const isTable = sources.some(({ node }) => node.topic === head.topic && node.role === 'table')
     if (isTable && head.timestamp < (table?.timestamp ?? Infinity)) table = head
     if (source.keepMs < 0) continue
-    // This topic is the right side of an `asOf` join. Its records can be out of event time order, so a value that the
-    // join needs may come later in the partition. Read this topic first if its next record has the earliest write time.
-    // To limit the state, let the topic run ahead by at most `keep`.
+    // This topic is the right side of an `asOf` join. Its records can be out of event-time order, so a value that the
+    // join needs may come later in the partition. Therefore read ahead in this topic while its next record was written
+    // no later than those of the other topics. Read ahead by at most `keep`, to limit the size of the state.
     const isOldest = heads.every(({ timestamp }) => head.timestamp <= timestamp)
     const from = isOldest ? Math.min(time, head.timestamp) - source.keepMs : time
     if (version === null || from < version.from) version = { record: head, from }

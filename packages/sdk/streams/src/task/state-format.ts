@@ -96,9 +96,9 @@ const NUMBER = `${OWN}n`
 const NO_BUFFER = `${OWN}b`
 
 /**
- * Maps each placeholder to the text that is stored for it. For example, NaN is stored as `null` followed by a tab. The
- * extra information is in whitespace, so that earlier library releases can still parse the state as JSON. This applies
- * only to values, because the bytes of existing keys must not change.
+ * Maps each placeholder to the text that is stored for it. For example, NaN is stored as `null` followed by a tab. Only
+ * whitespace distinguishes these texts from ordinary JSON, so earlier library releases can still parse the state. Keys
+ * get no such whitespace, because the bytes of existing keys must not change.
  */
 const MARKS = [
   [`"${NUMBER}NaN"`, 'null\t'],

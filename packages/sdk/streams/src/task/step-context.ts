@@ -28,7 +28,7 @@ export interface StepContext {
    * without an input record, as after a change of reader schema.
    */
   inBackground(start: () => Job): void
-  /** Whether the turn is over, so that a step must defer the rest of a long job. */
+  /** Whether the task must yield to its host. If so, the step must defer the rest of a long job. */
   readonly mustPause: () => boolean
   /** The function that emits a row to the steps downstream of an output. */
   output(name?: string): (row: Row) => void
@@ -59,8 +59,8 @@ export interface StepContext {
    */
   safeWatermark(): number
   /**
-   * Returns a lower bound for the time of the step's next event-time timer. That time can be earlier than the
-   * watermark, because rows from an asynchronous step can arrive before the due timers have fired.
+   * Returns a lower bound for the time of the step's next event-time timer. That timer may already be overdue, that is,
+   * earlier than the watermark: an asynchronous step can deliver a row before the due timers have fired.
    */
   nextTimer(): number
   /** Whether an event time is plausible (not far in the future), by the same rule that watermarks use. */
@@ -86,9 +86,9 @@ export interface StepContext {
    */
   expireJoined(key: unknown, time: number): void
   /**
-   * Registers the callback that runs when a joined table calls `expireJoined`. This table's own inputs may lag, and
-   * could still update the key and extend its TTL. The callback's `time` is therefore capped at the event time that
-   * those inputs are about to reach.
+   * Registers the callback that runs when a joined table calls `expireJoined`. The callback's `time` is capped at the
+   * event time that this table's own inputs are about to reach. Without the cap, a key could expire even though a
+   * lagging input still holds an update that extends its TTL.
    */
   onJoinedChange(expire: (key: unknown, time: number) => void): void
   /** The canonical form of a key. Needed where the bytes of keys are compared. */
@@ -121,7 +121,10 @@ export interface PendingWork {
    * callback is attributed to this step and that row.
    */
   resume(row: Row, resume: () => void): void
-  /** Calls `emit` after all earlier results have been emitted. If the current turn is over, it runs in a later one. */
+  /**
+   * Calls `emit` after all earlier results have been emitted. The call is deferred if the task has used up its time
+   * slice.
+   */
   deliver(emit: () => void): void
   /** Calls `run` once after `ms` milliseconds of wall-clock time. Returns a function that cancels the timer. */
   after(ms: number, run: () => void): () => void

@@ -27,8 +27,9 @@ export class StepTimers {
   private readonly deps: StepTimersDeps
   private readonly queues: Readonly<Record<TimerClock, TimerQueue[]>> = { event: [], records: [], wall: [] }
   /**
-   * The milliseconds that are added to a timer's time when it is stored. This is the longest grace period that the step
-   * has ever had, so that a change of grace period cannot make an existing timer fire too late.
+   * The milliseconds that are added to a timer's time when it is stored, and subtracted when it is read. This is the
+   * longest grace period that the step has ever had, so it never decreases. If it did, timers that are already stored
+   * would fire too late.
    */
   private readonly shiftMs: number
   private store: TimerStore | null = null

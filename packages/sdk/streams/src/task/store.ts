@@ -42,9 +42,9 @@ export interface StoreSpec<K = any, V = any> {
   /** The source topic of a table. */
   readonly topic?: string
   /**
-   * The source topic from which to load a table that has no changelog yet. Earlier library releases kept no changelog
-   * for such tables. The source topic is only a fallback, because compaction may have replaced the values that the task
-   * has processed with newer ones.
+   * The source topic from which to load the table if it has no changelog yet. Earlier library releases kept no
+   * changelog for a table that is read directly from a topic. This is only a fallback: compaction may have removed the
+   * values that the task has processed, leaving only newer ones.
    */
   readonly seed?: string
   /**

@@ -18,7 +18,10 @@ export interface OutputRecord extends RecordContent {
  * test driver, which uses in-memory maps.
  */
 export interface TaskHost {
-  /** Reads a key from the database, which must contain the changes of `commit` before `written` is called. */
+  /**
+   * Reads a key from the database. The host must store the changes from `Task.commit` there before it calls
+   * `Task.written`.
+   */
   read(store: string, key: Uint8Array): StoredValue | undefined
   /**
    * Reads a page of keys from the database. If this method returns promises, the host must await `jobs.loaded()` before
@@ -32,9 +35,9 @@ export interface TaskHost {
   /** The current limits of a topic that the task writes. Default: none. */
   limits?(topic: string): TopicLimits
   /**
-   * Returns the current time, for starting the timeouts of asynchronous calls. The time of the last `advance` may be
-   * too old for that. This clock has the same scale as the times passed to `advance`, but keeps running during an
-   * outage.
+   * Returns the current time, from which the timeouts of asynchronous calls are measured. The time passed to the last
+   * `advance` may be too old for that. The two times are directly comparable, but this one keeps running during a
+   * cluster outage.
    */
   now?(): number
   /** Called when an asynchronous step has a result, or a job's database read has completed. */

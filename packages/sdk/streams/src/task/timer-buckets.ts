@@ -6,7 +6,10 @@ import type { PartKey } from './keys.ts'
 /** Timers that are due in the same second are stored in one list. */
 export const BUCKET_MS = 1000
 
-/** The exclusive bound for the absolute start time of a bucket: the largest double that fits in a key. */
+/**
+ * A bucket's start time must lie strictly between `-BUCKET_LIMIT` and `BUCKET_LIMIT`. This is the largest double that
+ * fits in a store key.
+ */
 export const BUCKET_LIMIT = 2 ** 63 - 1024
 
 /** At most this many pages of buckets are in memory. */

@@ -9,7 +9,10 @@ import type { TaskOptions } from './task-options.ts'
 
 export type Receivers = ReadonlyMap<string, Receive>
 
-/** The suffix that marks a step's entry among the committed watermarks of a source. */
+/**
+ * The watermarks of steps are committed in the same map as those of a source. A step's key in that map is its name plus
+ * this suffix.
+ */
 export const STEP_SUFFIX = ' @'
 
 /** The step types that neither delay rows nor use the time, and so forward their input's watermark unchanged. */

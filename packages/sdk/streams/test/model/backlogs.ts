@@ -1,5 +1,5 @@
-// Programs whose results depend on the order of records, timers and expiry. Each runs live, with outages and as a
-// backfill, and must match a reference implementation.
+// Programs whose results depend on the order of records, timers and expiry. Each is run in three ways: live, with
+// outages, and as a backfill. Every run must match a reference implementation.
 import { json } from '@millrace/client'
 import { collect, type Stream, streams, type Table } from '@millrace/streams'
 import type { Topology } from '../../src/graph/topology.ts'

@@ -1,4 +1,4 @@
-// Checks that a task's turns and commits stay small, however much work arrives at once.
+// Checks that a task yields to the event loop often and keeps its commits small, however much work arrives at once.
 import { json, text } from '@millrace/client'
 import { type App, streams } from '@millrace/streams'
 import type { SubTopology } from '../../src/graph/topology.ts'

@@ -195,8 +195,8 @@ function* expiryFaults({ arrivals, punctual, versions }: Scenario, results: read
 }
 
 /**
- * Reduces the final results to their on-time records, so that different runs can be compared. Returns nothing for
- * sliding windows and sessions with late records, because those records can also change the window bounds.
+ * Reduces the final results to their on-time records, so that different runs can be compared. For sliding and session
+ * windows, it returns nothing if any record is late, because a late record can change the window bounds.
  */
 function comparable({ window, versions, arrivals, punctual }: Scenario, results: readonly Result[]): string[] {
   const isRead = ({ topic }: Arrival): boolean => versions.some(({ topics }) => topics.includes(topic))

@@ -66,7 +66,8 @@ const BUGS: readonly (readonly [name: string, test: RandomTest, plantBug: () => 
     foreignKeyFaults,
     () => {
       plant(TaskStore, 'withPartialMark', () => (changes) => changes)
-      // Disable link repair too, so that a fan-out stops at a broken link or loops forever.
+      // Also disable the repair of the join's linked lists of subscribers. Walking a broken list then stops early or
+      // loops forever.
       plant(
         Subscribers,
         'relink',
@@ -145,7 +146,7 @@ const BUGS: readonly (readonly [name: string, test: RandomTest, plantBug: () => 
     'a join that moves object keys',
     upgradeFaults,
     () =>
-      // Remove the key format, so that the check for moved keys skips this topic.
+      // Hide this topic's key format, so that the upgrade check does not notice keys that change partition.
       plant(
         Builder,
         'add',

@@ -50,8 +50,9 @@ export class Relations {
   }
 
   /**
-   * Groups a table by its own keys, so that its output can be compared with the model. If a user function fails for a
-   * key, an output topic keeps that key's previous result. The aggregation turns such a failure into a real deletion.
+   * Groups a table by its own keys, so that its output can be compared with the model. When a user function fails for a
+   * key, the model drops the key, but an output topic would keep the key's previous result. With this aggregation in
+   * between, the key is deleted from the topic too.
    */
   regrouped({ table, model, text }: Relation): Relation {
     const groups = table.groupBy((_, { key }) => key).aggregate(this.flows.name(), reversible)

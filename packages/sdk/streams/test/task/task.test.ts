@@ -367,7 +367,7 @@ it('a record that waits for a timer goes on after a worker of an earlier version
   worker.process('a', 'second', 5000)
   expect(worker.results).toEqual(['slow', 'first'])
   worker.commit()
-  // Simulate an earlier release, which ignores held records and fires all timers.
+  // Simulate a run of an earlier release, which fires all timers but ignores the records that the step has buffered.
   for (const store of ['watch-timers', 'watch-timer-times']) worker.clear(store)
   worker.start()
   for (const now of [0, 0, 11_000, 30_000]) worker.task.advance(now)

@@ -6,7 +6,7 @@ import { timeTicks } from './time-ticks.ts'
 /** The chart's size in SVG units. Lines stretch with the page, but labels keep their size. */
 const WIDTH = 1_000
 const HEIGHT = 100
-/** The share of the height that a label needs. */
+/** The height of a label, in SVG units. */
 const LABEL = 11
 const MAX_POINTS = 250
 

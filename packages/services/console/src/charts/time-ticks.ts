@@ -35,7 +35,10 @@ export function historyWindow(
   }
 }
 
-/** Round times for the x axis, and `now` if the chart extends into the future. */
+/**
+ * Returns the ticks of the x axis, which fall on round times. A chart that extends into the future also gets a tick
+ * labeled `now`.
+ */
 export function timeTicks({ fromMs, toMs, nowMs }: Span): readonly { readonly atMs: number; readonly text: string }[] {
   const length = toMs - fromMs
   const step = STEPS.find((candidate) => length / candidate <= MAX_TICKS) ?? Math.ceil(length / MAX_TICKS / DAY) * DAY

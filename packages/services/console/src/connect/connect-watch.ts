@@ -16,8 +16,8 @@ const MAX_GROUPS = 100
 const MAX_ADDRESSES = 3
 
 /**
- * Provides the details that group descriptions lack about connectors and streams applications. The connectors are not
- * filtered by the user's permissions.
+ * Provides details about connectors and streams applications that are missing from their group descriptions. The
+ * connectors are not filtered by the user's permissions.
  */
 export interface ProgramWatches {
   readonly connect: ConnectWatch

@@ -22,8 +22,8 @@ export async function tryRead<T>(reading: Promise<readonly T[] | null>, what = '
 }
 
 /**
- * Explains an authorization error, with a command that grants access. The command always includes `describe` on the
- * cluster, because the pages that show cluster settings need it in addition to `describe-configs`.
+ * Explains an authorization error, with a command that grants access. The command always grants `describe` on the
+ * cluster, because `describe-configs` alone is not enough to open the pages that show cluster settings.
  */
 function denied({ principal, missing }: AuthorizationError, what: string): string {
   const describe = grantCommand(principal, {

@@ -20,7 +20,10 @@ import { addLogin, loginUrl } from './login-routes.ts'
 import { Notices } from './notices.ts'
 import { errorView, waitingView } from './problems.ts'
 
-/** How many times, and at what interval, a request right after startup polls for the first snapshot. */
+/**
+ * A request that arrives before the first snapshot is ready polls for it. These constants set the number of polls and
+ * their interval.
+ */
 const FIRST_WAITS = 60
 const FIRST_WAIT_MS = 50
 const MAX_BODY_BYTES = 1 << 20

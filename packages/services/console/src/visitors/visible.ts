@@ -146,8 +146,8 @@ function visibleGroup(whole: GroupState, permissions: Permissions, { takenMs }: 
   if (risk === null || topic === undefined || permissions.topics.has(topic)) return group
   if (risk.kind !== 'topic-missing') return { ...group, risk: null }
   if (permissions.seesCluster) return group
-  // The group subscribes to a missing topic. `permissions.topics` lists only existing topics, so the name must be
-  // treated as hidden. The user still needs to know about the group's outage, so report it without the topic's name.
+  // The group subscribes to a missing topic. Whether the user may see that topic's name is unknown, because
+  // `permissions.topics` lists only existing topics. So report the group's outage without the name.
   const fix = 'See which topic it is, and how to bring it back: millrace doctor'
   return { ...group, risk: { ...risk, message: `Group ${name} ${risk.brief}.`, fix, subject: { type: 'group', name } } }
 }

@@ -44,9 +44,9 @@ function describeAcls({ acls }: Admin): Promise<unknown> {
 }
 
 /**
- * Probes the permission to describe groups. Probing a cluster without groups would create the offsets topic, so the
- * probe is skipped there. An empty group list proves that there are no groups only if the user has Describe on the
- * cluster.
+ * Probes the permission to describe groups. The probe is skipped if the cluster is known to have no groups, because it
+ * would create the offsets topic. An empty group list is not proof by itself: without Describe on the cluster, the list
+ * may omit groups.
  */
 async function describeGroup(admin: Admin): Promise<void> {
   const mayHaveGroups =

@@ -6,7 +6,7 @@ const MINUTE_MS = 60_000
 /** A group that has lag but commits nothing for this long is stuck. */
 const STUCK_MS = 5 * MINUTE_MS
 const BEHIND_MS = 10 * MINUTE_MS
-/** A grace period for applications that restart. */
+/** How long a group may be without members before that is reported. This gives its application time to restart. */
 const RESTART_MS = 2 * MINUTE_MS
 
 /** The position of a group in a partition. */

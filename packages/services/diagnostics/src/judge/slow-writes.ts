@@ -20,8 +20,9 @@ import { clientText, percentText, quotaCommand } from '../text.ts'
  */
 const MIN_SPAN_MS = 20_000
 /**
- * The thresholds for reporting slow waits or stalls: a minimum count, and a minimum fraction of all waits (for stalls,
- * of the elapsed time). A single pause is only logged.
+ * Slow waits are reported if there are at least `MIN_EVENTS` of them, and they make up at least `MIN_SHARE` of all
+ * waits. Event loop stalls need the same count, and must take up `MIN_SHARE` of the elapsed time. A single pause is
+ * only logged.
  */
 const MIN_EVENTS = 5
 const MIN_SHARE = 0.2
@@ -211,7 +212,10 @@ function explainCpuUse({ broker, clients, spanMs }: BrokerActivity): { reason: s
   }
 }
 
-/** Returns the broker involved in the most slow links. For a single link, it returns the follower. */
+/**
+ * Returns the broker that appears most often in `links`, as leader or follower. For a single link, it returns the
+ * follower.
+ */
 function commonEnd(links: readonly SlowLink[]): number {
   const ends = [...links.map(({ follower }) => follower), ...links.map(({ leader }) => leader)]
   return [...Map.groupBy(ends, (id) => id)].reduce((most, end) => (end[1].length > most[1].length ? end : most))[0]

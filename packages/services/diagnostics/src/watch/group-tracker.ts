@@ -90,8 +90,8 @@ export class GroupTracker {
   }
 
   /**
-   * Returns the positions whose lag is due to be verified, because it might consist only of transaction markers or
-   * aborted records.
+   * Returns the positions whose lag should be verified now. Their unread offsets might hold nothing but transaction
+   * markers or aborted records.
    */
   uncertainPositions(atMs: number): readonly TrackedPosition[] {
     return [...(this.positions?.values() ?? [])].filter(

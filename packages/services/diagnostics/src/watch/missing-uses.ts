@@ -13,8 +13,8 @@ const GROUPS_PER_REQUEST = 50
 const TOOL = /^(?:(?:test-cluster-)?console|millrace-(?:cli|apply|migrate|migration))$/
 
 /**
- * Whether a topic's absence is a problem. It is not for topics that are created on demand, such as internal, schedule
- * and retry topics.
+ * Whether a topic's absence is a problem. Returns false for topics that are created on demand, such as internal,
+ * schedule and retry topics.
  */
 function mustExist(topic: string): boolean {
   return ownerOf(topic) === null && !isDeliveryTopic(topic) && !isInternalTopic(topic)

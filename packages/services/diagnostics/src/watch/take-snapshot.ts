@@ -143,7 +143,7 @@ async function groupStates(
   nowMs: number,
   slices: Slices,
 ): Promise<{ readonly states: Map<string, GroupState>; readonly findings: readonly Finding[] }> {
-  // Key failures by the name that Kafka Connect gives to a sink's consumer group.
+  // Index the connector failures by consumer group. Kafka Connect names a sink's group `connect-NAME`.
   const failed = new Map(
     reported
       .filter(({ kind }) => kind === 'task-failed')

@@ -1,10 +1,14 @@
 import type { ClientWorld } from '@millrace/client/internal'
 
-/** The bytes copied per round, which is roughly the most that a client request has to queue behind. */
+/**
+ * How many bytes of backlog are copied in one round, between two pauses. A client request queues behind at most about
+ * this much data.
+ */
 const ROUND_BYTES = 1024 * 1024
 /**
- * The pause after each round of backlog writes, as a multiple of the round's duration. Most client requests should
- * arrive while no node is writing backlog. That takes a long pause, because several nodes write to the same followers.
+ * The pause after each round of backlog writes, as a multiple of the round's duration. The goal is that most client
+ * requests arrive while no node is writing backlog. Several nodes write to the same followers, so each node must be
+ * paused most of the time.
  */
 const BACKOFF_FACTOR = 5
 const POLL_MS = 2

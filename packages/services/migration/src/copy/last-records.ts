@@ -20,7 +20,8 @@ const FIRST_STEP = 64
  * Finds the source's last remaining records in a range, and compares them with the mirror. Returns their offset if they
  * differ, or null otherwise.
  *
- * Checking the last records is enough. If the source has lost records, the two logs differ at all later offsets too.
+ * Checking the last records is enough. If the source's log was truncated and then written again, it differs from the
+ * mirror at every offset from the truncation on.
  */
 export async function differingOffset(
   local: Pick<CopiedPartition, 'batchAt'>,

@@ -25,9 +25,9 @@ interface Source {
 }
 
 /**
- * Aborts transactions that are open in the mirror because the source may have removed their markers before they were
- * copied. Such a transaction would stall `read_committed` consumers, or be decided by the marker of its producer's next
- * transaction.
+ * Aborts mirrored transactions whose markers may have been lost. Compaction at the source can remove a marker before it
+ * is copied, which leaves the transaction open in the mirror. It would then stall `read_committed` consumers, or be
+ * decided by the marker of its producer's next transaction.
  *
  * The source removes a marker only after all of the transaction's records are gone, which `hasRecords` checks. The
  * abort hides the same records in the mirror, so consumers see the same data in both clusters. This is safe even if the
@@ -36,11 +36,14 @@ interface Source {
 export class LostMarkers {
   private readonly local: Log
   /**
-   * The log end offset when this node became leader. Below it, markers may already be missing: an earlier leader or
-   * release may have filled a removed marker's offset with a gap batch.
+   * The log end offset when this node became leader. Markers below it may already be missing: if the source had removed
+   * a marker, an earlier leader or release may simply have filled its offset with an empty batch.
    */
   private readonly inheritedEnd: number
-  /** The first offsets of the transactions that are still waiting for a gap with room for their abort marker. */
+  /**
+   * The first offsets of the transactions that must be aborted, but are still waiting for an unused offset to hold
+   * their abort marker.
+   */
   private waiting: readonly number[] = []
 
   constructor(local: Log) {
@@ -86,8 +89,8 @@ export class LostMarkers {
   }
 
   /**
-   * Whether an earlier leader may have skipped the transaction's marker. That is possible if it wrote a gap after the
-   * transaction's last batch.
+   * Whether an earlier leader may have skipped the transaction's marker. That is possible if that leader filled any
+   * offset after the transaction's last batch with an empty batch.
    */
   private async mayBePassed(transaction: OpenTransaction): Promise<boolean> {
     for (let offset = Math.max(lastOffsetOf(transaction) + 1, this.local.logStart); offset < this.inheritedEnd;) {
@@ -120,9 +123,9 @@ interface Lost {
 }
 
 /**
- * Inserts abort markers into the gap batches. If a gap has too few offsets, transactions that are followed by a commit
- * marker have the lowest priority, because their abort marker can replace the commit marker instead. Among equals, the
- * producer whose next batch comes first has priority.
+ * Inserts abort markers at the unused offsets that gap batches cover. If there are too few offsets, they go to the
+ * transactions whose producer's next batch comes soonest. Transactions that are followed by a commit marker are served
+ * last, because their abort marker can replace that commit marker instead.
  */
 function withAborts(
   batches: readonly Uint8Array[],

@@ -42,7 +42,10 @@ export class MarkerAges {
     this.last = reading
   }
 
-  /** Whether the source replica that responded last cannot have removed this transaction's marker yet. */
+  /**
+   * Whether this transaction's marker is certainly too recent to have been removed from the source replica that
+   * responded last.
+   */
   isKept({ txnStartOffset, lastTimestamp }: OpenTransaction): boolean {
     const { deleteRetentionMs, writtenMs } = this.local
     // Derive the transaction's age from its last timestamp, unless that timestamp is unreliable because it was in the

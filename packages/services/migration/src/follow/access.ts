@@ -60,10 +60,10 @@ export interface AccessProblem {
  * Copies ACLs and quotas from the source cluster, and returns the `before` argument for the next poll. A rejected
  * change does not block the other changes.
  *
- * These rules allow two clusters to mirror each other:
+ * Two clusters may mirror each other, each polling the other. These rules make that safe:
  * - The first poll copies everything.
- * - Later, an entry is copied only after two consecutive polls have seen it. By then the source's own poll has seen the
- *   entry too, so the source will not mistake the copy for a new change.
+ * - Later, an entry is copied only after two consecutive polls have seen it. The delay lets the source notice the entry
+ *   in a poll of its own, so that it does not mistake the copy for a new change.
  * - An entry that the source has removed since the last poll is removed at once. Any other entry that exists only at
  *   the target is kept.
  * - Changes and revocations made at the target are kept, because the source's entry may be a stale copy.

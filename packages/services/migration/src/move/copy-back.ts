@@ -5,7 +5,7 @@ import { decodeRecords } from '../copy/same-records.ts'
 import { type MovedPartition, sourcePartition } from './ends.ts'
 import type { PartitionReader } from './partition-readers.ts'
 
-/** The offset range [from, to) of a partition that the source does not have. */
+/** The records that are missing from a partition at the source, as the offset range [from, to). */
 export interface NewRecords extends MovedPartition {
   readonly own: PartitionReader
   readonly from: number

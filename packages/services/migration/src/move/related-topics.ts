@@ -64,8 +64,8 @@ export interface TopicPair {
 }
 
 /**
- * Finds the companion topics in `names` whose parent topic is a key of `topics`, and pairs each with its name in the
- * other cluster. `topics` maps each parent topic to its names in the other cluster.
+ * Finds the companions of the given topics, such as their schedule topics, among `names`. Pairs each companion with its
+ * name in the other cluster. `topics` maps each given topic to its own names in that cluster.
  */
 export function childTopics(
   names: readonly string[],

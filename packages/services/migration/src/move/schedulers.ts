@@ -162,8 +162,8 @@ type SchedulerState = 'nodes' | 'process' | 'stopped' | 'unknown'
 async function schedulerState({ admin }: Client, schedule: string): Promise<SchedulerState> {
   const setting = toValueMap(await admin.topicConfigs(scheduleTarget(schedule) as string)).get(ENABLE)
   if (setting !== undefined) return parseBoolean(setting) ? 'nodes' : 'stopped'
-  // The setting is absent on Apache Kafka, but also on Millrace if it has its default, with which the nodes deliver. To
-  // tell the two apart, check whether the schedule topic is internal, which it is only on Millrace.
+  // A missing setting means either Apache Kafka, or Millrace with the default value. By default, Millrace's nodes
+  // deliver scheduled records. Only Millrace marks the schedule topic as internal, which tells the two cases apart.
   if ((await admin.describeTopic(schedule)).internal) return 'nodes'
   const groups = await admin.groups.list()
   return groups.some((group) => group.groupId === SCHEDULER_GROUP && hasMembers(group)) ? 'process' : 'unknown'

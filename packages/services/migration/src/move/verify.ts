@@ -165,8 +165,9 @@ class Comparison {
     const differing = new Set([...theirs].flatMap(([key, value]) => (ours.get(key) === value ? [] : [key])))
     for (const key of ours.keys()) if (!theirs.has(key)) differing.add(key)
     if (differing.size === 0) return null
-    // If a cluster has a newer record for a key beyond the compared range, compaction can remove the value inside the
-    // range, even during this read. So for such a key, an older or missing value in that cluster is not a difference.
+    // A key may have been written again after the end of the compared range. Compaction can then remove its record
+    // inside the range, even during this read. So if a cluster has such a newer record, accept an older or missing
+    // value from that cluster.
     const isOlder = (one: typeof ours, other: typeof ours, key: string): boolean =>
       Number.parseInt(one.get(key) ?? '-1', 10) < Number.parseInt(other.get(key) ?? '-1', 10)
     for await (const record of readCommitted(source, sourcePartition(moved), this.end))

@@ -26,7 +26,7 @@ export interface MovePlan {
   readonly notes: readonly PlanNote[]
 }
 
-/** A conservative estimate per broker: the rate measured on a small, busy machine. */
+/** A conservative estimate of how fast one broker copies records. It was measured on a small, busy machine. */
 const BYTES_PER_SECOND = 30_000_000
 const NOTHING = { topics: 0, partitions: 0, bytes: null, seconds: null }
 

@@ -67,8 +67,8 @@ async function checkedDiff(target: Target, file: ClusterFile, mode: Mode): Promi
 }
 
 /**
- * Dry-runs the steps, and records and returns their errors. When only planning, neither secrets nor write permissions
- * are required.
+ * Dry-runs the steps. Their errors are added to `problems`, and also returned. When only planning, neither secrets nor
+ * write permissions are required.
  */
 async function checkSteps(
   target: Target,
@@ -163,8 +163,8 @@ async function toPlan(
 }
 
 /**
- * Adds the number of affected records to a risk. If the records cannot be counted, the risk is reported with an unknown
- * count.
+ * Counts the records that a risky change would affect, and adds the count to the risk's description. If counting fails,
+ * the count is reported as unknown.
  */
 async function measureRisk(target: Target, { type, message, count }: StepRisk): Promise<Risk> {
   if (count === undefined) return { type, message }

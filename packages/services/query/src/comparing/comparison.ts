@@ -66,7 +66,10 @@ const HOLDS: Readonly<Record<Operator, (order: number) => boolean>> = {
 
 interface CompareContext {
   readonly onWarning: OnWarning
-  /** Whether the operator tests equality, where operands of different kinds are unsurprising. */
+  /**
+   * Whether the operator is `=` or `!=`. These warn less often, because it is normal to test values of different kinds
+   * for equality.
+   */
   readonly isEquality: boolean
 }
 

@@ -32,7 +32,7 @@ export interface DecodedPart {
    * GUID.
    */
   readonly schemaId: number | null
-  /** JSON, or plain text with the decoders `text` and `hex`; null for a value that could not be decoded. */
+  /** The data as JSON, or as plain text if `decoder` is `text` or `hex`. Null for a value that could not be decoded. */
   readonly text: string | null
   readonly error: string | null
 }

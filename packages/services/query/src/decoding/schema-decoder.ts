@@ -18,7 +18,7 @@ type SchemaLookup =
 
 /**
  * Lookups stop after this many unknown schema IDs, because plain binary data can appear to have a different ID in every
- * record. The limit applies per topic and length class (see `missingOfSimilar`).
+ * record. Each topic has separate limits for data of 8 bytes, 16 bytes and any other length.
  */
 const MAX_MISSING = 200
 /** How long a failed lookup is cached. The schema may be imported later, or access to it granted. */
@@ -54,8 +54,8 @@ export class SchemaDecoder {
   /** The time of the last lookup of each missing schema. */
   private readonly missing = new Map<string, number>()
   /**
-   * The cache keys of the missing schemas, grouped by the topic and binary length of the records that referred to them.
-   * See `missingOfSimilar`.
+   * The cache keys of the missing schemas, grouped by topic and by the length of the data: 8 bytes, 16 bytes or any
+   * other. See `missingOfSimilar`.
    */
   private readonly missingByKind = new Map<string, Set<string>>()
   /** Why the last request to the registry failed. */
@@ -189,8 +189,9 @@ export class SchemaDecoder {
     if (key === null) return type === null ? null : { schema: null, type, error: this.withoutSchema }
     const answer = this.lookups.get(cacheKey(key, record)) ?? this.notFetched(key, record)
     const mayBeBinary = type === null && BINARY_LENGTHS.includes(bytes.length) && schemaKeyOf(bytes, { part }) === key
-    // A key of 8 or 16 bytes that cannot be decoded with its apparent schema is probably plain binary data. Such a
-    // value is more likely to be corrupt, so treat it as binary only if the registry does not know the schema ID.
+    // Data of 8 or 16 bytes may only appear to have a schema ID. A record key that fails to decode is probably plain
+    // binary data. A record value that fails is more likely corrupt, so treat it as binary only if the registry does
+    // not know the schema ID.
     const isBinaryKey = mayBeBinary && part === 'key'
     if ('missing' in answer) {
       const isBinary = answer.isUnknown

@@ -7,9 +7,9 @@ import { joinKeySql } from './rewriting/terms.ts'
 type Index = readonly string[]
 
 /**
- * Rewrites a statement so that its joins use indexes instead of comparing all pairs of records. For each automatic
- * index in SQLite's query plan, this creates an index on the normalized join keys of the topic tables. A subquery
- * cannot be indexed that way, so a join with a subquery uses SQLite's comparison rules instead of ours.
+ * Rewrites a statement so that its joins use indexes instead of comparing all pairs of records. Wherever SQLite would
+ * build an automatic index on a topic's columns, this indexes their normalized values (`joinKeySql`) instead. A
+ * subquery cannot be indexed that way, so a join with a subquery uses SQLite's comparison rules instead of ours.
  */
 export function rewriteWithIndexes(
   db: DatabaseSync,

@@ -17,7 +17,10 @@ export type Column = (typeof COLUMNS)[number]
 
 export type TopicRow = readonly (string | number | null)[]
 
-/** Maps the declared name of a field to the other names under which it appears in the decoded records. */
+/**
+ * Maps a Protobuf field's name in the .proto file to its other names in the decoded records, such as `order_id` to
+ * `orderId`.
+ */
 export type ShownNames = ReadonlyMap<string, ReadonlySet<string>>
 
 /** The requests that the SQLite process accepts. It sends one response per request, in request order. */

@@ -87,7 +87,10 @@ interface Round extends Pick<MergeOptions, 'signal'> {
   readonly keep: (record: ConsumedRecord) => ConsumedRecord
 }
 
-/** Reads the next window of each partition, stopping early once a partition has enough records. */
+/**
+ * Reads the next range of offsets (a window) from each partition. Reading a partition stops early once it has supplied
+ * enough records.
+ */
 async function readWindows(
   client: Client,
   partitions: readonly PartitionRecords[],

@@ -9,13 +9,16 @@ export interface SizedRecord {
   readonly bytes: number
 }
 
-/** The number of records wanted, and the bytes that one window may add. */
+/**
+ * The number of records wanted, and the maximum bytes to keep from one window (a range of offsets that is read in one
+ * step).
+ */
 export interface Budget {
   readonly count: number
   readonly bytes: number
 }
 
-/** The factor by which the window grows if it had too few records. */
+/** If a range of offsets held too few records, the next range is larger by this factor. */
 const GROWTH = 4
 /** Reading this many unneeded records is cheaper than another request. */
 const SPARE_RECORDS = 1_000

@@ -8,7 +8,7 @@ export interface Pushdown {
   readonly columns: ReadonlySet<Column>
   /** The only key that can match, or null for any key. */
   readonly key: string | null
-  /** The field values that a record must have to match. */
+  /** A record can match only if its fields have these values. */
   readonly fields: readonly FieldPredicate[]
   readonly partitions: readonly number[] | null
   readonly startOffset: number

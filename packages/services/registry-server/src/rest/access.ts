@@ -168,10 +168,11 @@ export class Permissions {
   readonly sees = (subject: string): boolean => this.has('DESCRIBE', subject)
 
   /**
-   * Whether the user may read this version. The user needs access to its subject, or to a schema that references it.
+   * Whether the user may read this version. The user needs access to the version's subject, or to a schema that
+   * references the version.
    *
-   * A version number can be reused for a different schema. A deleted schema that referenced the old one grants no
-   * access to the new one.
+   * Version numbers can be reused. A reference from a deleted schema grants no access if it predates the reuse, because
+   * it pointed to a different schema.
    */
   readonly reads = (requested: SubjectVersion): boolean => {
     const { schemas } = this.state
@@ -208,7 +209,8 @@ export class Permissions {
 
   /**
    * Returns the schemas that the user may read, or throws if there are none. Access to any one subject that uses a
-   * schema is enough. Thousands of subjects can share a key schema, so `requested` is tried first for speed.
+   * schema is enough. The subject in the request (`requested`) is checked first for speed, because thousands of
+   * subjects can share a key schema.
    */
   filterReadable<T extends StoredSchema>(schemas: readonly T[], requested = ''): readonly [T, ...T[]] {
     const index = this.state.schemas

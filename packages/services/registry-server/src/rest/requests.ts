@@ -11,15 +11,15 @@ interface Client {
   readonly socket: { readonly destroyed: boolean }
 }
 
-/** Serves requests from the state, and writes their changes to the log. */
+/** Executes REST requests. Reads are served from the in-memory state, and changes are written to the registry's log. */
 export class Requests {
   readonly state: RegistryState
   readonly schemas: ParsedSchemas
   readonly limits: Limits
   private readonly log: RegistryLog
   /**
-   * The value of `state.restarts` when the log was last read to its end, or null if it never was. While this differs
-   * from `state.restarts`, the state is still loading and may contain outdated entries.
+   * Detects whether the state is still loading, and so may be outdated. `state.restarts` counts the reloads, and is
+   * copied here each time the log has been read to its end. Null until the first complete read.
    */
   private readRestarts: number | null = null
   private turn: Promise<unknown> = Promise.resolve()

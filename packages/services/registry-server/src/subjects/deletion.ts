@@ -43,9 +43,9 @@ export function deleteSubject(
 }
 
 /**
- * Returns the missing tombstones for versions that another registry removed while leaving their SCHEMA records in the
- * topic. Only the subject's current DELETE_SUBJECT record hides those versions, so they would reappear once compaction
- * replaced it with a newer one.
+ * Returns tombstones for SCHEMA records that another registry left in the topic when it removed their versions. Only
+ * the subject's current DELETE_SUBJECT record hides those versions. Without tombstones, they would reappear once that
+ * record is overwritten and compacted away.
  */
 function clearedDeletion(state: RegistryState, subject: string): readonly NewRecord[] {
   const records = state.schemas

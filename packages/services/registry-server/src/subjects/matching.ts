@@ -39,7 +39,7 @@ export function* knownVersion(versions: readonly Version[], contract: Contract, 
   )
 }
 
-/** The latest of these versions that has the schema of the draft. */
+/** Returns the latest version that matches the schema in the request, or null. */
 function* findMatchingVersion(versions: readonly Version[], search: Search): Work<Version | null> {
   const { draft } = search
   const read = yield* draft.read()

@@ -42,7 +42,8 @@ export function getVersion(
     deleted,
   }: { readonly subject: string; readonly version: number | 'latest'; readonly deleted: boolean },
 ): Version {
-  // Include retained versions, because consumers of old records need the references of deleted schemas.
+  // Also find versions that are permanently deleted but still referenced. Consumers of old records need them to resolve
+  // the references of soft-deleted schemas.
   const referenced = deleted && version !== 'latest' ? state.schemas.referenced(subject, version) : null
   if (referenced !== null) return referenced
   const versions = listVersions(state, subject, { deleted, deletedOnly: false })
@@ -53,8 +54,8 @@ export function getVersion(
 }
 
 /**
- * Looks up a schema by ID. IDs are unique only within a context, so the context is taken from `subject`. If `subject`
- * has no context prefix, all contexts are searched for a subject with that name that uses this ID.
+ * Looks up a schema by ID. IDs are unique only within a context, so the context is taken from `subject`. For a name
+ * without a context prefix, such as `orders`, all contexts are searched for an `orders` subject that uses the ID.
  */
 export function schemaWithId({ schemas, broken }: RegistryState, id: number, subject: string): StoredSchema {
   const { context, name } = parseSubject(subject)
@@ -94,8 +95,8 @@ export function usesOf(
 }
 
 /**
- * Picks the subject version to report for a schema. This is the requested subject's latest version with that schema. If
- * there is none, the first other subject that the user may read is used.
+ * Picks the subject and version to report for a schema. Prefers the requested subject, and falls back to the first
+ * subject that the user may read. Within that subject, picks the latest version with this schema.
  */
 export function mainUse(
   { schemas }: RegistryState,

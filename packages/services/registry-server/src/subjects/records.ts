@@ -58,8 +58,9 @@ export function formerIdsRecords(schemas: SchemaIndex, context: string): readonl
 }
 
 /**
- * Builds records that save a context's highest assigned ID, wherever no version uses that ID and it has not been saved
- * yet. That happens if another registry deleted the schema. Compaction could otherwise free the ID for reuse.
+ * Builds records that save the highest assigned schema IDs, so that they are not reused after compaction. A context
+ * needs such a record if its highest ID is neither in use nor already saved. That happens if another registry deleted
+ * the schema.
  */
 export function unrecordedIdsRecords({ schemas, recordedIds }: RegistryState): readonly NewRecord[] {
   const isRecorded = (context: string): boolean =>

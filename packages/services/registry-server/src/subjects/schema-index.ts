@@ -96,7 +96,7 @@ export class SchemaIndex {
     return this.versionsOf(subject).find((known) => known.version === version) ?? null
   }
 
-  /** Resolves a reference, which may point to a retained version. */
+  /** Resolves a reference. Also finds versions that are permanently deleted but still referenced. */
   referenced(subject: string, version: number): Version | null {
     return this.version(subject, version) ?? this.retained.get(`${version} ${subject}`) ?? null
   }
@@ -230,7 +230,8 @@ export class SchemaIndex {
     const before = versions[at]?.version === version.version ? versions[at] : null
     versions.splice(at, before === null ? 0 : 1, version)
     if (before?.schema !== version.schema) this.meansAnother(version)
-    // Unlink the old version last, because the new version may use the same schema.
+    // Unlink the old version last. Unlinking drops a schema that has no versions left, and the new version may need the
+    // same schema.
     if (before !== null) this.unlink(before)
   }
 

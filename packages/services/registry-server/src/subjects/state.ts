@@ -244,7 +244,8 @@ class RestoreGaps {
     const pending = this.restores - (this.skipped.get(context) ?? 0)
     if (pending === 0) return { gap: 0, records: [] }
     const value = { ...Object.fromEntries(this.skipped), [context]: this.restores }
-    // `pending` can be negative if the topic was copied from a cluster with more restores.
+    // `pending` can be negative if the topic was copied from a cluster that had been restored more often than this
+    // cluster.
     return { gap: Math.abs(pending) * IDS_PER_RESTORE, records: [{ key: RESTORE_GAPS_KEY, value }] }
   }
 }

@@ -40,9 +40,9 @@ export interface NewVersion {
   readonly schema: StoredSchema
   readonly deleted: boolean
   /**
-   * True if existing references point to this version, rather than to an earlier one with the same subject and number.
-   * Normally the offsets show this, because a reference is written after its target. A soft deletion rewrites the
-   * target at a later offset, so it saves the answer here.
+   * Set on soft deletion if all references to this version were written after the version itself. That order proves
+   * that they do not point to an earlier schema with the same subject and version number. The flag is needed because a
+   * soft deletion rewrites the version's record, so the offsets no longer show the order.
    */
   readonly isMeant?: boolean
 }

@@ -2,7 +2,9 @@ import type { Decision, NewRecord, Preview } from './registry-log.ts'
 
 export type Decide = () => Decision<unknown>
 
-/** The outcome of a decision once its records are committed: returns the result, or throws what `decide` has thrown. */
+/**
+ * Returns the answer of a `decide` callback, or rethrows the callback's error. Call it once the records are committed.
+ */
 export type Outcome = () => unknown
 
 export interface Decided {

@@ -207,8 +207,8 @@ export class TopicReader {
         else this.lastError = error as Error
         this.changed()
         await backOff(clock, BACKOFF, this.failures++, signal)
-        // Warn after the backoff, not before. An unusable topic at startup stops the registry during the backoff, and
-        // "retrying" would be misleading.
+        // Log "retrying" only after the backoff. If the topic is unusable at startup, the registry has stopped by then,
+        // and there is no retry.
         if (!signal.aborted) log?.warn({ topic: topic.name, error }, 'cannot read the schemas, retrying')
       }
     }

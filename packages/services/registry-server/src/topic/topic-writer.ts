@@ -63,9 +63,8 @@ const PAUSES = { first: 200, max: 2_000, jitter: 2 }
  * Writes to the schemas topic in transactions. All instances share one transactional ID, so a new writer aborts any
  * transaction that a dead instance left open.
  *
- * A transaction commits only if its records directly follow the last record that had been read when the change was
- * decided. This ensures that no change is based on stale state. Calls that arrive during a transaction share the next
- * transaction.
+ * A transaction commits only if its records were appended exactly at this instance's read position. Any other offset
+ * means that the change may be based on stale state. Calls that arrive during a transaction share the next transaction.
  */
 export class TopicWriter {
   private readonly deps: WriterDeps
@@ -223,8 +222,8 @@ export class TopicWriter {
   }
 
   /**
-   * Runs the `decide` callbacks of the batch's calls. If a call's change cannot be previewed, later calls could not see
-   * that change, so they are deferred to the next transaction.
+   * Runs the batch's `decide` callbacks. Each must see the uncommitted changes of the earlier callbacks. If `preview`
+   * cannot apply a change temporarily, the remaining calls are deferred to the next transaction.
    */
   private decide(batch: WriteBatch): readonly NewRecord[] {
     const { preview, reader } = this.deps

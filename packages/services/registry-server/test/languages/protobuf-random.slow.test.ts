@@ -78,8 +78,8 @@ function value(draw: Draw, type: Type, depth: number): object {
   const set = type.fieldsArray.map((field) => field.resolve()).filter(isSet)
   const entries = set.map((field) => {
     const value = one(field)
-    // Give a list identical items. A reader whose field is not repeated merges the items, and should still see this
-    // value.
+    // Fill a repeated field with identical items. A reader that declares the field as singular merges the items, and so
+    // still gets the same value.
     return [field.name, field.map ? { k: value } : field.repeated ? [value, value] : value]
   })
   return Object.fromEntries(entries) as object

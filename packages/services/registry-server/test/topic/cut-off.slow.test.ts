@@ -26,7 +26,7 @@ afterAll(() => cluster.close())
 
 /** Controls one registry instance's connection to the cluster, and its clock. */
 class Link {
-  /** The number of upcoming attempts to describe the topic that fail. */
+  /** How many of the next `describeTopic` calls will fail. */
   failures = 0
   /** Like `failures`, but takes effect when the next consumer starts. */
   failuresOfConsumer = 0

@@ -43,7 +43,7 @@ export class Instances {
   private isHealed = false
   private processes = 0
 
-  /** `hasFaults` says whether the cluster has faults. The registry instances always do. */
+  /** `hasFaults` says whether faults are injected into the cluster. The registry instances get faults either way. */
   constructor(cluster: SimulatedCluster, seed: number, hasFaults: boolean) {
     this.cluster = cluster
     this.hasFaults = hasFaults

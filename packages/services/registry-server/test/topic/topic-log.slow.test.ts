@@ -207,7 +207,7 @@ describe('a decision', () => {
     const versions = outcomes.filter((outcome) => outcome !== refusal)
     expect(versions).toEqual(Array.from({ length: 36 }, (_, at) => at + 1))
     expect(log.applied.map(({ key }) => key)).toEqual(versions.map((version) => schemaKey('orders', version as number)))
-    // Each transaction adds one marker, so the 36 records took fewer than five transactions.
+    // Check that the 36 records needed fewer than five transactions. Each transaction's marker takes one extra offset.
     expect((await cluster.client.admin.offsets('together', 0)).latest).toBeLessThan(36 + 5)
   })
 

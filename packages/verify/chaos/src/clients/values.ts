@@ -6,7 +6,7 @@ export const DAMAGED = '!damaged'
 
 /** The largest padding of an ordinary value. */
 export const MAX_PADDING = 1152
-/** Enough padding to make an append so large that it bypasses the journal. */
+/** Enough padding to make an append so large that it bypasses the broker's write-ahead journal. */
 export const LARGE_PADDING = LIMITS.largeAppendBytes
 const PADDING = ''.padEnd(LARGE_PADDING, 'abcdefghijklmnopqrstuvwxyz0123456789')
 

@@ -56,8 +56,8 @@ export class ImageDisk {
   }
 
   /**
-   * Blocks the process's disk I/O. If kernel I/O throttling is available, only I/O that reaches the disk blocks, as
-   * with a stuck network volume. Otherwise the file system is frozen, which also blocks writes to the page cache.
+   * Makes the process's disk I/O hang. Uses kernel I/O throttling if available, which acts like a stuck network volume:
+   * the page cache keeps working. Otherwise freezes the file system, which also blocks writes to the page cache.
    */
   hang(pid: number): Promise<void> {
     return this.changes.run(async () => {

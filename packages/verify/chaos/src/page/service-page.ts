@@ -18,7 +18,10 @@ table { margin: 10px 0 14px }
 summary { cursor: pointer; padding: 4px 0 }
 `
 
-/** Renders the check of a service as a self-contained page. `repeat` returns the command that repeats a scenario. */
+/**
+ * Renders the result of `checkService` as a self-contained HTML page. `repeat` returns the command that repeats a
+ * scenario.
+ */
 export function renderServicePage(report: ServiceReport, repeat: (scenario: string) => string): string {
   const { verdict, summary, guarantee, notes, runs } = report
   const script = `const timeline = new (${String(Timeline)})(document, JSON.parse(document.getElementById('data').textContent))

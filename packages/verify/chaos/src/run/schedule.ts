@@ -37,7 +37,7 @@ export interface ScheduleOptions {
 }
 
 const S = 1_000
-/** A mix without a long fault lasts about 30 s. */
+/** The minimum and maximum length of a typical schedule phase. A long fault can extend the phase. */
 const LENGTH = [25 * S, 33 * S] as const
 /** The time between the starts of two faults. */
 const EVERY = [5 * S, 10 * S] as const
@@ -65,11 +65,14 @@ const LASTS: Readonly<Record<FaultKind, readonly [number, number]>> = {
 
 /** Faults that can destroy data, including data that no other replica has. */
 const HARMFUL: ReadonlySet<FaultKind> = new Set(['full-disk', 'damaged-files', 'wiped-node', 'power-cut'])
-/** Faults that occur at most once per mix, and are combined only with `MILD` faults. */
+/** Faults that occur at most once per schedule phase, and are combined only with `MILD` faults. */
 const DEMANDING: ReadonlySet<FaultKind> = new Set([...HARMFUL, 'hanging-disk', 'rolling-restart'])
 /** Faults that leave all nodes available. */
 const MILD: ReadonlySet<FaultKind> = new Set(['slow-links', 'lossy-links', 'clock-jump'])
-/** Sets how many phases combine two kinds of faults. For example, 10 kinds yield up to 4 pairs. */
+/**
+ * The number of phases that combine two fault kinds, as a percentage of the number of kinds. With 10 kinds, there are
+ * up to 4 such phases.
+ */
 const PAIRS_PERCENT = 40
 
 /**
@@ -87,7 +90,10 @@ export function* schedule(options: ScheduleOptions): Generator<Mix, never> {
     }
 }
 
-/** Generates one round of mixes that covers every kind. If there are few kinds, each occurs several times. */
+/**
+ * Generates one round of schedule phases that covers every fault kind. If there are few kinds, each occurs several
+ * times.
+ */
 function round({ kinds, nodes }: ScheduleOptions, draw: Draw): readonly Omit<Mix, 'needsSync'>[] {
   const mixes: Omit<Mix, 'needsSync'>[] = []
   while (kinds.length > 0 && mixes.length < QUIET_OF - 1)
@@ -98,7 +104,7 @@ function round({ kinds, nodes }: ScheduleOptions, draw: Draw): readonly Omit<Mix
   return shuffle(mixes, draw)
 }
 
-/** Puts most kinds into pairs, where they are compatible. */
+/** Splits the fault kinds into groups of one or two. Only kinds that may be active together are paired. */
 function pairUp(kinds: readonly FaultKind[], draw: Draw): readonly (readonly FaultKind[])[] {
   const rest = [...kinds]
   const all: (readonly FaultKind[])[] = []
@@ -132,7 +138,7 @@ function drawMix(kinds: readonly FaultKind[], nodes: readonly number[], draw: Dr
     faults.push(drawFault(kind, { fromMs, nodes, busy }, draw))
   }
   const ends = Math.max(...faults.map(endTime))
-  // If the mix has only one-off faults, end it soon after them instead of idling.
+  // `DEMANDING` faults are not repeated. If the phase has no other faults, end it early instead of idling.
   return {
     lengthMs: kinds.every((kind) => DEMANDING.has(kind)) ? ends + draw.between(...EVERY) : Math.max(length, ends),
     faults,

@@ -12,7 +12,7 @@ interface Options {
   readonly kinds?: readonly FaultKind[]
 }
 
-/** Returns the mixes that fit into `minutes`, assuming no waits between them. */
+/** Returns the schedule phases that fit into `minutes`, assuming no waits between them. */
 function mixesOf(seed: number, { minutes = 60, nodes = [1, 2, 3], kinds = FAULTS }: Options = {}): readonly Mix[] {
   const mixes: Mix[] = []
   let left = minutes * 60_000
@@ -74,7 +74,8 @@ describe('the schedule of faults', () => {
       mixes.filter(({ faults, lengthMs }) => faults.some((fault) => fault.fromMs + fault.forMs > lengthMs)),
     ).toEqual([])
     const twice = mixes.flatMap(({ faults }) => overlapping(faults)).filter(([one, other]) => one.kind === other.kind)
-    // The only exception is the quorum handover, which pauses the remaining nodes before the minority resumes.
+    // Faults of the same kind overlap only in the `handOver` phase, which pauses a second set of nodes before the first
+    // set resumes.
     expect(new Set(twice.map(([one]) => one.forMs))).toEqual(new Set([35_000]))
   })
 

@@ -16,8 +16,8 @@ export class DurableRaft implements RaftMirror {
   damage: string | null = null
   extent = new LogExtent()
   /**
-   * `openIn` is the process that has the store open, or null. Calls that open a store are numbered per machine, and
-   * `opening` is the number of the call that opened this one.
+   * `openIn` is the process that has the store open, or null. `opening` is a sequence number: a machine's most recently
+   * opened store has the highest.
    */
   openIn: { readonly over: boolean } | null = null
   opening = 0

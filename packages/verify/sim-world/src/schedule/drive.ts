@@ -69,7 +69,7 @@ async function run(schedule: SimSchedule, guard: Guard, options: DriveOptions): 
   return schedule.idle ? 'idle' : 'time'
 }
 
-/** Runs all microtasks, with the guard active. */
+/** Runs all pending microtasks. Any use of real time, randomness or I/O in them throws. */
 async function drainMicrotasks(guard: Guard): Promise<void> {
   guard.armed = true
   await guard.microtasks()

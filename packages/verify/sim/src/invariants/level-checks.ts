@@ -12,7 +12,7 @@ import {
 import { assertInvariant } from './assert-invariant.ts'
 
 const BROKER_RESOURCE = 4
-/** The number of entries between snapshot checks. A snapshot is also checked after a finalization. */
+/** The number of metadata entries between snapshot checks. A snapshot is also checked when an upgrade is finalized. */
 const SNAPSHOT_INTERVAL = 8
 
 /**

@@ -57,7 +57,7 @@ export function isLost(
  * Called when a new leader lacks the committed batch at index `at`. Checks that no intact replica has that batch, since
  * such a replica should have been elected instead.
  *
- * Topics that allow unclean elections are exempt. The check still applies to restored replicas. It also applies to
+ * Topics that allow unclean elections are exempt. Replicas that were restored from a backup are not exempt. Nor are
  * forced elections, because the operator forces an election only once all brokers are running.
  */
 export function checkNoBetterCopy(model: PartitionModel, at: number, deps: PartitionCheckDeps): void {

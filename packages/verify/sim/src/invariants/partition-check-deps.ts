@@ -7,7 +7,10 @@ export interface PartitionCheckDeps {
   /** Whether unclean leader elections are enabled for this topic. */
   uncleanElection(topic: string): boolean
   minInsyncReplicas(topic: string): number
-  /** The values of `min.insync.replicas` that an unfinished multi-entry decision may be about to set. */
+  /**
+   * The `min.insync.replicas` values of pending config requests. The controller may be partway through applying such a
+   * request, because a change can span several metadata entries.
+   */
   nextMinimums(topic: string): readonly number[]
   /** Whether the topic has a retention limit, in which case replicas advance their log starts independently. */
   limited(topic: string): boolean

@@ -77,7 +77,10 @@ export class PartitionModel {
     return this.committed.length === 0 && this.uncleanEpoch < 0
   }
 
-  /** Whether data loss has hit every replica that had all committed records when the last leader left. */
+  /**
+   * Whether all complete replicas have since lost data. A replica counts as complete if it had all committed records
+   * when the partition last had a leader.
+   */
   get hasLostAllComplete(): boolean {
     return this.lastComplete.every((id) => this.mirrors.get(id)?.damaged ?? true)
   }
@@ -122,7 +125,8 @@ export class PartitionModel {
   private checkElr(now: PartitionImage, old: PartitionImage): void {
     const enough = neededInSync(now, this.deps.minInsyncReplicas(now.topic))
     if (now.isr.length >= enough || this.committed.length === 0 || !this.deps.fsync) return
-    // A multi-entry decision that lowers `min.insync.replicas` empties the ELR first.
+    // Lowering `min.insync.replicas` can take several metadata entries. The controller then empties the ELR before it
+    // writes the new value.
     const isSameIsr = now.leader !== -1 && now.isr.join() === old.isr.join()
     const isMet = (minimum: number): boolean => now.isr.length >= minimum
     if (isSameIsr && now.elr.length === 0 && this.deps.nextMinimums(now.topic).some(isMet)) return

@@ -36,8 +36,8 @@ const TOKEN =
 const KEYWORD =
   /^(as|async|await|break|case|catch|const|continue|delete|else|false|for|function|if|in|instanceof|let|new|null|of|return|switch|this|throw|true|try|typeof|undefined|void|while|yield)$/
 /**
- * A match in another file may have renamed identifiers only if at least this many are unchanged. A lower number gives
- * too many false matches.
+ * If code has moved to another file and also has renamed identifiers, it matches a patch only if at least this many
+ * identifiers are unchanged. A lower number gives too many false matches.
  */
 const MIN_KEPT_NAMES = 3
 

@@ -14,8 +14,8 @@ export class Machines {
 
   constructor(deps: MachinesDeps, requestTimeoutMs: number) {
     const { env, bootstrap, epochMs } = deps
-    // Add a second for the time that a fetch may wait on the broker. The real client extends its own timeout for
-    // fetches, but the simulator's raw protocol client does not.
+    // Extend the timeout by 1 s, because a fetch may wait on the broker. The real client does this by itself, but the
+    // simulator's raw protocol client does not.
     const requestTimeoutUs = (requestTimeoutMs + 1_000) * 1_000
     const rates = { ...drawRates(new Draw(env.random.fork('rates'))), requestTimeoutUs }
     const ignore = (): void => undefined

@@ -13,7 +13,7 @@ const CONFIG = { maxTimeoutMs: DAY_MS, timeoutCheckMs: DAY_MS, expirationMs: DAY
 const transactionalId = 'billing'
 const partitions = [{ topic: 'orders', partitions: [0, 2] }]
 
-/** A coordinator whose log is read after every decision. */
+/** A transaction coordinator that passes every log record it writes to `transactions`, the object under test. */
 class Coordinator {
   readonly transactions = new CoordinatedTransactions()
   readonly markers: TransactionMarkers[] = []

@@ -226,7 +226,7 @@ export class FakeReplica {
     this.steps++
   }
 
-  /** Sets the acknowledgements that this leader counts. */
+  /** Sets the acknowledgements that this leader has recorded for its followers. */
   count(promises: ReplicaInspection['machine']['inspection']['followerAcks']): void {
     this.machine.inspection.followerAcks = promises
     this.steps++

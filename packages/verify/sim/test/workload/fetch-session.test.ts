@@ -37,7 +37,10 @@ function request(offsets: Readonly<Record<number, number>>, topicId: Uuid = ID, 
   }
 }
 
-/** A response with high watermarks of partitions of the topic, in a version with topic names. */
+/**
+ * Builds a Fetch response that identifies the topic by name. `watermarks` maps each partition to its high watermark. A
+ * negative value gives that partition an error.
+ */
 function response(sessionId: number, watermarks: Readonly<Record<number, number>> = {}): FetchResponse {
   const partitions = Object.entries(watermarks).map(([partition, highWatermark]) => {
     const errorCode = highWatermark < 0 ? ErrorCode.NOT_LEADER_OR_FOLLOWER : ErrorCode.NONE

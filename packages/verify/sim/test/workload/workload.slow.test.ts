@@ -8,7 +8,7 @@ const TOPICS = [
   { name: 'topic-2', partitions: 1, replicas: 2, minInSync: 1 },
 ]
 
-/** A workload whose clients only consume, and produce with acks=all. */
+/** A minimal workload: the clients do nothing but produce (with acks=all) and consume. */
 const PLAIN: Partial<WorkloadRates> = {
   thinkMeanUs: 20_000,
   requestTimeoutUs: 3_000_000,

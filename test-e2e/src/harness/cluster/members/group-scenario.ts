@@ -20,7 +20,7 @@ export interface ScenarioOptions {
 }
 
 export interface Outcome extends ReadingsCheck {
-  /** How often members had to open a new stream. */
+  /** How many times a member's client library closed its message stream, so that the member had to open a new one. */
   readonly reopened: number
   readonly good: boolean
   /** Descriptions of all problems. */

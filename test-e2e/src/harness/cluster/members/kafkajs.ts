@@ -1,7 +1,10 @@
 import type kafkajs from 'kafkajs'
 import { CLASSIC_TIMES, FETCH_WAIT_MS, type Leave, type MemberCallbacks, type MemberOptions } from './member.ts'
 
-/** Uses kafkajs, or its replacement, like most applications: with `eachMessage` and automatic commits. */
+/**
+ * Joins the group with kafkajs or `@millrace/kafkajs`. Like most applications, it uses `eachMessage` and automatic
+ * commits.
+ */
 export async function joinByKafkaJs(
   library: 'kafkajs' | '@millrace/kafkajs',
   { bootstrap, group, topic, clientId, retries = 1_000 }: MemberOptions,

@@ -8,7 +8,7 @@ import type { MemberClient, MemberOptions, MemberReport } from './member.ts'
 import { ReadingsFile } from './readings.ts'
 
 const PROGRAM = fileURLToPath(new URL('program.ts', import.meta.url))
-/** The time that a client has to leave the group before it is killed. */
+/** How long a member may take to leave the group before its process is killed. */
 const LEAVE_MS = 20_000
 
 /**

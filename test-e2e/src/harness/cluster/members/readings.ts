@@ -1,5 +1,5 @@
-// Logs each record that a member reads to a file before the client can commit it, so that the log is complete even
-// after a kill.
+// Keeps a file of the records that a member reads. Each record is written to the file before the client can commit its
+// offset, so the file is complete even after a kill.
 import { closeSync, existsSync, openSync, readSync, writeSync } from 'node:fs'
 
 /** A record that a member has read. Times are wall clock times in milliseconds. */

@@ -65,8 +65,8 @@ export class GroupCoordinator implements Groups {
   private readonly memory: MemberMemory
   /**
    * The deleted partitions whose committed offsets must still be removed, by shard (`__consumer_offsets` partition). A
-   * removal may have to wait, for example while the shard loads, but must never be skipped. Offsets from older releases
-   * have no topic ID, so they would apply to a new topic with the same name.
+   * removal may have to wait, for example while the shard loads, but must never be skipped. Otherwise a new topic with
+   * the same name would inherit the offsets that older releases wrote without a topic ID.
    */
   private readonly deleted = new WeakMap<LoadedShard, Map<string, MissingPartitions>>()
   /**
@@ -253,16 +253,16 @@ export class GroupCoordinator implements Groups {
   private removeOffsets(shard: LoadedShard, missing: readonly MissingPartitions[]): void {
     const deleted = getOrInsert(this.deleted, shard, () => new Map<string, MissingPartitions>())
     for (const entry of missing) deleted.set(`${entry.topic}/${entry.topicId ?? ''}`, entry)
-    // A loading shard ignores this call. The removal is scheduled again once it has loaded.
+    // A shard that is still loading ignores this call. We schedule the removal again once the shard has loaded.
     shard.schedule((machine) => {
       // Skip topics that have since been undeleted, because their offsets may have been restored.
       for (const [key, { topicId = '' }] of deleted) if (this.host.image.topics.has(topicId)) deleted.delete(key)
       const { records, responses, rebalances } = machine.partitionsDeleted([...deleted.values()])
       const gone = new Map<string, MissingPartitions>()
       for (const [key, one] of deleted) {
-        // Keep the entry until the removal is written, so that a failed write is retried when the shard reloads. The
-        // topic may be recreated by then, and an entry without a topic ID would match the new topic's offsets too.
-        // Default to ZERO_UUID, which matches only offsets that have no topic ID.
+        // Keep the topic in `deleted` until the removal is written, so that a failed write is retried when the shard
+        // reloads. The topic may be recreated before that retry, and matching by name alone would remove the new
+        // topic's offsets too. So default `topicId` to ZERO_UUID, which matches only offsets that have no topic ID.
         const again = { topicId: ZERO_UUID, ...one }
         gone.set(key, again)
         deleted.set(key, again)

@@ -149,9 +149,9 @@ export class BrokerRequests {
   }
 
   /**
-   * Returns false if a newer request from the same broker has overtaken this one, for example because a relaying broker
-   * was paused. The sender has given up on the older request, so we must not execute it. A late transaction marker
-   * could end the producer's next transaction in the same epoch.
+   * Returns false if a newer request from the same broker has overtaken this one. That can happen if this request was
+   * relayed through a third broker that was paused. The sender has given up on it, so we must not execute it. For
+   * example, a late transaction marker could end the producer's next transaction in the same epoch.
    */
   private admit({ nodeId, incarnationId }: Hello, requestId: number): boolean {
     const newest = this.newest.get(nodeId)

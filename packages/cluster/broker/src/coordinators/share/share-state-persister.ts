@@ -22,8 +22,8 @@ interface Call {
 }
 
 /**
- * Sends the operations of one turn to their coordinators, in order, with one request for each partition of
- * `__share_group_state`.
+ * Collects share state operations during an event loop turn, then sends them to their coordinators in order. Each
+ * partition of `__share_group_state` gets one request.
  */
 export class ShareStatePersister implements ShareStates {
   private readonly timers: Timers

@@ -11,7 +11,7 @@ const request = message({
   versions: [0, 0],
   flexible: 0,
   fields: {
-    /** The partition of `__share_group_state` that stores all states of the request. */
+    /** The partition of `__share_group_state` that all `operations` apply to. */
     partition: int32,
     /** The leader epoch of that partition, as the sender knows it. */
     coordinatorEpoch: int32,

@@ -266,7 +266,7 @@ describe('while a partition is loading', () => {
     fixture.replica.appendError = ErrorCode.NONE
     fixture.world.time.pass(10_000)
     expect(fixture.shards.map(({ gone }) => gone)).toEqual([['again/0'], ['again/0']])
-    // The removal has now been written, so the next topic deletion does not repeat it.
+    // The offsets of topic `again` have now been removed, so deleting another topic must not remove them again.
     fixture.changes(({ deletedTopics }) => deletedTopics.set(otherId, 'other'))
     fixture.world.time.pass(10)
     expect(fixture.shard.gone).toEqual(['again/0', 'other/0'])

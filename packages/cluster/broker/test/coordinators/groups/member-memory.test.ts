@@ -21,7 +21,7 @@ test('a client cannot fill the memory with members: beyond 256 MiB, large reques
   const again = ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
   fixture.shard.memberBytes = 250 * MIB
   expect([4 * MIB, 4 * MIB, 2 * MIB, 1000].map(errorOf)).toEqual([0, again, 0, 0])
-  // Some members have left, which the next recount notices.
+  // Simulate members leaving, and wait until the coordinator measures its memory use again.
   fixture.shard.memberBytes = 200 * MIB
   fixture.world.time.pass(1000)
   expect([56 * MIB, 20_000, 16_384].map(errorOf)).toEqual([0, again, 0])

@@ -85,7 +85,7 @@ export class SimNode {
     return this.machine.call(() => this.quorum.propose(encoder.encode(text)))
   }
 
-  /** Asks this node, as an operator, to add or remove a voter. */
+  /** Sends this node an operator's request to add or remove a voter. */
   change(request: VoterRequest, done: (outcome: ChangeOutcome) => void): void {
     this.machine.call(() => this.quorum.changeVoters(request, done))
   }

@@ -28,8 +28,8 @@ export class CallSizes {
   /** The call size per topic, because the cost of a record can differ widely between topics. */
   private readonly topics = new Map<string, { readonly size: number; readonly singleBatchMs: number }>()
   /**
-   * The number of records per handler call, by partition. This keeps the small calls of low-traffic partitions from
-   * shrinking the calls of a partition with a backlog.
+   * The number of records per handler call, by partition. With only a size per topic, low-traffic partitions would
+   * lower the limit for a partition that has a backlog.
    */
   private partitions = new WeakMap<OwnedPartition, number>()
 

@@ -26,9 +26,7 @@ export interface DeadLetterTarget {
   readonly signal: AbortSignal
 }
 
-/**
- * Writes records that could not be handled to another topic, with their key, value and headers, and the error context.
- */
+/** Writes failed records to the dead letter topic, with their key, value and headers, and the details of the error. */
 export class DeadLetterWriter {
   private readonly target: DeadLetterTarget
   private readonly producer: Producer

@@ -6,7 +6,10 @@ import type { TopicPartition } from '../../records/topic-partition.ts'
 
 /** Consecutive records of one partition, for the handler of `runBatches`. */
 export interface PartitionBatch<K = Uint8Array, V = Uint8Array> extends TopicPartition {
-  /** The records, at least one. Header values, and keys and values without a format, are `Buffer` instances. */
+  /**
+   * The records, at least one. Header values are `Buffer` instances, and so are keys and values unless a format decodes
+   * them.
+   */
   readonly records: readonly ConsumedRecord<K, V>[]
   /**
    * The offset to commit when all records are handled. If transaction markers follow the last record, this offset lies

@@ -92,9 +92,11 @@ export async function handleInTransactions<K, V, OutK, OutV>(
       failedAt = world.now()
       sizes.reset()
       for (const call of calls) attempts.aborted(call)
-      // If it is unknown whether this transaction committed, wait for the outcome. But an "outcome unknown" error from
-      // the handler refers to a separate transaction, which the handler ran on another producer. Calling the handler
-      // again could duplicate that transaction's records.
+      // If it is unknown whether this transaction committed, wait for the outcome.
+      //
+      // This does not apply if the handler threw the error. The error is then about a transaction that the handler ran
+      // on another producer. Calling the handler again could duplicate that transaction's records, so the consumer
+      // stops.
       if (isUndecided(error) && !hasHandlerFailed) {
         await awaitOutcome(producer, error, { world, signal: closed })
         continue
@@ -133,7 +135,7 @@ async function awaitOutcome<K, V>(
 ): Promise<void> {
   for (let failures = 0; !signal.aborted; failures++)
     try {
-      // Run an empty transaction, because starting one first resolves the outcome of the previous transaction.
+      // Run an empty transaction. Before it begins a transaction, the producer finds out how the previous one ended.
       return await orAborted(
         producer.transaction(() => undefined),
         signal,
@@ -154,7 +156,7 @@ function stopsRun(error: unknown, calls: readonly Call[]): boolean {
   return isAccessError(error) || isUndecided(error) || (!isTransient(error) && calls.every(({ owner }) => owner.isHeld))
 }
 
-/** Whether the transaction was aborted for a reason that may not affect the next one. */
+/** Whether the transaction was aborted for a temporary reason, so that the next one may succeed. */
 function isTransient(error: unknown): boolean {
   if (isRetriable(error)) return true
   const reaction = error instanceof KafkaError ? reactionTo(error.code) : null

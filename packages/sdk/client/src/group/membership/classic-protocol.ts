@@ -56,8 +56,9 @@ export type ClassicSettings = Pick<
 >
 
 /**
- * A member of a classic group, in which a member, the leader, assigns the partitions. With the cooperative assignor a
- * member keeps consuming while the group rebalances, and rejoins after it has revoked partitions (KIP-429):
+ * A member of a classic group. In such a group, the member that was elected leader assigns the partitions. With the
+ * cooperative assignor, members keep consuming during a rebalance, and rejoin after they have revoked partitions
+ * (KIP-429):
  *
  * 1. A owns partitions 0 and 1, and B joins. A's heartbeat returns REBALANCE_IN_PROGRESS, so A sends JoinGroup, too.
  * 2. The leader assigns 0 to A and nothing to B, because A still owns 1.
@@ -252,7 +253,8 @@ export class ClassicProtocolMember implements Membership {
     // `onReconcileStep` then requests the join again.
     const revokesAll = assignor !== 'cooperative-sticky' || this.onIdReleased !== null
     if (revokesAll && reconciler.owned.length > 0) return reconciler.setTarget([])
-    // Cancel pending starts, because the leader may immediately reassign any partition not reported as owned.
+    // Give up the assigned partitions that this member has not begun to read. JoinGroup does not list them as owned, so
+    // the leader may reassign them immediately.
     reconciler.cancelPendingStarts()
     const mayInherit = this.settings.instanceId !== null && (!this.hasJoined || this.memberId === '')
     const joining = new AbortController()

@@ -30,7 +30,10 @@ export class TopicPartitions implements SharedWork {
   readonly protocolType = CONSUMER_PROTOCOL
   private readonly cluster: Cluster
   private readonly topics = new Map<string, Topic>()
-  /** Topics of other members that this client is not authorized to describe, and has warned about. */
+  /**
+   * The topics that other members subscribe to, but that this client may not describe. They are remembered to avoid
+   * repeating the warning.
+   */
   private readonly denied = new Set<string>()
 
   constructor(cluster: Cluster) {

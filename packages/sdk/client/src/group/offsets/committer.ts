@@ -92,12 +92,13 @@ export class Committer {
 
   /**
    * Commits the start offsets of newly assigned partitions. A partition is skipped if another commit for it succeeds
-   * first, because records may have been handled since. Committing its position would then include those records, which
-   * in a transactional consumer only their transaction may do.
+   * first. Its position may then have moved past handled records, and a transactional consumer must commit those
+   * records only in their transaction.
    */
   commitStartOffsets(owners: readonly OwnedPartition[], mode: 'handled' | 'manual'): Promise<void> {
-    // Save the number of unanswered commits. If it has grown when `fenceLateStart` runs, an attempt of this commit may
-    // have gone unanswered. This matters only with transactions, which always use manual commits.
+    // Remember how many commits have gone unanswered so far. `fenceLateStart` later compares the count, to learn
+    // whether an attempt of this commit may have got no response. This matters only with transactions, which always use
+    // manual commits.
     if (mode === 'manual')
       for (const owner of owners)
         if (!this.unansweredAtStart.has(owner)) this.unansweredAtStart.set(owner, this.deps.offsets.unansweredCommits)
@@ -154,7 +155,8 @@ export class Committer {
   }
 
   /**
-   * Returns the time of the partition's last commit since it was assigned, excluding renewals, on the client's clock.
+   * Returns when the partition was last committed, on the client's clock, or -Infinity if it has not been committed
+   * since it was assigned. Commits by `renew` do not count.
    */
   committedAt(owner: OwnedPartition): number {
     return this.commitTimes.get(owner) ?? Number.NEGATIVE_INFINITY

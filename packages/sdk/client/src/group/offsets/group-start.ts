@@ -69,7 +69,10 @@ export class GroupStart {
       this.since.member = beganMs
   }
 
-  /** Loads the start metadata that earlier members committed. Called before `startPosition`. */
+  /**
+   * Loads the group's start time and initial partition counts from the offset metadata that earlier members committed
+   * (see `mark`). Called before `startPosition`.
+   */
   async loadMarks(): Promise<void> {
     const partitions = [...this.initialTopics.keys()].flatMap((topic) => {
       const { topicId = ZERO_UUID, partitions = [] } = this.cluster.cachedTopic(topic) ?? {}
@@ -114,7 +117,10 @@ export class GroupStart {
     )
   }
 
-  /** Parses the start metadata that an earlier member stored with a committed offset. */
+  /**
+   * Reads the group's start time and the topic's initial partition count from the metadata of a committed offset (see
+   * `mark`).
+   */
   readMark(topicPartition: IdentifiedPartition, { metadata }: Pick<CommittedOffset, 'metadata'>): void {
     const { topic, topicId } = topicPartition
     const [, partitions = 'Infinity', since, subscription] = MARK.exec(metadata) ?? []

@@ -11,8 +11,8 @@ import type { Committer } from './committer.ts'
 import type { GroupOffsets } from './group-offsets.ts'
 
 /**
- * How often offsets are renewed. An offset can go up to two intervals without a commit, which is still less than the
- * lowest possible `offsets.retention.minutes`.
+ * How often unchanged offsets are recommitted. At most two intervals pass between commits of an offset, which is still
+ * less than the lowest possible `offsets.retention.minutes`.
  */
 const INTERVAL_MS = 20_000
 /** How long a closing member waits for its last renewal. */

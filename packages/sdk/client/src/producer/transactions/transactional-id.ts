@@ -84,7 +84,7 @@ export interface TransactionOffsets {
   readonly offsets: readonly NewOffset[]
   /** Returns the current identity of the committing member. Throws if any of the partitions were revoked. */
   readonly member: () => ConsumerGroupMetadata
-  /** Called when the coordinator has the offsets. If it rejects, the transaction is aborted. */
+  /** Called once the coordinator has the offsets. If the returned promise rejects, the transaction is aborted. */
   readonly confirm?: () => Promise<void>
 }
 

@@ -37,7 +37,7 @@ export interface TransactionDeps<K, V> {
   readonly flush: () => Promise<void>
 }
 
-/** Record errors that indicate that the transaction is no longer open. */
+/** If a record fails with one of these errors, its transaction is no longer open. */
 const NOT_OPEN_ERRORS: ReadonlySet<number> = new Set([
   ErrorCode.INVALID_PRODUCER_EPOCH,
   ErrorCode.PRODUCER_FENCED,
@@ -116,7 +116,7 @@ export class Transactions<K, V> {
     }
   }
 
-  /** Runs the transaction once, and adds the consumers whose offsets it includes to `consumers`. */
+  /** Runs the transaction once. Each consumer whose offsets are part of the transaction is added to `consumers`. */
   private async attempt<T>(
     work: Work<K, V, T>,
     consumers: Set<GroupProgress>,
@@ -163,7 +163,7 @@ export class Transactions<K, V> {
     await this.deps.id.acquireEpoch()
   }
 
-  /** Notifies the consumers of the previous transaction's outcome, if that was undecided. */
+  /** If the previous transaction's outcome was unknown until now, tells its consumers whether it committed. */
   private notifyOutcome(isCommitted: boolean): void {
     const consumers = this.undecided
     this.undecided = []
@@ -242,7 +242,7 @@ export function isUndecided(error: unknown): error is Error {
   return (error as { readonly maybeCommitted?: boolean } | null)?.maybeCommitted === true
 }
 
-/** The error of each record that `sendAll` could not write, or the error itself. */
+/** Unpacks a `SendAllError` into the errors of its failed records. Any other error is returned as a list of one. */
 function recordErrors(error: unknown): readonly unknown[] {
   return error instanceof SendAllError ? error.outcomes.filter((outcome) => outcome instanceof Error) : [error]
 }

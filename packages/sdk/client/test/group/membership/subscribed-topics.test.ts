@@ -61,7 +61,7 @@ it('a member with a pattern finds a new topic within seconds', async () => {
 it('topic discovery slows down only if listing topics is consistently slow', () => {
   const cluster = { options: { metadataMaxAgeMs: 300_000 } } as Cluster
   const topics = new SubscribedTopics(cluster, [/orders-.*/])
-  // The 20 s listing is an outlier, such as an election might cause.
+  // The inputs are the durations of successive topic listings. The 20 s one is an outlier, as during an election.
   const pauses = [0, 10, 20_000, 10, 1_000, 1_000].map((tookMs) => topics.pauseAfter(tookMs))
   expect(pauses).toEqual([2_000, 2_000, 2_000, 2_000, 2_000, 50_000])
 })

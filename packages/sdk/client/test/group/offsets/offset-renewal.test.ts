@@ -129,7 +129,7 @@ describe('the renewal of offsets', () => {
     const { group } = await join(cluster)
     await skipUntil(cluster, group, () => cluster.count(OffsetCommitApi) >= 1)
     const committing = commitInTransaction(cluster)
-    // Give the transaction time to commit if it is not blocked: other clients make more round trips than it would need.
+    // Let a few round trips pass. If the transaction were not blocked, it would send TxnOffsetCommit in this time.
     for (let round = 0; round < 5; round++) await cluster.client().admin.listTopics()
     expect(cluster.count(TxnOffsetCommitApi)).toBe(0)
     release()

@@ -9,7 +9,7 @@ import {
   type RunOptions,
 } from '@millrace/client'
 
-/** The consumption modes, one per column of the consumer contract's table. */
+/** The ways to consume records, one per column of the table in docs/reference/consumer-contract.md. */
 export const MODES = [
   'for await',
   'run',

@@ -36,7 +36,7 @@ export const PROGRAM_PROPERTIES = {
   'group.share.delivery.count.limit': '10',
 }
 
-/** The possible events: the rows of the consumer contract's table, plus lost connections. */
+/** The possible events: the rows of the table in docs/reference/consumer-contract.md, plus lost connections. */
 export const EVENTS = [
   'undecodable',
   'error',

@@ -100,8 +100,8 @@ export class Members {
   }
 
   /**
-   * Whether the task's owner has at least two more tasks than this worker. If so, this worker should take over the
-   * task, for which it has a standby.
+   * Whether the task's owner has at least two more tasks than this worker. Called when this worker's standby for the
+   * task has caught up, to decide whether to take the task over.
    */
   hasTooMany(task: string): boolean {
     const own = this.all.find(({ id }) => id === this.ownId)

@@ -15,8 +15,8 @@ export class MarkerWriter {
   private readonly counts: PartitionCounts
   private readonly written: Pick<WrittenTopics, 'limits'>
   /**
-   * The repartition topics in which this task's last marker was an "active" marker. A task that has just started
-   * assumes that it is marked idle in every topic, because its previous run may have ended that way.
+   * The repartition topics in which this task's last marker had `isIdle: false`. The set starts empty, because the
+   * task's previous run may have ended with an idle marker.
    */
   private readonly active = new Set<string>()
 
@@ -27,9 +27,11 @@ export class MarkerWriter {
   }
 
   /**
-   * Appends a watermark marker to a commit. If the task was idle, it also puts an "active" marker before its records.
-   * Readers leave idle tasks out of the watermark. Without that first marker, other tasks could advance the watermark
-   * while this commit is being read, making the rest of its records late.
+   * Appends a watermark marker to a commit.
+   *
+   * If the task was idle, an extra marker goes before the records, to announce that the task is active again.
+   * Downstream tasks ignore idle tasks when they compute the watermark. Without the extra marker, their watermark could
+   * advance in the middle of this commit, making its remaining records late.
    */
   add(records: CommitRecord[], topic: string, marker: Marker): void {
     if (!marker.isIdle && !this.active.has(topic) && records.some((record) => record.topic === topic))

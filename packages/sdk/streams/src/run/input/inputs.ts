@@ -111,7 +111,7 @@ export class Inputs {
     return this.all.map(({ topic, partition, offset }) => ({ topic, partition, offset }))
   }
 
-  /** Resolves when there may be a record, and after `ms` at the latest. */
+  /** Waits until a record may be available, but for at most `ms`. */
   async wait(ms: number): Promise<void> {
     if (!this.isWoken) await this.sleep(ms)
     this.isWoken = false

@@ -109,8 +109,8 @@ function decidingCommit(
   const found = commits.find((commit) => has(commit) && (commit.version !== undefined || feeding.has(commit.topic)))
   const own = subTopology.sources.map(({ topic }) => topic)
   if (found !== undefined || !commits.some(({ topic }) => own.includes(topic))) return found
-  // If no topic that feeds the step has a commit, also check the topic after which the sub-topology is named, even if
-  // it is no longer read. Earlier library releases stored the start offsets only in the commit for that topic.
+  // Earlier library releases stored the start offsets in only one commit: that of the topic that gave the sub-topology
+  // its name. If none of the step's inputs has a commit, check that topic too, even if the task no longer reads it.
   const topics = commits.some(({ topic }) => feeding.has(topic))
     ? feeding
     : new Set([subTopologyName(subTopology), ...own])
@@ -120,9 +120,9 @@ function decidingCommit(
 /**
  * Returns the newest commit that has a store in common with `commit`. Only the stores in `ids` are compared.
  *
- * This detects a stale `EmittedRows` store, with `ids` naming the tables that feed it. An old commit, for a topic that
- * is no longer read, may list both the store and the tables. If a newer commit lists only the tables, the store has
- * missed their updates.
+ * The caller uses this to detect a stale `EmittedRows` store, and passes the store's upstream tables as `ids`. Suppose
+ * that an old commit, for a topic that is no longer read, lists both the store and the tables. If a newer commit lists
+ * only the tables, the store has missed their updates.
  */
 function latestCommit(
   ids: readonly string[],

@@ -30,7 +30,9 @@ export interface CommitMetadata {
    * Library releases from before these stores existed do not write this field.
    */
   readonly adopting?: readonly string[] | undefined
-  /** Identifies the schema with which the topic's stored table rows were read. See `TableSchemas`. */
+  /**
+   * If the topic feeds a table: the ID of the reader schema that decoded the table's stored rows. See `TableSchemas`.
+   */
   readonly schema?: string | undefined
   /** The application version. */
   readonly version?: number | undefined
@@ -114,8 +116,8 @@ export function findLastActiveVersion(all: readonly NewOffset[], topics: readonl
 }
 
 /**
- * The compact form of `ChannelTimes`: a base timestamp, then each channel's name, watermark and idle start. The times
- * are stored as deltas.
+ * The compact form of `ChannelTimes`: a base timestamp, then a flat list with each entry's key, `time` and `idleFrom`.
+ * The times are stored as deltas.
  */
 type DeltaTimes = readonly [first: number, channels: readonly (string | number | null)[]]
 

@@ -44,9 +44,9 @@ export async function readResumeFacts(client: Client, task: Known): Promise<Resu
 }
 
 /**
- * Throws a retriable error if the group now has offsets for these inputs, which had none a moment ago. This happens if
- * a topic was being undeleted, because that also restores its group offsets. One recheck is enough: the partition has
- * already responded, so the undelete is complete.
+ * Throws a retriable error if the group now has offsets for these inputs, which had none a moment ago. Undeleting a
+ * topic can cause this, because it also restores the topic's group offsets. One recheck is enough: the caller has
+ * already fetched the partitions' log offsets, so any undelete is complete.
  */
 async function checkStillMissing({ admin }: Client, task: Known, inputs: readonly string[]): Promise<void> {
   const committed = await admin.groups.offsets(task.topology.name)

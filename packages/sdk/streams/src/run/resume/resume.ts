@@ -48,10 +48,7 @@ export interface ResumeFacts extends TaskScope {
   readonly committed: readonly NewOffset[]
   readonly processed: ReadonlyMap<string, ProcessedOffset>
   readonly position: StatePosition
-  /**
-   * The name of a changelog with changes that the local state's input offsets do not account for, or null if there is
-   * no such changelog.
-   */
+  /** The name of a changelog that is ahead of the input offsets saved in the local state, or null if there is none. */
   readonly unapplied: string | null
 }
 

@@ -61,8 +61,8 @@ export class GlobalTables {
       idleMs,
       cacheBytes: CACHE_BYTES,
       writers: {},
-      // Unless errors stop the worker, validate each value when it is stored. A value that cannot be encoded then fails
-      // only the record that it came from.
+      // If `onError` skips bad records, validate each value as it is stored. A value that cannot be encoded then fails
+      // only its own record.
       checksState: settings.onError !== 'fail',
       host: {
         read: (store, key) => state.get(store, key),
@@ -225,9 +225,9 @@ export class GlobalTables {
         if (offset === undefined) return true
         return offset >= (earliest[at] ?? 0) && offset <= end && (offset === end || !isTooOld(completeAt, now))
       })
-      // A table must also be rebuilt when its reader schema changes, or when its topic is undeleted, which can reuse
-      // the offsets of lost records. Store the schema ID and the undelete count as if they were topic IDs, so that one
-      // comparison detects all three changes.
+      // Rebuild the table if its topic was recreated, its reader schema has changed, or its topic was undeleted. An
+      // undeleted topic can reuse the offsets of lost records. Store the schema ID and the undelete count as if they
+      // were topic IDs, so that one comparison detects all three cases.
       const ids = {
         [topic]: topicId,
         [`${topic}/schema`]: tableSchemas(topology.globals)[topic] ?? '',
@@ -245,7 +245,8 @@ export class GlobalTables {
         const others = Object.entries(offsets).filter(([name]) => !name.startsWith(`${topic}/`))
         state.position = { ...state.position, offsets: Object.fromEntries(others) }
       }
-      // A global table has no changelog. The dummy changelog offset only records that the table is not partly cleared.
+      // A global table has no changelog, so this offset is only a flag. `state.clear` removes it first. If a crash
+      // interrupts the clearing, the flag is missing at the next start, and the table is cleared again.
       await state.write([], { changelogs: { [topic]: 0 }, topicIds: ids, restores })
       for (const [at, topicPartition] of topicPartitions.entries()) {
         const offset = state.position.offsets[partitionKey(topicPartition)] ?? earliest[at] ?? 0

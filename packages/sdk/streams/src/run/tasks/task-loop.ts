@@ -208,7 +208,7 @@ export class TaskLoop implements Disposable {
     return this.inputs.offsets.map((position) => ({ ...position, eventTime: times.get(position.topic) ?? -Infinity }))
   }
 
-  /** Counters of the steps, such as `late`, by step. */
+  /** Each step's counters, such as the number of late records, keyed by step name. */
   get stepCounts(): Readonly<Record<string, Readonly<Record<string, number>>>> {
     return this.task.counters()
   }
@@ -237,7 +237,10 @@ export class TaskLoop implements Disposable {
     await this.commit()
   }
 
-  /** Runs jobs, without taking records, until `isDone` returns true or the task has to stop. */
+  /**
+   * Runs the task's `Jobs` until `isDone` returns true or the task has to stop. No input records are processed
+   * meanwhile.
+   */
   private async runJobsUntil(isDone: () => boolean): Promise<void> {
     for (this.advance(); !isDone() && !this.deps.ending.aborted; this.advance()) {
       if (this.isDue) await this.commit()

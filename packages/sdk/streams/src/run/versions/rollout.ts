@@ -51,10 +51,9 @@ export class Rollout {
   /**
    * Returns how many tasks the group leader should assign for a sub-topology.
    *
-   * During an upgrade, a sub-topology may exist in only one application version. If it exists only in a newer version,
-   * the count is 0 until this worker gives up its tasks or a newer worker becomes the leader. If it exists only in an
-   * older version, it keeps its count until the older workers give up their tasks, so that its topics continue to be
-   * read.
+   * During an upgrade, a sub-topology may exist in only one application version. A newly added sub-topology gets no
+   * tasks until this worker gives up its own tasks, or a newer worker becomes the leader. A removed sub-topology keeps
+   * its tasks until the older workers give them up, so that its topics are still read.
    */
   taskCount(work: string): number {
     const versions = [this.successor?.tasksOf ?? this.tasksOf, ...this.predecessors.map((member) => member.tasksOf)]

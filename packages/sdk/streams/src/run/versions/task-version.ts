@@ -61,8 +61,8 @@ function lastCommittedVersion({ subTopology, partition }: TaskVersionDeps, commi
 }
 
 /**
- * Under the application version that committed last, other sub-topologies may have read this task's input topics.
- * Returns their names. Their tasks must be fenced, because a stalled task may still have an open transaction.
+ * Returns the names of the other sub-topologies that read this task's input topics in the application version that
+ * committed last. Their tasks must be fenced, because a stalled task may still have an open transaction.
  */
 function otherReaders({ subTopology, history }: TaskVersionDeps, last: number, newer: StoredVersion | null): string[] {
   const readers =

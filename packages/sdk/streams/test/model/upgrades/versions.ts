@@ -49,7 +49,10 @@ export interface Version {
   readonly merge: number
   readonly kind: 'inner' | 'left'
   readonly groupKeys: 'text' | 'json'
-  /** Whether a filter reads record headers. That filter comes last, because lookups have no headers. */
+  /**
+   * Whether a filter reads record headers. That filter comes last, because rows that are looked up in the state have no
+   * headers.
+   */
   readonly readsHeaders: boolean
   /** Whether the stream's aggregate is joined with a table. The aggregate's keys are objects. */
   readonly isLimited: boolean

@@ -53,7 +53,7 @@ it('a task finds its changelog start offsets in the commit of a topic that it no
         ...commit,
       }),
     )
-  // Earlier releases committed the start offsets with only one of the topics.
+  // Earlier releases stored the changelog start offsets in the offset metadata of only one input topic.
   const committed = [...offsetOf('refunds', {}), ...offsetOf('orders', { startOffsets })]
   expect(committedState(after, 0, committed)).toMatchObject({ committed: 'own', startOffsets })
 })

@@ -1,5 +1,5 @@
-// Earlier releases emitted table rows without recording in a store which rows they had emitted. These tests check that
-// the current release adopts those rows after an upgrade.
+// Earlier releases did not record which table rows they had emitted. These tests check that after an upgrade, the
+// current release records ("adopts") those rows in a store.
 import { json, text } from '@millrace/client'
 import { schemaRegistry } from '@millrace/registry'
 import { type App, count, streams, sum } from '@millrace/streams'

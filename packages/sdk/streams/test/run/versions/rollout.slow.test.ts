@@ -142,8 +142,8 @@ it.each(['separates', 'joins'])(
   },
 )
 
-// The new version merges two sub-topologies. The test needs the merged task to stay with the old worker. Whether it
-// does depends on its name, which comes from its first topic, so try the topics in both orders.
+// The new version merges two sub-topologies, and the test needs the merged task to stay on the old worker. That depends
+// on the task's name. A task is named after its first topic, so try the topics in both orders.
 it.each([
   ['orders', 'refunds'],
   ['refunds', 'orders'],

@@ -85,7 +85,9 @@ async function readSettings({ admin }: Client, id: number): Promise<BrokerSettin
   }
 }
 
-/** Renders the broker's worst finding, or states that it is running. */
+/**
+ * Renders the broker's worst problem as the heading. If none was found, the heading says whether the broker is running.
+ */
 function renderHeading({ id, isRunning }: BrokerState, { snapshot }: PageRequest): Markup {
   const finding = snapshot.findings.find(({ subject }) => subject?.type === 'broker' && subject.name === String(id))
   if (finding === undefined) return html`<h1>Broker ${id} ${isRunning ? 'is running' : 'is down'}.</h1>`

@@ -129,8 +129,8 @@ function earlierPart(
   query: PageRequest['query'],
 ): Markup {
   const last = changes.at(-1)
-  // The link pages by the offsets in `ends`, and uses `before` only to prefill the form's time field. Add 1 ms, because
-  // other changes may share the last one's timestamp.
+  // The offsets in `ends` determine where the next page starts. `before` only prefills the form's time field. Add 1 ms,
+  // because changes on the next page may have the same timestamp as `last`.
   const before = last === undefined ? '' : new Date(last.atMs + 1).toISOString().replace('T', ' ').replace('Z', '')
   return html`<p class="foot">
     ${countText(found.length)} of ${pluralize(changes.length, 'change')}

@@ -31,7 +31,7 @@ interface Choice {
   readonly isComplete: boolean
 }
 
-/** The buttons that start a dry run, for the whole cause or for the opened record. */
+/** The buttons that start a dry run, either for all dead letters with this cause or for only the opened one. */
 export function choices({ name: topic, topicId }: Source, { cause, opened, isComplete }: Choice): Markup {
   const { origin, id, waiting, noPayload, lastTimestamp } = cause
   if (origin === null)

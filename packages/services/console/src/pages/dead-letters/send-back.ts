@@ -69,7 +69,7 @@ export function findDryRun({ visitor }: PageRequest, topicId: string, id: string
   return job?.topicId === topicId && !job.isExpired ? job : null
 }
 
-/** The user's current or recent real run on this topic. */
+/** Returns the user's running or recently finished send-back job for this topic. Dry runs do not count. */
 export function findRun({ cluster, visitor }: PageRequest, topicId: string): SendBackJob | null {
   const job = runs.get(cluster)?.findLast((run) => run.topicId === topicId && run.by === visitor.name)
   return job === undefined || job.isExpired ? null : job

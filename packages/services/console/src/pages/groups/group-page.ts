@@ -103,8 +103,8 @@ export function buildView(
 function findDiagnosis({ snapshot, nowMs }: PageRequest, { name, retries }: GroupDetails): GroupDiagnosis {
   const state = snapshot.groups.get(name) ?? null
   const risk = state?.risk ?? null
-  // This page has just read the retries. Diagnose those instead of using the snapshot's finding, so that the heading
-  // shows the same retry count as the rest of the page.
+  // Compute the finding from the retries that this page has just read. The snapshot's finding is older, so it could put
+  // a retry count in the heading that differs from the rest of the page.
   const isAboutRetries = typeof retries === 'object' && (risk === null || risk.kind === 'retries-waiting')
   return { finding: isAboutRetries ? diagnoseRetries(retries, nowMs) : risk, state }
 }

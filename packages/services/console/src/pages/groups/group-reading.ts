@@ -73,8 +73,8 @@ export function firstUnreadOffset({ offset, end, lag }: PartitionLag): number | 
 }
 
 /**
- * Requests details from a Millrace node that the Kafka protocol does not provide. Returns null if the node does not
- * respond, so that the page is shown without those details.
+ * Asks a Millrace node for details that the Kafka protocol does not provide. Returns null if the node does not respond,
+ * so that the page is shown without those details.
  */
 export async function requestNode(nodes: NodeEndpoints | null, node: number, path: string): Promise<unknown> {
   if (nodes === null) return null

@@ -36,7 +36,7 @@ export interface Move extends TopicPartition {
   readonly to: number
   /** How many records will be read again. */
   readonly again: number
-  /** How many unread records moving this partition would skip. */
+  /** How many unread records would be skipped if this partition were reset. */
   readonly skipped: number
   readonly stays: boolean
 }

@@ -39,8 +39,8 @@ export class VisitorJobs<J extends Job> {
   }
 
   /**
-   * Whether this user can start another job. A logged-in user must always leave one job slot for other users, so the
-   * jobs of all of that user's sessions are counted together.
+   * Whether this user can start another job. A logged-in user may use all job slots but one, which is left for other
+   * users. This limit applies across all of the user's sessions.
    */
   canStart({ name }: Pick<Visitor, 'name'>): boolean {
     const { maxRunning } = this.limits

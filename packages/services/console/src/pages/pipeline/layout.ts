@@ -89,7 +89,10 @@ function assignPositions(
 }
 
 interface Block {
-  /** The sum of (preferred position - `offset`) over all points in the block. */
+  /**
+   * The sum of (preferred position - `offset`) over `points`. A point's `offset` is its minimum distance from the first
+   * point of the column.
+   */
   sum: number
   readonly points: { readonly id: string; readonly offset: number }[]
 }

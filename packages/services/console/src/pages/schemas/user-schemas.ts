@@ -16,8 +16,8 @@ export function userRegistry({ visitor, cluster }: Omit<Request, 'log'>): Schema
 }
 
 /**
- * Returns a predicate for the subjects that the user may see. If the registry authorizes the user itself, the predicate
- * accepts every subject. Otherwise it evaluates the cluster's ACLs, using the authorizer from
+ * Returns a predicate for the subjects that the user may see. If the registry already enforces the user's permissions,
+ * every subject passes. Otherwise the predicate evaluates the cluster's ACLs, using the authorizer from
  * `@millrace/registry-server`.
  */
 export async function subjectFilter({ visitor, cluster, log }: Request): Promise<(subject: string) => boolean> {

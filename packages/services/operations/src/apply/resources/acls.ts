@@ -101,8 +101,8 @@ function owners({ principal, resourceType, resourceName }: Acl): readonly string
 function exportSubject({ principal, resourceType, resourceName, patternType, host }: Acl): object {
   const key = ACL_RESOURCE_KEYS.find(([, type]) => type === resourceType)?.[0]
   const prefixed = patternType === 'prefixed'
-  // A cluster file cannot combine `prefixed` with a name that ends in `*`. A trailing `*` also marks a prefix, so the
-  // prefix `a*` is exported as `a**`.
+  // A cluster file marks a prefix either with `prefixed` or with a trailing `*`, but not both. So a prefix that itself
+  // ends in `*` needs the second form: `a*` is exported as `a**`.
   const needsStar = prefixed && resourceName.endsWith('*')
   return {
     user: toUser(principal),

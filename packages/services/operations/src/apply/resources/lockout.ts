@@ -69,8 +69,8 @@ export function findLockouts({
       : [principal]) {
       const allows = (acl: Acl): boolean => acl.permission === 'allow' && applies(acl, user, operation)
       const denies = (acl: Acl): boolean => acl.permission === 'deny' && applies(acl, user, operation)
-      // A user whom the current ACLs do not allow cannot be locked out: that user is a super user, or has no access to
-      // lose.
+      // Skip a user who has no access under the current ACLs. Such a user is either a super user or has nothing to
+      // lose, and so cannot be locked out.
       if (!isOpen && (!before.some(allows) || before.some((acl) => denies(acl) && acl.host === '*'))) continue
       const isStillAllowed = [...kept, ...added].some((acl) => allows(acl) && acl.host === '*')
       const causes = [...added.filter(denies), ...(isStillAllowed ? [] : isOpen ? added : removed.filter(allows))]

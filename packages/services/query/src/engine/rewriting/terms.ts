@@ -29,8 +29,8 @@ export interface Term {
   /** Whether the term always evaluates to 1, 0 or null. */
   readonly isCondition?: boolean
   /**
-   * The SQL that yields this term as text. It is set for JSON fields, whose values SQLite's own conversion to text
-   * could change.
+   * The SQL that yields this term as text. It is set for JSON fields, because SQLite's own conversion would change some
+   * values, such as `true` to 1.
    */
   readonly text?: string
   /** Whether the term is a parenthesized subquery. */
@@ -197,7 +197,8 @@ const MAX_COLUMNS = 5
 
 /**
  * Rewrites `(a, b) in (select …)`. Each column can match by `sortKey`, or by `crossKey` if text is compared with a
- * number. Trying both keys for n columns takes 2^n lookups, so that is done only for rows whose join keys match.
+ * number. Trying both keys for n columns takes 2^n lookups. So a single lookup by `joinKey`, which is the same for all
+ * equal values, first rules out rows that cannot match.
  */
 function rowInQuery(row: Term, width: number, query: string): string {
   const among = (left: KeyOf, right = left): string =>

@@ -271,7 +271,7 @@ function unevaluated(schema: Json, keyword: string): unknown {
   return BESIDE.some((other) => other in schema) ? undefined : schema[keyword]
 }
 
-/** Builds everything that a schema uses, so that errors in referenced schemas are found as well. */
+/** Follows every reference that is reachable from `root`, so that errors in the referenced schemas are found too. */
 export function checkReferences(root: Part): void {
   const seen = new Set<Part>()
   const open = [root]

@@ -121,8 +121,8 @@ function compareBranches(
   if (reader.kind !== 'oneOf') return NONE
   const overlapping = read.findIndex((candidate, at) => {
     const own = branches[readers.indexOf(at)]
-    // `candidate` accepts the same values as the writer's branch `own`. If the writer's branches are mutually
-    // exclusive, no value of another branch can match it.
+    // Skip `candidate` if it is equivalent to the writer's branch `own`, and the writer's branches are mutually
+    // exclusive. No value of the writer's other branches can then match `candidate`.
     if (isExclusive && own !== undefined && allows(own, candidate)) return false
     if (within !== undefined && areDisjoint(comparison, within, candidate)) return false
     return branches.some((branch, index) => readers[index] !== at && !areDisjoint(comparison, branch, candidate))

@@ -74,7 +74,7 @@ function allFit(comparison: PartComparison, { values }: Enumeration, part: Part)
   return true
 }
 
-/** Whether the part certainly allows this value. */
+/** Whether `part` accepts this value. Returns false if in doubt, for example if `part` has a pattern or limits. */
 function fits(comparison: PartComparison, value: unknown, part: Part): boolean {
   comparison.countLookups(1)
   const isWithout = (limits: Limits): boolean => Object.keys(limits).length === 0

@@ -88,7 +88,10 @@ function additionalSchema(comparison: PartComparison, { patterns, others }: Obje
   return others
 }
 
-/** The schemas that the value of a property certainly matches. */
+/**
+ * Returns the subschemas that apply to the property `name`, from `properties`, `patternProperties` or
+ * `additionalProperties`. If a pattern cannot be evaluated, the subschemas that depend on its result are omitted.
+ */
 export function propertySchemas(
   comparison: PartComparison,
   { properties, patterns, others }: ObjectPart,

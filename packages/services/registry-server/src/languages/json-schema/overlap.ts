@@ -32,7 +32,9 @@ export function areDisjoint(comparison: PartComparison, some: Part, other: Part,
   return arePlainDisjoint(comparison, a, b)
 }
 
-/** Whether either object schema requires a property for which no value satisfies both. */
+/**
+ * Whether `a` and `b` have disjoint schemas for some property. The property must be required in at least one of them.
+ */
 function differInProperty(
   comparison: PartComparison,
   [a, b]: readonly [ObjectPart, ObjectPart],

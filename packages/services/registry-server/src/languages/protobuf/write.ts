@@ -50,7 +50,10 @@ export function writeLegacyProto(file: ProtoFile): string {
   )
 }
 
-/** Estimates the total spaces of indentation in a part. Each list item counts as one line, one level deeper. */
+/**
+ * Estimates how many spaces of indentation a syntax tree needs when it is formatted. Each array element counts as one
+ * line, indented one level deeper than its parent.
+ */
 function estimateIndentation(part: unknown, level: number): number {
   if (typeof part !== 'object' || part === null) return 0
   if (Array.isArray(part))

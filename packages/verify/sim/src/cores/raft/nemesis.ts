@@ -132,8 +132,8 @@ export class Nemesis {
   }
 
   /**
-   * Whether any member may have an uncommitted change of the voter set. Wiping a disk is unsafe then, because that
-   * member could become leader with a different set of voters.
+   * Whether any member may have an uncommitted change of the voter set. Such a member could become leader with
+   * different voters, so no disk can be wiped safely.
    */
   private isUndecided(): boolean {
     return this.sim.group.all.some(

@@ -87,7 +87,10 @@ export class LogContent {
     return 'open'
   }
 
-  /** All batches from an offset on that any replica ever had, committed or not. */
+  /**
+   * Returns all batches that end after `offset`. Includes every batch that any replica has ever written, committed or
+   * not.
+   */
   writtenFrom(offset: number): readonly LoggedBatch[] {
     return [...this.written.values()].filter(({ next }) => next > offset)
   }

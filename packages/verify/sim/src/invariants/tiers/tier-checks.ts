@@ -17,7 +17,7 @@ export class TierChecks implements PartitionObserver, TierContext {
   readonly paths = Object.fromEntries(TIER_PATHS.map((path) => [path, 0])) as Record<TierPath, number>
   latestWallMs = 0
   private readonly models = new Map<PartitionModel, TierModel>()
-  /** The object keys that any committed tier head has ever referred to. */
+  /** The keys of all objects that have ever been committed to a partition's remote tier. */
   private readonly committedKeys = new Set<string>()
   private readonly wallMs: () => number
 
@@ -36,7 +36,7 @@ export class TierChecks implements PartitionObserver, TierContext {
     return this.all.filter(({ isDeleted }) => !isDeleted)
   }
 
-  /** The topic objects in the bucket that no tier head refers to. */
+  /** The topic objects in the bucket that are not part of any partition's remote tier. */
   get orphans(): readonly string[] {
     const { living } = this
     return [...this.objects.keys()].filter(

@@ -47,7 +47,7 @@ export class TierModel {
   readonly content: LogContent
   head: TierHead = NO_TIER_HEAD
   segments: readonly RemoteSegment[] = []
-  /** The keys of all objects that the head refers to. */
+  /** The keys of all objects that are currently part of the remote tier. */
   keys: ReadonlySet<string> = new Set()
   /** The end offsets of all heads so far. */
   readonly ends = new Set<number>([0])

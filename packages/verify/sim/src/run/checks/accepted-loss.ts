@@ -4,8 +4,8 @@ import type { FaultBudget } from '@millrace/sim-world'
 import type { Plan } from '../plan/plan.ts'
 
 /**
- * Tracks a run's legitimate data losses. They occur with unclean elections, and in page-cache mode, where no log is
- * trusted after a crash.
+ * Tracks a run's legitimate data losses. They occur with unclean elections, and with `flush.mode=pagecache`. In that
+ * mode, brokers acknowledge without syncing, so any log may lack records after a crash.
  */
 export class AcceptedLosses {
   readonly inPageCache: boolean

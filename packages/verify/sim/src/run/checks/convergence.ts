@@ -21,9 +21,9 @@ export function activeController(nodes: readonly SimNode[]): Controller | null {
 }
 
 /**
- * Describes why the cluster has not recovered, or returns null if it has. Every running node must be serving, unfenced
- * and up to date. Every partition needs a leader and all running replicas in sync, unless its last in-sync replicas are
- * on lost nodes.
+ * Describes why the cluster has not recovered, or returns null if it has. The nodes in `lost` are permanently down.
+ * Every other node must be serving, unfenced and up to date. Every partition needs a leader and all running replicas in
+ * sync, unless its last in-sync replicas are on lost nodes.
  */
 export function whyNotConverged(nodes: readonly SimNode[], lost: readonly number[]): string | null {
   const living = nodes.filter(({ id }) => !lost.includes(id))
@@ -90,7 +90,9 @@ export interface ProgressGoal {
   readonly sinceUs: number
 }
 
-/** Describes a partition without a successful acks=all write since the goal's start time, or returns null. */
+/**
+ * Describes a partition that has had no successful acks=all write since `sinceUs`, or returns null if there is none.
+ */
 export function whyNoProgress(
   nodes: readonly SimNode[],
   lost: readonly number[],

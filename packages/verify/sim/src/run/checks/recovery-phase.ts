@@ -6,8 +6,8 @@ import type { Plan } from '../plan/plan.ts'
 import type { Recovery } from '../faults/damage-recovery.ts'
 
 /**
- * How long producers have to commit a transaction after the last fault. The same timeout later applies to ending all
- * transactions.
+ * The timeout for two waits after the last fault: first until every producer has committed a transaction, and later
+ * until no transaction is open.
  */
 export const TRANSACTIONS_END_US = 30_000_000
 

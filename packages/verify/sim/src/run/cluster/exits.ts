@@ -25,7 +25,8 @@ export function forbiddenExit(end: NodeExit, touched: boolean): Violation | null
 }
 
 /**
- * Converts an error that stopped `drive` into a violation. Other errors are bugs of the simulator, and are rethrown.
+ * Converts an error from `drive` into a violation. Anything but a `Violation` or an `UncaughtError` is a bug in the
+ * simulator, and is rethrown.
  */
 export function asViolation(error: unknown): Violation {
   if (error instanceof Violation) return error

@@ -62,8 +62,8 @@ export class Backups {
   }
 
   /**
-   * Whether the directory generations in the backup are older than the generations that the controller has recorded for
-   * this broker. Only then can the controller detect that the restored disk lacks records.
+   * Whether the controller could detect that this backup is stale. Each log directory stores an increasing generation
+   * number. The numbers in the backup must be lower than those that the controller has recorded for this broker.
    */
   private isKnownOlder(node: number, copy: DiskCopy): boolean {
     const { machine } = this.deps.cluster.node(node)

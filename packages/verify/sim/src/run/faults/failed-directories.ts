@@ -30,7 +30,8 @@ export class FailedDirectories {
   break({ node, forUs, comesBack }: Action & { kind: 'dead-directory' }, nemesis: Incarnation): boolean {
     const { cluster, schedule } = this.deps
     const { config, storage } = cluster.node(node).machine
-    // Spare `/data`, which also holds the metadata log. Its failure stops the whole node, and other faults cover that.
+    // Never fail `/data`, which also holds the metadata log. That would stop the whole node, a case that other faults
+    // cover.
     const path = config.logDirs.at(-1) as string
     if (path === '/data' || this.broken.has(node)) return false
     this.broken.set(node, path)

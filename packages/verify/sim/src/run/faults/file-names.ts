@@ -36,8 +36,8 @@ const ENDINGS = [
 const MAX_NAME_LENGTH = 249
 
 /**
- * Gives a plan's topics names that a node could confuse with its own files. Half of these plans have case-insensitive
- * disks.
+ * Renames a plan's topics, using names that a node could confuse with its own files. Half of these plans have
+ * case-insensitive disks.
  */
 export function withDrawnNames(plan: Plan): Plan {
   const draw = new Draw(new SeededRandom(`names/${plan.seed}`))

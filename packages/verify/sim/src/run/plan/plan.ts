@@ -194,7 +194,7 @@ export interface Plan {
   readonly consumers?: ConsumersPlan
   /** A consumer that must keep up with live traffic. */
   readonly keepUp?: KeepUpPlan
-  /** Whether controllers are killed between the entries of a multi-entry decision. */
+  /** Whether controllers are killed partway through a change that spans several metadata entries. */
   readonly killsBetweenParts?: true
   /** When an operator starts finalizing the upgrade. If absent, the cluster starts finalized. */
   readonly finalizesAtUs?: number

@@ -13,7 +13,8 @@ const REPLAY_OFFSET_MS = 100
 /** The links have 10 Gbit/s, so that the disks are the bottleneck. */
 const FAST_LINKS = { delayMinUs: 50, delayMeanUs: 100, bytesPerUs: 1_250 }
 /**
- * The small producer's p99 latency must not exceed the time that the disk needs for this many bytes and round trips.
+ * The p99 latency limit for the low-volume producer: the disk's transfer time for `bytes`, plus `roundTrips` times the
+ * disk's latency.
  */
 const ALLOWED_LATENCY = { bytes: 4 * MIB, roundTrips: 6 }
 /**

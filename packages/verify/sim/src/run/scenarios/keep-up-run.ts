@@ -128,7 +128,10 @@ export class KeepUpRun implements ScenarioRun {
     await producer.sendAll(Array.from({ length }, (_, at) => ({ ...first, partition: at % partitions })))
   }
 
-  /** Sends the records for the plan's retried key, slow partition or backlog. They must not delay any other record. */
+  /**
+   * Sends the records that are meant to hold up the consumer. Depending on the plan, they cause retries, are slow to
+   * handle, or form a backlog. The consumer must still handle all other records on time.
+   */
   private async sendBlocker(producer: Producer): Promise<void> {
     const { situation, partitions, backlogPartitions } = this.plan
     const value = 'x'.repeat(BACKLOG.valueBytes)

@@ -69,8 +69,8 @@ export function compactedMigrationTopics({ seed, isMoving }: Run): readonly stri
 }
 
 /**
- * Returns how long clients may take to finish after the last fault, or undefined for the default. Migrations get
- * longer, because a quota can slow them down.
+ * Returns how long clients may take to finish after the last fault, or undefined for the default. Migrations are given
+ * more time, because a quota can slow them down.
  */
 export function clientsEndUs({ isMoving }: Run): number | undefined {
   return isMoving === true ? 500_000_000 : undefined

@@ -45,9 +45,9 @@ export function withRestores(plan: Plan): Plan {
 function allButOne(draw: Draw, brokers: readonly number[]): Action[] {
   const intact = draw.pick(brokers)
   const others = brokers.filter((id) => id !== intact)
-  // In most runs, cut the power of the brokers that will be restored. The controller notices the kill of the intact
-  // broker sooner than these power cuts, so the intact broker leaves the ISR first. After the restores, the controller
-  // therefore knows of no complete replica.
+  // In most runs, make the intact broker leave the ISR first, so that the controller knows of no complete replica after
+  // the restores. To do so, cut the power of the other brokers. The controller takes longer to notice a power cut than
+  // a killed process.
   const cut: Action[] = draw.chance(75)
     ? [{ kind: 'power-cut', atUs: RESTORE_US - 1, forUs: S / 2, nodes: others }]
     : []

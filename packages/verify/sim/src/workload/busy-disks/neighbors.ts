@@ -6,7 +6,7 @@ import { type BusyDisksPlan, MIB, type Neighbor } from './plan.ts'
 
 /** The broker that hosts the topics of all noisy neighbors. */
 export const LEADER = 1
-/** The follower for the small producer's topic. It also hosts the lagging replica of the `catch-up` job. */
+/** The broker that follows the low-volume producer's topic. It also hosts the lagging replica of the `catch-up` job. */
 export const FOLLOWER = 2
 const TOPIC_BYTES = 32 * MIB
 

@@ -3,7 +3,7 @@ import type { SimEnv } from '../client.ts'
 import type { Logs } from './logs.ts'
 import type { ConsumersPlan } from './plan.ts'
 
-/** The consumer guarantees that a run checks. */
+/** The names of the consumer invariants that a run checks. */
 export type ConsumerInvariant =
   | 'committed-means-handled'
   | 'handed-out-without-lease'

@@ -30,9 +30,9 @@ export type Situation = 'live traffic' | 'one busy partition' | 'a retried key' 
 const ALL_MODES = Object.keys(MODES) as readonly Mode[]
 
 /**
- * The combinations of consumer mode and traffic pattern that the seeds cycle through. Those that cannot keep up are
- * omitted. In a mode without concurrency, a slow handler blocks all records. In a queue, slow handlers can occupy every
- * slot.
+ * The combinations of consumer mode and traffic pattern that the seeds cycle through. A combination is omitted if even
+ * a correct consumer would fall behind. For example, a slow handler blocks all records in a mode without concurrency,
+ * and slow handlers can use up all of a queue's concurrency.
  */
 export const CASES: readonly (readonly [Mode, Situation])[] = [
   ...ALL_MODES.map((mode) => [mode, 'live traffic'] as const),
@@ -136,9 +136,9 @@ export function fixedCostMs({ mode, callMs, roundTripMs }: KeepUpPlan): number {
 }
 
 /**
- * Returns the share of all handler work that the busiest key or partition must wait for. It always waits for its own
- * records. It also waits for other records when they occupy all handler slots. Backlogged partitions compete for the
- * slots too, so the share is multiplied by `1 + backlogPartitions`.
+ * Returns the fraction of the total handler time that delays the busiest key or partition. Its own records count in
+ * full. Other records count only if they have to compete with it for handler slots. Backlogged partitions compete for
+ * the slots too, so the result is multiplied by `1 + backlogPartitions`.
  */
 function serialShare({ mode, partitions, hotPercent, concurrency, backlogPartitions }: KeepUpPlan): number {
   const { order } = MODES[mode]

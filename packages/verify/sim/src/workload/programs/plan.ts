@@ -132,7 +132,7 @@ export const PROGRAM_HOSTS = [1, 2, 3, 4].flatMap((at) => [
 /** What all programs of a run have in common. */
 type Shared = Omit<Common, 'name'>
 
-/** Draws the programs of a run whose faults last for `horizonUs`. */
+/** Randomly chooses the programs of a run. `horizonUs` is how long the run injects faults. */
 export function drawPrograms(
   draw: Draw,
   { horizonUs, copies }: { readonly horizonUs: number; readonly copies: boolean },

@@ -12,7 +12,7 @@ import { groupOf, ReadingProgram } from './reading.ts'
 import { RecreatingProgram } from './recreating.ts'
 
 const POLL_INTERVAL_MS = 100
-/** The time that members have to catch up after the last record is written. */
+/** How long group members may take to catch up after the last record is written. */
 const CATCH_UP_MS = 60_000
 /** The time allowed for the final offset commits. */
 const COMMITTED_MS = 3_000

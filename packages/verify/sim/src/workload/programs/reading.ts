@@ -132,7 +132,8 @@ export class ReadingProgram extends Program<MemberPlan> {
   }
 
   private async seekBack(consumer: GroupConsumer, topicPartition: TopicPartition, back: number): Promise<void> {
-    // Count back from the handled offset. Otherwise the seek could skip failed or unfinished records.
+    // Seek relative to the offset up to which all records have been handled. Seeking relative to a later offset could
+    // skip failed or unfinished records.
     const handled = this.client?.metrics().lag.find((entry) => nameOf(entry) === nameOf(topicPartition))?.handled
     if (handled === undefined) return
     const offset = Math.max(0, handled - back)

@@ -3,7 +3,7 @@ import type { SimEnv } from '../client.ts'
 import type { Jobs } from './jobs.ts'
 import type { QueuesPlan } from './plan.ts'
 
-/** The share group guarantees that a run checks. */
+/** The names of the share group invariants that a run checks. */
 export type QueueInvariant =
   | 'every-record-ends'
   | 'one-lock'
@@ -24,7 +24,7 @@ export interface QueueContext {
   /** The wall-clock time at virtual time 0. */
   readonly epochMs: number
   readonly jobs: Jobs
-  /** Whether workers have stopped letting locks expire on purpose. */
+  /** Once this is true, workers no longer deliberately let their locks expire. */
   isCalm: boolean
   readonly trace: (who: string, text: string) => void
   /** Counts an occurrence of a rare situation. */

@@ -49,7 +49,10 @@ export class RecurringTopics {
     return ++this.offsets
   }
 
-  /** Returns a unique setting value that identifies one creation of a topic. */
+  /**
+   * Returns a unique value to put in a new topic's config, so that topics created under the same name can be told
+   * apart.
+   */
   newMark(): string {
     return String(++this.marks)
   }

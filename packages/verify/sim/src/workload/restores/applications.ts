@@ -27,7 +27,7 @@ export interface ApplicationDeps {
   readonly trace: (text: string) => void
 }
 
-/** The applications of a run with restores, in one process with the real client. */
+/** The applications of the restore scenario. They share one process and use the real client. */
 export class Applications {
   private readonly deps: ApplicationDeps
   private readonly client: Client
@@ -95,7 +95,10 @@ export class Applications {
   }
 }
 
-/** Runs a transactional consumer and a queue on the topic `plain`, and restarts them until the process is killed. */
+/**
+ * Runs a transactional consumer and a share group consumer on the topic `plain`, and restarts them until the process is
+ * killed.
+ */
 export function startGroups({ process, trace }: Pick<ApplicationDeps, 'process' | 'trace'>): void {
   const supervise = async (application: (client: Client) => Promise<void>): Promise<never> => {
     for (;;) {

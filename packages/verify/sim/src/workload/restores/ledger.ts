@@ -61,7 +61,10 @@ export class Ledger {
     return { steps: this.acknowledgedSteps, transfers: this.transfers.filter(({ outcome }) => outcome === 'committed') }
   }
 
-  /** A value that is unique in the run, although restores reuse offsets. */
+  /**
+   * Returns a record value that is unique in the run. Offsets cannot identify records, because they are reused after a
+   * restore.
+   */
   newName(): string {
     return `v${++this.names}`
   }

@@ -27,7 +27,7 @@ const CONFIGS: Readonly<Record<string, Record<string, string>>> = {
   },
 }
 
-/** Administers and reads one cluster of a run with restores. Each call is retried until it succeeds. */
+/** Administers and reads one cluster in the restore scenario. Each call is retried until it succeeds. */
 export class SiteOperator {
   /** The most recent failure, which is reported if a call never succeeds. */
   failure = 'no call has failed'
@@ -69,7 +69,7 @@ export class SiteOperator {
     )
   }
 
-  /** Waits until both groups have finished their input. */
+  /** Waits until the consumer group and the share group have both processed all of the topic `plain`. */
   async awaitGroups({ hasMarkers = false } = {}): Promise<void> {
     await this.retry(async () => {
       const ends = await this.ends(['plain'])

@@ -42,7 +42,7 @@ type Headers = Pick<ConsumedRecord, 'headers'>
  */
 export class ScheduleLedger {
   readonly changes: Change[] = []
-  /** Whether the operator has asked to make the target compacted. */
+  /** Whether the operator has requested compaction for the topic to which scheduled records are delivered. */
   mayBeCompacted = false
   private readonly byId = new Map<string, Change[]>()
   private readonly nowMs: () => number
@@ -64,7 +64,10 @@ export class ScheduleLedger {
     if (outcome === 'acknowledged') change.acknowledgedMs = this.nowMs()
   }
 
-  /** Finds the `send` call behind a record of the schedule, target or dead letter topic. */
+  /**
+   * Finds the `send` call that scheduled a record. The record may come from the schedule topic, the target topic or the
+   * dead letter topic.
+   */
   find({ headers }: Headers): Scheduled {
     const serial = text(headers.find(({ key }) => key === SERIAL_HEADER)?.value ?? null)
     const change = this.changes[Number(serial ?? Number.NaN)]

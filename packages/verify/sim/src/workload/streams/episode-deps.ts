@@ -12,7 +12,10 @@ import type { Writer } from './writer.ts'
 export interface Brokers {
   killOne(forMs: number): void
   cutPower(forMs: number): void
-  /** Starts a new, empty cluster that has a copy of the bucket, and redirects the application to the new cluster. */
+  /**
+   * Starts a new, empty cluster that has a copy of the old cluster's object storage bucket, and redirects the
+   * application to the new cluster.
+   */
   replace(): void
 }
 

@@ -22,7 +22,7 @@ const TIMEOUT_MS = 40_000
 /** A clock jump that is long enough to close all windows of a program, even if one window feeds another. */
 const IDLE_MS = 48 * 3_600_000
 
-/** Compares what the workers have computed with what the topics of the cluster contain. */
+/** Checks the workers' results and state against the records in the cluster's topics. */
 export class Judge {
   resultCount = 0
   private readonly deps: JudgeDeps

@@ -10,8 +10,8 @@ export const WORKER_FAULTS = ['kill', 'power-cut', 'wipe', 'stop', 'close-client
 const BROKER_FAULTS = ['kill-broker', 'power-cut-of-brokers'] as const
 const GLOBAL_CHANGES = ['grow-global', 'grow-global-during-load', 'recreate-global', 'cut-for-days'] as const
 /**
- * Plan overrides that make a topic, a disk or a machine temporarily unavailable. Each belongs to one kind of plan in
- * `THEMES`, and applies to every eighth seed of that kind.
+ * Plan overrides that make a topic, a disk or a machine temporarily unavailable. Each key names an entry of `THEMES`.
+ * One in eight runs with that theme uses the override.
  */
 const LOSSES: Partial<Record<Theme, Partial<StreamsPlan>>> = {
   faults: { pattern: 'window', episodes: ['undelete-after-restart'] },

@@ -32,7 +32,7 @@ export interface CommittedResponse {
   readonly highWatermark: number
 }
 
-/** Fetches committed records from `from` on. Returns null if the leader does not respond, or returns an error. */
+/** Fetches committed records, starting at offset `from`. Returns null if the request fails or gets no response. */
 export async function readCommitted(
   client: SimClient,
   view: PartitionView,

@@ -14,7 +14,7 @@ describe('random consumer programs', () => {
     expect(counts.valuesRead).toBeGreaterThan(50)
   })
 
-  // Use a fresh process, because state that other test files leave in the test process can change a digest.
+  // Use a fresh process. State left behind by other test files could make two runs of the same seed differ.
   it('are deterministic', async () => {
     const cli = join(import.meta.dirname, '../../../src/cli.ts')
     const args = '--scenario consumers --first 2 --seeds 1 --repeat 1 --jobs 1'.split(' ')

@@ -1,8 +1,8 @@
 import { runSeed } from '../../../src/run/run.ts'
 
 /**
- * Runs a seed and returns how many live records were handled. On a violation, throws an error that includes the command
- * to reproduce the run.
+ * Runs a seed and returns how many records of live traffic (not backlog) the consumer handled. On a violation, throws
+ * an error that includes the command to reproduce the run.
  */
 export async function handledInTime(seed: number): Promise<number> {
   const { violation, counts } = await runSeed(seed, 'keep-up')

@@ -44,7 +44,7 @@ const open: Change = {
   },
 }
 
-/** Stops this console's job after the reassignments in progress. */
+/** Stops this console's reassignment job. Partitions that are already moving finish first. */
 const stopMoves: Change = {
   path: '/brokers/moves/stop',
   make: async ({ cluster, visitor }) => {

@@ -53,7 +53,8 @@ export class MoveJob extends MoveProgress {
     await withMover({ client, bytesPerSecond, progress: this, stop, warn }, async (mover) => {
       if (purpose.kind === 'balance') return mover.balance(plan.moves)
       await emptyBroker(client, { id: purpose.broker, mover, stop, approved: plan })
-      // Recompute the advice, because a controller may have failed since the plan was made.
+      // Check again whether the drained broker can be stopped, because a controller may have failed since the plan was
+      // made.
       this.afterwards = await afterwardsText(client.admin, purpose.broker)
     })
   }

@@ -63,7 +63,10 @@ const MAX_WAIT_MS = 500
  */
 const plans = new WeakMap<Visitor, Map<string, Entry>>()
 
-/** The plan for a purpose. A slow one is computed in the background while the page polls. */
+/**
+ * Returns the plan for balancing the cluster or draining a broker. If planning is slow, it continues in the background
+ * while the page polls.
+ */
 export async function planFor(visitor: Visitor, purpose: Purpose): Promise<Planning> {
   const own = plans.get(visitor) ?? new Map<string, Entry>()
   plans.set(visitor, own)

@@ -39,7 +39,9 @@ export function shownValue(part: DecodedPart, max = MAX_CHARACTERS): unknown {
   return text === null || (text.length <= max && estimateDepth(text) <= MAX_LEVELS) ? displayValue(part) : text
 }
 
-/** Returns an upper bound on the nesting depth, since brackets inside strings are counted too. */
+/**
+ * Returns the nesting depth of JSON text. This is only an estimate, because brackets inside strings are counted too.
+ */
 function estimateDepth(text: string): number {
   let [level, max] = [0, 0]
   for (const [sign] of text.matchAll(/[[\]{}]/g)) {

@@ -206,8 +206,8 @@ export function searchFor(request: PageRequest, decoder: RecordDecoder, wanted: 
   const job = known ?? new SearchJob(request, decoder, wanted)
   if (known === null) searches.add(visitor, name, job)
   if (isStopped) job.stop()
-  // Too many searches are running to resume this one. Show a note instead of throwing, so that the matches found so far
-  // stay visible.
+  // This search cannot resume, because too many others are running. Show a note instead of throwing, so that the
+  // matches found so far stay visible.
   else if (job.canResume(found) && !searches.canStart(visitor)) job.problem = FULL
   else job.resume(found)
   return job

@@ -109,8 +109,8 @@ async function planDeletions({ admin }: Client, topic: string, timeMs: number | 
     admin.partitionOffsets(topicPartitions, 'earliest'),
     admin.partitionOffsets(topicPartitions, 'latest'),
   ])
-  // Use `offsetsAt`, because it waits for leaders. A partition for which no offset is found is emptied, and that must
-  // not happen just because it has lost its leader.
+  // If this lookup finds no offset for a partition, all of the partition's records will be deleted. A missing leader
+  // must not have that effect, so use `offsetsAt`, which waits for leaders.
   const kept = timeMs === null ? [] : await admin.offsetsAt(topic, Math.max(0, timeMs))
   return topicPartitions.map((topicPartition, at) => {
     const [first, end] = [firsts[at] ?? null, ends[at] ?? null]

@@ -91,7 +91,8 @@ async function startSafeDeletion(
   const progress = new EventEmitter<{ progress: [string] }>()
   const onProgress = (text: string): void => void progress.emit('progress', text)
   const deletion = visitor.client.admin.backUpAndDeleteTopic(name, { topicId: id, onProgress })
-  // Only a cluster with a bucket reports progress, so there is no need to wait beyond the first progress report.
+  // Wait only until it is clear whether the cluster has a bucket. The first progress report proves that it does,
+  // because other clusters report no progress.
   const hasBucket = await Promise.race([
     deletion.then((report) => report.hasBucket),
     once(progress, 'progress').then(() => true),

@@ -48,7 +48,7 @@ type ScanResult = Schedule | 'no-schedule'
 
 const scans = new VisitorJobs<Scan<ScanResult>>(SCAN_LIMITS)
 
-/** Reads the schedule of a topic with the user's own client. */
+/** Reads the records that are scheduled for later delivery to a topic, with the user's own client. */
 export function scanSchedule(request: PageRequest, topic: { name: string; id: unknown }): Promise<Scan<ScanResult>> {
   const { client } = request.visitor
   const decoder = new RecordDecoder({ registry: userRegistry(request), onForbidden: 'report' })

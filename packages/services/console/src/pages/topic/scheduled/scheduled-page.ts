@@ -81,8 +81,8 @@ function details(schedule: Schedule): Markup {
 }
 
 /**
- * Whether the scan reached the end of the schedule topic, or was stopped only by an open transaction. A scan that
- * stopped earlier may have missed deliveries, which makes delivered records look overdue.
+ * Whether the scan reached the end of the schedule topic, or was stopped only by an open transaction. Otherwise a
+ * record that looks overdue may already have been delivered, with its delivery recorded in the unread part.
  */
 function isCurrent({ unread }: Schedule): boolean {
   return unread === null || unread.reason === 'open-transaction'
