@@ -3,7 +3,7 @@ import type { ConsumerHeartbeatResponse, ShareOutcome, ShareStateRound } from '.
 import { groupsConfig } from '../consumer/harness.ts'
 import { type Asked, ShardHarness } from '../shard-harness.ts'
 
-/** The share group `g`, and a store of start offsets that applies each round when the test says so. */
+/** The share group `g`, and a fake store of start offsets. Changes wait in `rounds` until the test applies them. */
 export class ShareWorld {
   readonly rounds: ShareStateRound[] = []
   /** Start offsets by `topicId:partition`. */

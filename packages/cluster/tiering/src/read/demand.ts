@@ -1,7 +1,7 @@
 import { exponentialBackoff, type IoError, LIMITS } from '@millrace/base'
 
 const BACKOFF_US = { first: 100_000, max: 5_000_000 }
-/** Throttling and timeouts are common, so readers see an error only after this many consecutive failures. */
+/** Throttling and timeouts are common, so readers see such an error only after this many consecutive failures. */
 const REPORTED_FAILURE = 3
 /**
  * A reader can pin a chunk for at most this multiple of `LIMITS.remotePinUs`, so that a slow reader does not block

@@ -45,7 +45,7 @@ export class Brokers {
   private running: ReadonlyMap<number, Address> = new Map()
   /** When each address last failed. The entry is removed when the broker responds again. */
   private readonly failedAt = new Map<string, number>()
-  /** The last lookup of each subject, such as a topic: the address that served it, and its sequence number. */
+  /** For each name that was looked up, such as a topic: the address used last, and the value of `lookUps` then. */
   private readonly turns = new Map<string, { readonly address: string; readonly number: number }>()
   private readonly idle = new IdleNames(IDLE_MS, (subject) => this.turns.delete(subject))
   private readonly lenders = new Set<ConnectionPool>()

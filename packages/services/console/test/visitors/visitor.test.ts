@@ -9,7 +9,7 @@ afterEach(() => void vi.useRealTimers())
 
 const CLUSTER = snapshot({ topics: ['a', 'b'].map((name) => topic(name)) })
 
-/** Returns a visitor whose visible topics come from `listTopics`. */
+/** Returns a function that lists the topics that a visitor can see, given the result of `listTopics`. */
 function visitorWith(listTopics: () => Promise<readonly { readonly name: string }[]>) {
   const admin = { listTopics, groups: { list: async () => [] }, acls: { list: async () => [] } }
   const visitor = new Visitor({ name: 'ann', client: { admin } as unknown as Client, mayChange: true })

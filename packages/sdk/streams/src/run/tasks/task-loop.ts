@@ -232,7 +232,7 @@ export class TaskLoop implements Disposable {
     this.progress = { ...this.progress, schemas }
     if (!hasReread) return
     task.jobs.restartBackground()
-    // The new schemas are committed even if no row has changed.
+    // Forget the last commit to force a new one, which records the new schemas even if no row has changed.
     this.committed = ''
     await this.commit()
   }

@@ -232,8 +232,8 @@ export class TieredRun {
 }
 
 /**
- * Measures the size of the chunk caches on disk. A power cut can bring deleted cache files back. The restarted broker
- * must remove those files before it caches a new chunk.
+ * Checks that the chunk caches on disk stay within their size limit. A restarted broker is exempt until it caches a new
+ * chunk, because a power cut can bring deleted cache files back.
  */
 class CacheSizes {
   private readonly inherited = new Map<SimNode, ReadonlySet<string>>()
