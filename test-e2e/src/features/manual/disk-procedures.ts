@@ -88,7 +88,7 @@ export const DISKS: readonly Procedure[] = [
       rmSync(site.node(3).data, { recursive: true })
       await site.start(3)
       await site.whole()
-      await site.run('failures', 'millrace topic elect TOPIC --unclean', { TOPIC: 'single' })
+      await site.run('failures', 'millrace topic elect orders', { orders: 'single' })
       await producer.send({ topic: 'single', value: 'after' })
       expect((await readBack(site.cluster.bootstrap, 'single', 0)).values).toEqual(['after'])
     },
