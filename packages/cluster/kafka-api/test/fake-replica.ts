@@ -139,7 +139,11 @@ export class FakeReplica implements Replica {
   }
 
   awaitDrain(done: () => void): boolean {
-    this.behind?.push(done)
+    this.behind?.push(() => {
+      // Copy the batches as a real log does, because the caller may now recycle its request buffer.
+      for (const [at, batch] of this.batches.entries()) this.batches[at] = Buffer.from(batch)
+      done()
+    })
     return this.behind !== null
   }
 

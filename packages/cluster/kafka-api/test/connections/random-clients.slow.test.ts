@@ -211,6 +211,7 @@ test.each(SEEDS)(
     }
     const { requestBudget, responseBudget } = of.listener as ServingListener
     expect([requestBudget.used, requestBudget.waitingBytes, responseBudget.used]).toEqual([0, 0, 0])
-    expect(of.world.log.lines).toEqual([])
+    // The test delays requests on purpose, so warnings about slow requests are expected.
+    expect(of.world.log.lines.filter(({ event }) => event !== 'slow request')).toEqual([])
   },
 )
