@@ -150,6 +150,7 @@ test('productionWorld has every part', () => {
     'log',
     'openObjectStore',
     'peers',
+    'processTimes',
     'raftStore',
     'random',
     'streams',
