@@ -31,7 +31,7 @@ step() { # name command...
 failed() { # name seconds
   record FAILED "$2" "$1"
   sed 's/\x1b\[[0-9;]*m//g' "$work/$1.log" >"$work/$1.plain"
-  { echo "=== FAILED: $1" && { grep -A 12 -E '^ *FAIL  |^seed [0-9]+(:| is not| gives)|^No seed took' "$work/$1.plain" | head -100 | grep . || tail -30 "$work/$1.plain"; }; } >>"$work/failures"
+  { echo "=== FAILED: $1" && { grep -A 12 -E '^ *FAIL  |^seed [0-9]+(:| is not| gives)|^No seed took|^FAILED  seeds ' "$work/$1.plain" | head -100 | grep . || tail -30 "$work/$1.plain"; }; } >>"$work/failures"
   return 1
 }
 

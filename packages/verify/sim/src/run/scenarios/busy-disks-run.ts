@@ -50,6 +50,10 @@ export class BusyDisksRun implements ScenarioRun {
     })
   }
 
+  get counts(): { readonly acked: number } {
+    return { acked: this.sends.filter(({ tookUs }) => tookUs !== Infinity).length }
+  }
+
   async run(): Promise<void> {
     const { plan, process, jobs } = this
     const { driver, cluster, schedule } = this.deps
