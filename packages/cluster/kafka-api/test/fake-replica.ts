@@ -113,8 +113,8 @@ export class FakeReplica implements Replica {
   }
 
   /**
-   * Always true, to stop the produce handler from recycling request buffers. This fake stores views into those buffers
-   * instead of copies.
+   * True by default, so that the produce handler recycles a request buffer only after `awaitDrain` calls back. Until
+   * then, this fake stores views into that buffer instead of copies.
    */
   hasStaged = true
 
