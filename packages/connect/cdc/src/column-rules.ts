@@ -44,7 +44,7 @@ export class ColumnRules {
     const types = compilePattern(config['datatype.propagate.source.type'])
     const typed: Rule = {
       order: PRECEDENCE.sourceType,
-      matches: (name, { type }) => columns(name) || types(type.name) || types(typePath(name, type.name)),
+      matches: (name, { type }) => columns(name) || typeNames(name, type.name).some((form) => types(form)),
       apply: withSourceType,
     }
     this.rules = [...named, typed].toSorted((a, b) => a.order - b.order)
@@ -81,9 +81,10 @@ export class ColumnRules {
   }
 }
 
-/** Returns the qualified name of a column's type: DATABASE.TYPE for MySQL, and SCHEMA.TYPE for PostgreSQL. */
-function typePath(column: string, type: string): string {
-  return [...column.split('.').slice(0, -2), type].join('.')
+/** Returns the names that select a column's type: TYPE, SCHEMA.TYPE and, as in Debezium, SCHEMA.TABLE.TYPE. */
+function typeNames(column: string, type: string): readonly string[] {
+  const table = column.split('.').slice(0, -1)
+  return [[], table.slice(0, -1), table].map((prefix) => [...prefix, type].join('.'))
 }
 
 const TRUNCATED = /^column\.truncate\.to\.(\d+)\.chars$/

@@ -171,6 +171,16 @@ describe('table and column filters', () => {
   })
 })
 
+it.each([
+  ['varchar', true],
+  ['public.varchar', true],
+  ['public.orders.varchar', true],
+  ['public.users.varchar', false],
+])('datatype.propagate.source.type=%s propagates the type: %s', (pattern, isPropagated) => {
+  const [record] = recordsOf({ 'datatype.propagate.source.type': pattern }, { operation: 'c', after: ROW })
+  expect(JSON.stringify(record?.value.schema).includes('VARCHAR')).toBe(isPropagated)
+})
+
 describe('masks', () => {
   const noteOf = (properties: Properties, note: string | null): unknown => {
     const [record] = recordsOf(properties, { operation: 'c', after: { ...ROW, note } })
