@@ -1,6 +1,6 @@
 import { html } from '@millrace/base'
 import { expect, test } from 'vitest'
-import { CUT, jsonMarkup, WHOLE } from '../../src/pages/topic/messages/json-text.ts'
+import { CUT, jsonMarkup, shownValue, WHOLE } from '../../src/pages/topic/messages/json-text.ts'
 
 const written = (value: unknown, limits = WHOLE): string =>
   html`${jsonMarkup(value, limits).markup}`.text.replaceAll('&quot;', '"')
@@ -29,4 +29,12 @@ test('a deep value takes no more time and memory than a flat one', () => {
   for (let level = 0; level < 180; level++) value = [value]
   expect(jsonMarkup(value, WHOLE).isCut).toBe(true)
   expect(written(value).length).toBeLessThan(5_000_000)
+})
+
+test('brackets inside strings do not count as nesting', () => {
+  const shown = (text: string): unknown => shownValue({ decoder: 'json', text } as never)
+  const deep = `${'["\\"]",'.repeat(300)}1${']'.repeat(300)}`
+  expect(typeof shown(deep)).toBe('string')
+  const flat = { path: '\\', text: '['.repeat(300), lines: '\n'.repeat(490_000) }
+  expect(shown(JSON.stringify(flat))).toEqual(flat)
 })

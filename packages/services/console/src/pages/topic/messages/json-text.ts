@@ -36,16 +36,17 @@ const MAX_LEVELS = 200
  */
 export function shownValue(part: DecodedPart, max = MAX_CHARACTERS): unknown {
   const { text } = part
-  return text === null || (text.length <= max && estimateDepth(text) <= MAX_LEVELS) ? displayValue(part) : text
+  return text === null || (text.length <= max && nestingDepth(text) <= MAX_LEVELS) ? displayValue(part) : text
 }
 
-/**
- * Returns the nesting depth of JSON text. This is only an estimate, because brackets inside strings are counted too.
- */
-function estimateDepth(text: string): number {
+/** Matches a string or a bracket. An unterminated string matches too, which keeps the running time linear. */
+const TOKEN = /"[^"\\]*(?:\\[^][^"\\]*)*"?|[[\]{}]/g
+
+function nestingDepth(text: string): number {
   let [level, max] = [0, 0]
-  for (const [sign] of text.matchAll(/[[\]{}]/g)) {
-    level += sign === '[' || sign === '{' ? 1 : -1
+  for (const [token] of text.matchAll(TOKEN)) {
+    if (token.startsWith('"')) continue
+    level += token === '[' || token === '{' ? 1 : -1
     max = Math.max(max, level)
   }
   return max
