@@ -2,6 +2,7 @@ import { LONG_MAX, bySimilarity } from '@millrace/base'
 import { BROKER_KEYS } from './broker-keys.ts'
 import { DROPPED_TOPIC_KEYS, TOPIC_KEYS, UNLIMITED_RECORD_BYTES } from './topic-keys.ts'
 import { withoutListener } from './listener-keys.ts'
+import { STRICT_GUARDS } from './operator-keys.ts'
 import { parseBoolean, parseList, parseInteger, writtenValue } from './value-rules.ts'
 import type { ConfigKey, Properties } from './config-key.ts'
 
@@ -83,6 +84,11 @@ export function brokerConfigValue(properties: Properties, name: string): string 
   const value = properties.get(name)
   if (value === undefined || brokerConfigProblem(name, value) !== null) return key?.default ?? ''
   return key === undefined ? value.trim() : writtenValue(key, value)
+}
+
+/** Whether guards refuse a risky action instead of warning. `properties` must combine dynamic and static settings. */
+export function hasStrictGuards(properties: Properties): boolean {
+  return parseBoolean(brokerConfigValue(properties, STRICT_GUARDS))
 }
 
 /** Returns a conflict between a topic's individually valid settings, or null if there is none. */

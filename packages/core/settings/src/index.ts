@@ -9,6 +9,7 @@ export { isConnectionLimit, parseAddressCounts, USUAL_CONNECTIONS } from './quot
 export { isSecurityKey } from './security-keys.ts'
 export { mirrorBytesPerSecond, firstProducerId, mirrorOrigin, mirrorSource, mirrorSourceText } from './mirror.ts'
 export type { MirrorSource } from './mirror.ts'
+export { STRICT_GUARDS } from './operator-keys.ts'
 export { storageLocation } from './tiering-keys.ts'
 export { DELETE_PROTECTION, DROPPED_TOPIC_KEYS, listedTopicKeys, MIRROR_SETTINGS, TOPIC_KEYS } from './topic-keys.ts'
 export { parseBoolean, parseList, parseInteger, writtenValue } from './value-rules.ts'

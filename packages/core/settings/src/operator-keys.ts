@@ -1,12 +1,15 @@
 import { LOG_LEVELS, parseLogLevel } from './log-levels.ts'
-import { type Declared, text, type ValueRule } from './value-rules.ts'
+import { boolean, type Declared, text, type ValueRule } from './value-rules.ts'
 
 const logLevel: ValueRule = {
   type: 'string',
   problem: (value) => (parseLogLevel(value) === null ? `must be one of ${LOG_LEVELS.join(', ')}` : null),
 }
 
-/** The broker settings that affect only logs and displayed names. */
+/** The cluster setting that makes guards refuse a risky action instead of warning about it. */
+export const STRICT_GUARDS = 'strict.guards.enable'
+
+/** The broker settings for logs, displayed names and guards. */
 export const OPERATOR_KEYS: Readonly<Record<string, Declared>> = {
   'cluster.name': [
     text,
@@ -18,5 +21,11 @@ export const OPERATOR_KEYS: Readonly<Record<string, Declared>> = {
     logLevel,
     'info',
     'The lowest level of the messages that the node logs: debug, info, warn, error or off. To change it while the node runs, use millrace log level.',
+  ],
+  [STRICT_GUARDS]: [
+    boolean,
+    'false',
+    'Whether to refuse the risky actions that otherwise only cause a warning, such as deleting a topic whose final restore point failed. Recommended for production; millrace security init sets it.',
+    'dynamic',
   ],
 }
