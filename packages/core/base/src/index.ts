@@ -1,4 +1,5 @@
 export * from './activity.ts'
+export * from './can-stop.ts'
 export * from './collections.ts'
 export * from './companions.ts'
 export { firstIndex } from './first-index.ts'

@@ -1,0 +1,98 @@
+// The rules that decide whether a cluster can do without some of its nodes. Voter changes, broker removal, rolling
+// restarts and the console all use them.
+
+/** A voter of the controller quorum. It is healthy if it responds, has caught up, and its disk has not stalled. */
+export interface VoterHealth {
+  readonly id: number
+  readonly isHealthy: boolean
+}
+
+/** The replication state of a partition. */
+export interface ReplicatedPartition {
+  readonly topic: string
+  readonly partition: number
+  /** All replicas, including those that a reassignment is adding or removing. */
+  readonly replicas: readonly number[]
+  /** The replicas that a reassignment is adding. */
+  readonly adding?: readonly number[]
+  readonly isr: readonly number[]
+  /** The replicas of demoted brokers that keep up. A controlled shutdown first brings them back into the ISR. */
+  readonly standby?: readonly number[]
+  /** The topic's `min.insync.replicas`. */
+  readonly minInSync: number
+}
+
+/** What {@link canStop} needs to know about a cluster. */
+export interface StopEvidence {
+  /** The brokers that are known to be running. A replica on any other broker does not count, even if it is in the ISR. */
+  readonly runningBrokers: ReadonlySet<number>
+  /** Empty if the cluster has no controller quorum, as in Kafka with ZooKeeper. */
+  readonly voters: readonly VoterHealth[]
+  readonly partitions: Iterable<ReplicatedPartition>
+}
+
+/** Describes a quorum or an ISR that would have too few members. */
+export interface Shortfall {
+  readonly needed: number
+  /** The healthy members that would remain. */
+  readonly remaining: readonly number[]
+  /** The members that would remain, but are down, stalled or behind. If there are none, waiting does not help. */
+  readonly missing: readonly number[]
+}
+
+/** A partition that would lose its leader (`offline`), or reject writes with `acks=all` (`under-min-isr`). */
+export interface PartitionShortfall extends Shortfall {
+  readonly topic: string
+  readonly partition: number
+  readonly effect: 'offline' | 'under-min-isr'
+}
+
+/** The result of {@link canStop}. */
+export interface StopVerdict {
+  /** Whether neither the quorum nor any partition would suffer. */
+  readonly canStop: boolean
+  readonly quorum: Shortfall | null
+  readonly partitions: readonly PartitionShortfall[]
+}
+
+/**
+ * Decides whether `nodes` can stop together. The quorum must keep a healthy majority even if none of them is a voter,
+ * because a broker needs the controller to transfer its leaderships.
+ */
+export function canStop(evidence: StopEvidence, nodes: readonly number[]): StopVerdict {
+  const stopping = new Set(nodes)
+  const quorum = quorumShortfall(evidence.voters, nodes)
+  const partitions: PartitionShortfall[] = []
+  for (const partition of evidence.partitions) {
+    const shortfall = partitionShortfall(partition, evidence.runningBrokers, stopping)
+    if (shortfall !== null) partitions.push(shortfall)
+  }
+  return { canStop: quorum === null && partitions.length === 0, quorum, partitions }
+}
+
+/**
+ * Returns null if `voters` have a healthy majority without the `stopping` nodes. To check a voter change, pass the
+ * voters as they would be after it.
+ */
+export function quorumShortfall(voters: readonly VoterHealth[], stopping: readonly number[] = []): Shortfall | null {
+  const needed = Math.floor(voters.length / 2) + 1
+  const others = voters.filter(({ id }) => !stopping.includes(id))
+  const remaining = others.filter(({ isHealthy }) => isHealthy).map(({ id }) => id)
+  if (voters.length === 0 || remaining.length >= needed) return null
+  return { needed, remaining, missing: others.filter(({ isHealthy }) => !isHealthy).map(({ id }) => id) }
+}
+
+function partitionShortfall(
+  { topic, partition, replicas, adding = [], isr, standby = [], minInSync }: ReplicatedPartition,
+  running: ReadonlySet<number>,
+  stopping: ReadonlySet<number>,
+): PartitionShortfall | null {
+  if (!isr.some((id) => stopping.has(id))) return null
+  // The leader caps the minimum at the replication factor, so a topic with one replica needs only that one.
+  const needed = Math.max(1, Math.min(minInSync, replicas.length - adding.length))
+  const others = replicas.filter((id) => !stopping.has(id))
+  const remaining = others.filter((id) => running.has(id) && (isr.includes(id) || standby.includes(id)))
+  if (remaining.length >= needed) return null
+  const missing = others.filter((id) => !remaining.includes(id))
+  return { topic, partition, effect: remaining.length === 0 ? 'offline' : 'under-min-isr', needed, remaining, missing }
+}
