@@ -1,4 +1,4 @@
-import type { Disk, Done, Histogram, IoError, Steps, Uuid } from '@millrace/base'
+import type { Disk, DiskDelay, Done, Histogram, IoError, Steps, Uuid } from '@millrace/base'
 import type { TimestampHit } from '@millrace/records'
 
 export type { BatchVerdict, TimestampHit } from '@millrace/records'
@@ -420,6 +420,13 @@ export interface LogDirectory {
    * with EAGAIN, and `open` and `close` eventually time out.
    */
   readonly stalled: boolean
+  /** How long the disk keeps its callers waiting. Its commits are the writes of the journal. */
+  readonly delay: DiskDelay
+  /**
+   * Makes one small synced write that changes nothing, so that `delay` also describes an idle disk. Without a journal,
+   * it syncs the directory. It does nothing while the previous probe is pending.
+   */
+  probe(): void
   /**
    * The `Disk` to use for non-log files in this directory. It is covered by stall detection: a hanging call sets
    * `stalled`, and all calls fail once `open` or `close` has timed out.

@@ -1,4 +1,14 @@
-import { assert, type Entry, type IoError, LIMITS, type RaftWrite, type Uuid, type VoterId } from '@millrace/base'
+import {
+  assert,
+  type DiskWatchdog,
+  type Done,
+  type Entry,
+  type IoError,
+  LIMITS,
+  type RaftWrite,
+  type Uuid,
+  type VoterId,
+} from '@millrace/base'
 import {
   createRaft,
   includesVoter,
@@ -16,9 +26,9 @@ import {
 } from '@millrace/raft'
 import { Applier } from './applier.ts'
 import { Confirmations } from './confirmations.ts'
-import { DiskWatch } from './disk-watch.ts'
 import { conflictEvent } from './lost-logs.ts'
 import type { MemberStore } from './member-store.ts'
+import { watchMetadataDisk } from './metadata-disk.ts'
 import type { SnapshotFiles, SnapshotId } from './snapshot-files.ts'
 import { snapshotVoterSet, type Snapshot } from './snapshot-format.ts'
 import type { SnapshotSource } from './snapshot-fetcher.ts'
@@ -65,7 +75,7 @@ export class RaftDriver {
   readonly #changes: VoterChanges
   readonly #confirmations: Confirmations
   readonly #ticker: Ticker
-  readonly #disk: DiskWatch
+  readonly #disk: DiskWatchdog
   #held: RaftSend[] = []
   #flushing = false
   #stopped = false
@@ -88,8 +98,8 @@ export class RaftDriver {
     this.#machine = createRaft(raftConfig(deps, tickMs), deps.store.raftStart())
     this.#confirmations = new Confirmations(this.#machine)
     const { world, config } = deps
-    this.#disk = new DiskWatch(world, config.directory, {
-      isFull: () => deps.store.log.waitsForSpace,
+    this.#disk = watchMetadataDisk(world, config.directory, {
+      isBlocked: () => deps.store.log.waitsForSpace,
       probe: () => this.#write({ token: 0 }),
       changed: (stalled) => this.step({ kind: 'disk', stalled }),
     })
@@ -198,7 +208,7 @@ export class RaftDriver {
   stop(): void {
     this.#stopped = true
     this.#ticker.cancel()
-    this.#disk.stop()
+    this.#disk.end()
     this.#applier.stop()
     this.#snapshots.stop()
   }
@@ -293,7 +303,8 @@ export class RaftDriver {
    */
   #write(write: RaftWrite): void {
     const { token, ...change } = write
-    const written = this.#disk.write((error) => {
+    const run = (done: Done<void>): void => this.#deps.store.log.write(change, done)
+    this.#disk.run({ path: this.#deps.config.directory, isCommit: true, run }, (error) => {
       if (this.#stopped) return
       // After a failed write the content of the disk is unknown, so nothing more may be written.
       if (error !== null) return this.#deps.failed(error)
@@ -302,16 +313,16 @@ export class RaftDriver {
       for (const { to, message } of free) this.#deps.send(to, message)
       this.step({ kind: 'persisted', token })
     })
-    this.#deps.store.log.write(change, written)
   }
 
   #read({ request, from, to }: { readonly request: number; readonly from: number; readonly to: number }): void {
-    const read = this.#disk.read<readonly Entry[]>((error, entries) => {
+    const run = (done: Done<readonly Entry[]>): void =>
+      this.#deps.store.log.read(from, to, LIMITS.raftAppendBytes, done)
+    this.#disk.run({ path: this.#deps.config.directory, run }, (error, entries) => {
       if (this.#stopped) return
       if (error !== null) return this.#deps.failed(error)
       this.step({ kind: 'entries', request, entries })
     })
-    this.#deps.store.log.read(from, to, LIMITS.raftAppendBytes, read)
   }
 
   /** Tells the listener about lost leadership. This must happen before another leader's entries are applied. */

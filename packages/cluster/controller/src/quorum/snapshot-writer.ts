@@ -1,6 +1,15 @@
-import { runInTurns, type IoError, LIMITS, type Steps, type Uuid, type World } from '@millrace/base'
+import {
+  type DiskWatchdog,
+  type Done,
+  type IoError,
+  LIMITS,
+  runInTurns,
+  type Steps,
+  type Uuid,
+  type World,
+} from '@millrace/base'
 import type { Applier } from './applier.ts'
-import type { DiskWatch } from './disk-watch.ts'
+import { snapshotCall } from './metadata-disk.ts'
 import type { SnapshotFiles, SnapshotId } from './snapshot-files.ts'
 import type { QuorumConfig, QuorumListener } from './types.ts'
 
@@ -11,7 +20,7 @@ export interface SnapshotWriterDeps {
   readonly clusterId: Uuid
   readonly files: SnapshotFiles
   readonly applier: Applier
-  readonly disk: DiskWatch
+  readonly disk: DiskWatchdog
   /** Called when a snapshot is on disk. The entries up to `trimTo` are no longer needed. */
   saved(point: SnapshotId & { readonly trimTo: number }): void
 }
@@ -69,7 +78,7 @@ export class SnapshotWriter {
 
   /** Takes a snapshot. The log keeps all entries since the previous snapshot; see `SnapshotFiles`. */
   #take(): void {
-    const { listener, files, clusterId, world, applier, disk } = this.#deps
+    const { listener, files, clusterId, world, applier, disk, config } = this.#deps
     const { index, term, voterSet } = applier
     const point = { index, term, trimTo: files.newest?.index ?? 0 }
     this.#isBusy = true
@@ -77,12 +86,12 @@ export class SnapshotWriter {
     runInTurns(world.timers, this.#collect(listener.takeSnapshot()), (content) => {
       if (this.#stopped) return
       applier.snapshotBytes = content.reduce((sum, { length }) => sum + length, 0)
-      const written = disk.snapshot(applier.snapshotBytes, (error) => {
+      const save = (done: Done<void>): void => files.save({ index, term, ...voterSet, clusterId }, content, done)
+      disk.run(snapshotCall(config.directory, applier.snapshotBytes, save), (error) => {
         const fields = { index, bytes: applier.snapshotBytes, parts: content.length }
         if (error === null) world.log.info(fields, 'metadata snapshot written')
         this.#written(point, error)
       })
-      files.save({ index, term, ...voterSet, clusterId }, content, written)
     })
   }
 

@@ -1,5 +1,8 @@
 import {
   type Disk,
+  type DiskDelay,
+  DiskStalled,
+  DiskWatchdog,
   type Done,
   IoError,
   isResourceShortage,
@@ -29,7 +32,6 @@ import { inOrder, type Step } from '../disk/flow.ts'
 import { reportForeign } from '../disk/foreign-files.ts'
 import { OpenFiles } from '../disk/open-files.ts'
 import { ShortageReporter } from '../disk/shortages.ts'
-import { DiskStalled, DiskWatchdog } from '../disk/disk-watchdog.ts'
 import { SyncScheduler } from '../disk/sync-scheduler.ts'
 import { type DiskViews, diskViews } from '../disk/disk-views.ts'
 import { IoScheduler } from '../disk/io-scheduler.ts'
@@ -93,6 +95,7 @@ class FileLogDirectory implements LogDirectory, PartitionDirDeps, StartupDeps, S
   writeBuffer: WriteBuffer | null = null
   private settled: SettledLogs | null = null
   private opened = false
+  private isProbing = false
   closing = false
   private readonly options: LogDirectoryOptions
   readonly checkpoints: DirectoryCheckpoints
@@ -102,7 +105,7 @@ class FileLogDirectory implements LogDirectory, PartitionDirDeps, StartupDeps, S
   constructor(base: World, options: LogDirectoryOptions) {
     const { path, flushMode, backgroundFlushMs, stallTimeoutMs: timeoutMs = Infinity } = options
     const events = {
-      changed: () => options.availabilityChanged?.(),
+      changed: (stalled: boolean, file: string) => this.onStallChanged(stalled, file),
       timedOut: (error: IoError) => this.onStallTimeout(error),
     }
     this.watchdog = new DiskWatchdog({ world: base, path, timeoutMs, ...events })
@@ -158,6 +161,10 @@ class FileLogDirectory implements LogDirectory, PartitionDirDeps, StartupDeps, S
     return this.watchdog.stalled
   }
 
+  get delay(): DiskDelay {
+    return this.watchdog
+  }
+
   get overloaded(): boolean {
     return this.failed === null && (this.journal?.backlog.isTooLarge === true || this.io.isBehind)
   }
@@ -181,6 +188,17 @@ class FileLogDirectory implements LogDirectory, PartitionDirDeps, StartupDeps, S
       this.opened = true
       done(null, opened)
     })
+  }
+
+  probe(): void {
+    if (this.isProbing || !this.opened || this.closing || this.failed !== null || this.full) return
+    this.isProbing = true
+    const done = (error: IoError | null): void => {
+      this.isProbing = false
+      if (error !== null && !this.closing && !this.isResourceExhausted(error)) this.fail(error)
+    }
+    if (this.journal === null) this.disk.syncDir(this.path, done)
+    else this.journal.addNoOp(done)
   }
 
   beginJournal(done: Done<void>): void {
@@ -360,6 +378,17 @@ class FileLogDirectory implements LogDirectory, PartitionDirDeps, StartupDeps, S
     for (const log of this.dirs.logs()) log.events.failed(error)
     // Fail the operations that are waiting for the disk.
     this.caughtUp()
+  }
+
+  private onStallChanged(stalled: boolean, file: string): void {
+    const { world, path, options } = this
+    if (stalled)
+      world.log.error(
+        { path, file },
+        `log directory ${path} is stalled: its disk has not responded for more than ${options.stallTimeoutMs} ms (broker.session.timeout.ms); check the disk and its mount`,
+      )
+    else world.log.info({ path }, `log directory ${path} is no longer stalled: its disk responds again`)
+    world.timers.after(0, () => options.availabilityChanged?.())
   }
 
   /**

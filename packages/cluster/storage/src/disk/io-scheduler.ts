@@ -1,10 +1,9 @@
-import { type Done, Histogram, type Timer, type World } from '@millrace/base'
-import type { DiskCall, DiskWatchdog } from './disk-watchdog.ts'
+import { type DiskCall, type DiskWatchdog, type Done, Histogram, type Timer, type World } from '@millrace/base'
 import { IoQueues, type IoRequest } from './io-queues.ts'
 
 const BEHIND_US = 1_000_000
 
-export interface ScheduledCall<T> extends IoRequest, DiskCall<T> {
+export interface ScheduledCall<T> extends IoRequest, Omit<DiskCall<T>, 'bytes'> {
   readonly done: Done<T>
 }
 

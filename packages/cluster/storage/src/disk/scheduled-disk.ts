@@ -1,5 +1,4 @@
-import type { DirEntry, Disk, Done, File, OpenMode, Volume } from '@millrace/base'
-import type { DiskCall } from './disk-watchdog.ts'
+import type { DirEntry, Disk, DiskCall, Done, File, OpenMode, Volume } from '@millrace/base'
 import type { IoScheduler } from './io-scheduler.ts'
 import { type IoPolicy, NO_BYTES, ScheduledFile, type ViewState } from './scheduled-file.ts'
 

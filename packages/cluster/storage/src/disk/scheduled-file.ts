@@ -79,7 +79,8 @@ export class ScheduledFile implements File {
     const { io, policy } = this.#view
     const bytes = parts.reduce((sum, part) => sum + part.length, 0)
     const run = (ended: Done<void>): void => this.#file.writeAt(at, parts, ended)
-    io.run({ ioClass: policy.writes, path: this.path, bytes: () => bytes, run, done: this.#keepOpen(done) })
+    const isCommit = policy.writes === 'commit'
+    io.run({ ioClass: policy.writes, isCommit, path: this.path, bytes: () => bytes, run, done: this.#keepOpen(done) })
   }
 
   read(at: number, into: Uint8Array, done: Done<number>): void {

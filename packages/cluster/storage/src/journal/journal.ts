@@ -223,6 +223,9 @@ export class Journal {
     inOrder(steps, done)
   }
 
+  /** Forces a journal write with an entry that changes nothing. */
+  readonly addNoOp = (done: Done<void>): void => this.push({ ...NO_OP, ...NO_PAYLOAD, done })
+
   /** Whether files of an earlier process are reused and have not been erased. */
   get hasInheritedFiles(): boolean {
     return this.files.hasInherited
@@ -244,8 +247,7 @@ export class Journal {
     this.eraseTimer = null
     if (this.options.space.full) return this.eraseSoon()
     this.files.retire()
-    const addGroup = (done: Done<void>): void => this.push({ ...NO_OP, ...NO_PAYLOAD, done })
-    inOrder([addGroup, (done) => this.checkpoints.next(done), addGroup], (error) => {
+    inOrder([this.addNoOp, (done) => this.checkpoints.next(done), this.addNoOp], (error) => {
       if (error !== null) this.eraseSoon()
     })
   }

@@ -5,8 +5,8 @@ export const RESILIENCE_BUGS: readonly PlantedBug[] = [
   rare(
     ['lasting-fault', 'lasting disk-hangs of the active controller'],
     bug('a controller does not notice that its disk hangs', [
-      'cluster/controller/src/quorum/disk-watch.ts',
-      'if (!this.stalled && this.#isOverdue) this.#change(true)',
+      'cluster/controller/src/quorum/metadata-disk.ts',
+      'hooks.changed(stalled, file)',
       '',
     ]),
   ),

@@ -1,4 +1,5 @@
-import { type Done, IoError, type Timer, type World } from '@millrace/base'
+import { IoError } from '../errors/errors.ts'
+import type { Done, Timer, World } from '../world/world.ts'
 
 const TICKS_PER_TIMEOUT = 18
 /** The timeout multiplier for background calls, as long as the disk keeps completing other calls. */
@@ -21,12 +22,17 @@ export class DiskStalled extends IoError {
   }
 }
 
+/** A call to a disk, as {@link DiskWatchdog} times it. */
 export interface DiskCall<T> {
   readonly path: string
+  /** Whether this is a synced write that acknowledgments wait for. Unlike a read, it cannot be served from a cache. */
+  readonly isCommit?: boolean
+  /** How many timeout periods the call gets on top of its usual time. */
+  readonly extraTimeouts?: number
   /** Whether this is a background call, which no client waits for. */
   readonly isBackground?: boolean
   /** Returns the number of bytes that the call transfers. */
-  bytes(): number
+  bytes?(): number
   /** Additional bytes that a sync may have to write, because a previous run of the node left them in the page cache. */
   readonly extraBytes?: number
   /**
@@ -36,15 +42,34 @@ export interface DiskCall<T> {
   run(done: Done<T>, progressed: () => void): void
 }
 
+/** How much a disk delays its callers. The times include pauses of the process. */
+export interface DiskDelay {
+  readonly stalled: boolean
+  /** The age of the oldest call in flight that is not background work, or 0 if there is none. */
+  readonly oldestPendingUs: number
+  /** The total time during which a commit was in flight, up to now. It never decreases. */
+  readonly waitedUs: number
+  /** The number of commits that have completed. */
+  readonly commits: number
+}
+
+/** The disk that a {@link DiskWatchdog} watches, and the callbacks of its owner. */
 export interface DiskWatchdogOptions {
   readonly world: World
   readonly path: string
   /** How long a call may take before the disk counts as stalled. Infinity disables the check. */
   readonly timeoutMs: number
-  /** Called in a later turn when `stalled` has changed. */
-  readonly changed: () => void
+  /** Called when `stalled` has changed. When a stall begins, `file` is the path of the overdue call. */
+  readonly changed: (stalled: boolean, file: string) => void
   /** Called repeatedly once a stall has lasted so long that startup or shutdown should give up. */
-  readonly timedOut: (error: IoError) => void
+  readonly timedOut?: (error: IoError) => void
+  /** Whether the calls in flight are known to be stuck, as on a full disk. That is a stall without the timeout. */
+  readonly isBlocked?: () => boolean
+  /**
+   * Makes a commit that changes nothing. With this option, a stall ends only when a commit takes less than half of the
+   * timeout, and a stalled disk is probed whenever it has been idle for the timeout.
+   */
+  readonly probe?: () => void
 }
 
 interface PendingCall {
@@ -52,16 +77,22 @@ interface PendingCall {
   readonly timeouts: number
   done: Done<unknown>
   beganTick: number
+  beganUs: number
 }
 
 /**
- * Detects hanging calls to a log directory's disk. The disk counts as stalled while any call is overdue. If only
- * background calls are in flight and none completes, a probe checks whether the disk still responds.
+ * Detects hanging calls to the disk of a log directory or of the metadata log. The disk counts as stalled while any call
+ * is overdue. If only background calls are in flight and none completes, a cheap call checks whether the disk responds.
  *
  * Time is measured in timer ticks, so a process pause counts as a single tick.
  */
-export class DiskWatchdog {
+export class DiskWatchdog implements DiskDelay {
   stalled = false
+  commits = 0
+  private runningCommits = 0
+  /** `waitedUs` as of `countedAtUs`. */
+  private countedUs = 0
+  private countedAtUs = 0
   /** The error with which all calls fail after `abandon`, or null before that. */
   private abandoned: IoError | null = null
   private readonly options: DiskWatchdogOptions
@@ -77,6 +108,19 @@ export class DiskWatchdog {
     this.options = options
     this.tickUs = Math.ceil((options.timeoutMs * 1000) / TICKS_PER_TIMEOUT)
     this.ended = options.timeoutMs === Infinity
+  }
+
+  get oldestPendingUs(): number {
+    const nowUs = this.options.world.clock.monotonicUs()
+    let ageUs = 0
+    for (const { call, beganUs } of this.running)
+      if (call.isBackground !== true) ageUs = Math.max(ageUs, nowUs - beganUs)
+    return ageUs
+  }
+
+  get waitedUs(): number {
+    this.countWait(this.options.world.clock.monotonicUs())
+    return this.countedUs
   }
 
   /** Call this before a synchronous call. Throws `IoError` if that would block the event loop. */
@@ -103,9 +147,11 @@ export class DiskWatchdog {
   }
 
   run<T>(call: DiskCall<T>, done: Done<T>): void {
-    const bytes = call.bytes() + (call.extraBytes ?? 0)
-    const timeouts = (call.isBackground === true ? BACKGROUND_TIMEOUTS : 1) + bytes / BYTES_PER_TIMEOUT
-    const pending = { call, timeouts, done: done as Done<unknown>, beganTick: this.ticks }
+    const bytes = (call.bytes?.() ?? 0) + (call.extraBytes ?? 0)
+    const timeouts =
+      (call.isBackground === true ? BACKGROUND_TIMEOUTS : 1) + (call.extraTimeouts ?? 0) + bytes / BYTES_PER_TIMEOUT
+    const beganUs = this.options.world.clock.monotonicUs()
+    const pending = { call, timeouts, done: done as Done<unknown>, beganTick: this.ticks, beganUs }
     if (this.abandoned === null) this.begin(pending)
     else this.reject(pending)
   }
@@ -129,15 +175,39 @@ export class DiskWatchdog {
   }
 
   private begin(pending: PendingCall): void {
+    const { clock } = this.options.world
+    const { call } = pending
     this.running.add(pending)
+    if (call.isCommit === true) {
+      this.countWait(pending.beganUs)
+      this.runningCommits++
+    }
     this.scheduleTick()
     const ended: Done<unknown> = (error, value) => {
       if (!this.running.delete(pending)) return
+      if (call.isCommit === true) {
+        this.countWait(clock.monotonicUs())
+        this.runningCommits--
+        this.commits++
+      }
       this.respondedTick = this.ticks
-      if (this.stalled && this.overdue() === null) this.clearStall()
+      if (this.stalled && this.endsStall(pending, error)) this.change(false, call.path)
       pending.done(error, value)
     }
-    pending.call.run(ended, () => (pending.beganTick = this.ticks))
+    call.run(ended, () => {
+      pending.beganTick = this.ticks
+      pending.beganUs = clock.monotonicUs()
+    })
+  }
+
+  private countWait(nowUs: number): void {
+    if (this.runningCommits > 0) this.countedUs += nowUs - this.countedAtUs
+    this.countedAtUs = nowUs
+  }
+
+  private endsStall({ call, beganTick }: PendingCall, error: IoError | null): boolean {
+    const isFastCommit = error === null && call.isCommit === true && this.ticks - beganTick < TICKS_PER_TIMEOUT / 2
+    return (isFastCommit || this.options.probe === undefined) && this.overdue() === null
   }
 
   private scheduleTick(): void {
@@ -146,41 +216,31 @@ export class DiskWatchdog {
 
   private readonly tick = (): void => {
     this.timer = null
-    if (this.running.size === 0) return
+    if (this.running.size === 0 && !this.stalled) return
     this.ticks++
     this.scheduleTick()
-    const { world, path, timeoutMs, timedOut } = this.options
-    if (this.ticks - this.respondedTick > 1 && [...this.running].every(({ call }) => call.isBackground === true))
-      this.run({ path, bytes: () => 0, run: (done) => world.disk.volume(path, done) }, () => undefined)
+    const { world, path, timeoutMs, timedOut, probe } = this.options
+    const silentTicks = this.ticks - this.respondedTick
+    if (this.running.size === 0) return silentTicks >= TICKS_PER_TIMEOUT ? probe?.() : undefined
+    if (silentTicks > 1 && [...this.running].every(({ call }) => call.isBackground === true))
+      this.run({ path, run: (done) => world.disk.volume(path, done) }, () => undefined)
     const overdue = this.overdue()
     if (overdue === null) return
-    if (!this.stalled) this.stall(overdue)
+    if (!this.stalled) this.change(true, overdue.path)
     else if ((this.ticks - this.stalledTick) * this.tickUs >= Math.max(timeoutMs * 1000, MIN_STALL_TIMEOUT_US))
-      timedOut(new IoError('EOTHER', overdue.path, 'the disk does not respond'))
+      timedOut?.(new IoError('EOTHER', overdue.path, 'the disk does not respond'))
   }
 
   private overdue(): DiskCall<unknown> | null {
+    const isBlocked = this.options.isBlocked?.() === true
     for (const { call, timeouts, beganTick } of this.running)
-      if (this.ticks - beganTick > Math.round(timeouts * TICKS_PER_TIMEOUT)) return call
+      if (isBlocked || this.ticks - beganTick > Math.round(timeouts * TICKS_PER_TIMEOUT)) return call
     return null
   }
 
-  private stall(call: DiskCall<unknown>): void {
-    const { world, path, timeoutMs, changed } = this.options
-    this.stalled = true
+  private change(stalled: boolean, file: string): void {
+    this.stalled = stalled
     this.stalledTick = this.ticks
-    world.log.error(
-      { path, file: call.path },
-      `log directory ${path} is stalled: its disk has not responded for more than ${timeoutMs} ms (broker.session.timeout.ms); check the disk and its mount`,
-    )
-    world.timers.after(0, changed)
-  }
-
-  private clearStall(): void {
-    const { world, path, changed } = this.options
-    this.stalled = false
-    if (this.ended) return
-    world.log.info({ path }, `log directory ${path} is no longer stalled: its disk responds again`)
-    world.timers.after(0, changed)
+    if (!this.ended) this.options.changed(stalled, file)
   }
 }
