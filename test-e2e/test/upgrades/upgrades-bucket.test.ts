@@ -11,7 +11,7 @@ import { readBack } from '../../src/harness/cluster/clients/read-back.ts'
 import { ClusterView } from '../../src/harness/cluster/cluster-view.ts'
 import { CLI, MILLRACE, type NodeProgram } from '../../src/harness/cluster/node-program.ts'
 import { FEW_INTERNAL_PARTITIONS, ProcessCluster } from '../../src/harness/cluster/process-cluster.ts'
-import { LAST_RELEASE, releasedProgram, releases, upgradeNode } from '../../src/harness/cluster/released-program.ts'
+import { RELEASE_0_1, releasedProgram, releases, upgradeNode } from '../../src/harness/cluster/released-program.ts'
 
 const TOPIC = 'orders'
 const UNFINALIZED = 'finalize.new.cluster=false'
@@ -37,11 +37,11 @@ async function trimAndLose(cluster: ProcessCluster, offset: number): Promise<voi
   await cluster.stop()
 }
 
-it.runIf(releases.includes(LAST_RELEASE))(
-  'the last release can restore from the bucket of an upgraded cluster until that is finalized',
+it.runIf(releases.includes(RELEASE_0_1))(
+  'version 0.1 can restore from the bucket of an upgraded cluster until that is finalized',
   { timeout: 600_000 },
   async () => {
-    const released = await releasedProgram(LAST_RELEASE)
+    const released = await releasedProgram(RELEASE_0_1)
     const url = newBucket()
     const start = async (program: NodeProgram, ...lines: readonly string[]): Promise<ProcessCluster> => {
       const settings = [...FEW_INTERNAL_PARTITIONS, `remote.log.storage.url=${url}`, ...lines]
@@ -86,12 +86,12 @@ it.runIf(releases.includes(LAST_RELEASE))(
   },
 )
 
-it.runIf(releases.includes(LAST_RELEASE))(
-  'a topic that was deleted under the last release is undeleted after the finalization',
+it.runIf(releases.includes(RELEASE_0_1))(
+  'a topic that was deleted under version 0.1 is undeleted after the finalization',
   { timeout: 600_000 },
   async () => {
     const settings = [...FEW_INTERNAL_PARTITIONS, `remote.log.storage.url=${newBucket()}`]
-    const cluster = await ProcessCluster.start(1, settings, await releasedProgram(LAST_RELEASE))
+    const cluster = await ProcessCluster.start(1, settings, await releasedProgram(RELEASE_0_1))
     onTestFinished(() => cluster.stop())
     await using client = createClient({ bootstrap: cluster.bootstrap, retryTimeoutMs: 120_000 })
     const { admin } = client

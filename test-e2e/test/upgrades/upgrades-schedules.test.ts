@@ -6,7 +6,7 @@ import * as present from '@millrace/client'
 import { expect, it, onTestFinished } from 'vitest'
 import { FEW_INTERNAL_PARTITIONS, ProcessCluster } from '../../src/harness/cluster/process-cluster.ts'
 import {
-  LAST_RELEASE,
+  RELEASE_0_1,
   releasedCheckout,
   releasedMain,
   releasedProgram,
@@ -16,16 +16,16 @@ import {
 
 const WAIT = { timeout: 120_000, interval: 100 }
 
-it.skipIf(!releases.includes(LAST_RELEASE))(
-  'schedules, retries and tools of the last release work after an upgrade',
+it.skipIf(!releases.includes(RELEASE_0_1))(
+  'schedules, retries and tools of version 0.1 work after an upgrade',
   async () => {
-    const cluster = await ProcessCluster.start(1, FEW_INTERNAL_PARTITIONS, await releasedProgram(LAST_RELEASE))
+    const cluster = await ProcessCluster.start(1, FEW_INTERNAL_PARTITIONS, await releasedProgram(RELEASE_0_1))
     onTestFinished(() => cluster.stop())
     const { bootstrap } = cluster
-    const entry = join(await releasedCheckout(LAST_RELEASE), 'packages/sdk/client/src/index.ts')
+    const entry = join(await releasedCheckout(RELEASE_0_1), 'packages/sdk/client/src/index.ts')
     const released = (await import(pathToFileURL(entry).href)) as typeof present
     const releasedCommand = async (...args: string[]): Promise<Record<string, string>[]> => {
-      const line = [await releasedMain(LAST_RELEASE), ...args, '--json', '-b', bootstrap.join()]
+      const line = [await releasedMain(RELEASE_0_1), ...args, '--json', '-b', bootstrap.join()]
       const { stdout } = await promisify(execFile)(process.execPath, line)
       return stdout
         .trim()
