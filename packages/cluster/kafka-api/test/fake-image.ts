@@ -55,6 +55,8 @@ export class FakeImage implements ClusterImage {
       protocolVersion: 1,
       fenced: false,
       shuttingDown: false,
+      demotion: null,
+      awaitsRelief: false,
       generations: [],
       outdated: [],
       fullDirectories: [],

@@ -79,3 +79,4 @@ export { isCordoned, isLogDirCordoned, type LogDirReport } from './brokers/log-d
 export { tierGeneration } from './tiering/tier-generation.ts'
 export { isDeleteProtected } from './topics/delete-protection.ts'
 export { rowRecord } from './records/records.ts'
+export { avoidsLeadership, canSpare, isDemoted, machineOf, sparedReplicas } from './partitions/isr-floor.ts'

@@ -35,6 +35,7 @@ import { ImageState } from './image/state.ts'
 import { commitTiers } from './tiering/tier-commits.ts'
 import { locateTier } from './tiering/tier-location.ts'
 import { createPartitions, createTopics, deleteTopics, MAX_UNSPLIT_PARTITIONS } from './topics/topics.ts'
+import { setDemotion } from './brokers/demotions.ts'
 
 /**
  * The controller's logic as a state machine. `handle` turns a request into a decision: a response and a list of
@@ -87,6 +88,7 @@ const HANDLERS: Handlers = {
   fenceBrokers,
   settlePartitions,
   unregisterBroker,
+  setDemotion,
   alterPartitions,
   quarantine,
   replaceLeaders,

@@ -1,7 +1,7 @@
 import type { ErrorCode, Uuid } from '@millrace/base'
 import type { Acl, AclFilter, ScramCredential, ScramMechanism } from '@millrace/security'
 import type { BalancerStep } from './balancer/progress.ts'
-import type { DirectoryGeneration, EndpointImage, PartitionImage } from './image/image.ts'
+import type { Demotion, DirectoryGeneration, EndpointImage, PartitionImage } from './image/image.ts'
 import type { DirectoryAssignment, LogDirReport } from './brokers/log-dirs.ts'
 import type { MetadataRecord } from './records/records.ts'
 import type { RestoreStep } from './tiering/restore-state.ts'
@@ -280,6 +280,14 @@ export interface Requests {
    */
   settlePartitions: { request: object; response: number }
   unregisterBroker: { request: { readonly brokerId: number }; response: Outcome }
+  /**
+   * Sets the demotion of brokers, or lifts it with null. At most one machine can be demoted or on probation, and an
+   * automatic demotion never replaces a manual one. Both are refused with POLICY_VIOLATION.
+   */
+  setDemotion: {
+    request: { readonly brokerIds: readonly number[]; readonly demotion: Demotion | null }
+    response: Outcome
+  }
   alterPartitions: {
     request: { readonly brokerId: number; readonly brokerEpoch: number; readonly items: readonly IsrProposal[] }
     response: readonly IsrResponse[]

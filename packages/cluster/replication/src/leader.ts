@@ -293,6 +293,7 @@ export class Leader {
 
   private mayJoinIsr(follower: FollowerState): boolean {
     if (follower.inMaximalIsr || !follower.connected || follower.durableEnd === -1) return false
+    if (this.isSpared(follower)) return false
     const broker = this.replica.brokers.get(follower.brokerId)
     if (broker === undefined || !broker.eligible || broker.epoch !== follower.brokerEpoch) return false
     return follower.joinBackoff.retryAtUs <= this.replica.clock.nowUs
@@ -320,10 +321,25 @@ export class Leader {
     const { clock, lagTimeMaxUs } = this.replica
     const lags = (follower: FollowerState): boolean =>
       follower.inSync && (follower.leaving || clock.nowUs - follower.caughtUpUs > lagTimeMaxUs)
-    if (!this.followers.all.some(lags)) return
+    if (!this.followers.all.some(lags)) return this.maybeRemoveSpared()
     const out = new Set(this.followers.all.filter(lags).map((follower) => follower.brokerId))
     this.propose(this.isr.latest.filter((id) => !out.has(id)))
     if (this.isr.latest.length - out.size < this.minInsyncReplicas) this.resignation.prepare()
+  }
+
+  /**
+   * Removes demoted followers that the ISR no longer needs, as after `min.insync.replicas` was lowered. `spared` is
+   * valid only for the ISR in the metadata, so this waits for the metadata of the last change.
+   */
+  private maybeRemoveSpared(): void {
+    const { spared, partitionEpoch } = this.state
+    if (spared === undefined || spared.length === 0 || partitionEpoch !== this.isr.partitionEpoch) return
+    const needed = this.isr.latest.filter((id) => id === this.replica.brokerId || !spared.includes(id))
+    if (needed.length < this.isr.latest.length) this.propose(needed)
+  }
+
+  private isSpared({ brokerId }: FollowerState): boolean {
+    return this.state.spared?.includes(brokerId) === true
   }
 
   private maybeResign(): void {

@@ -37,6 +37,8 @@ export interface PartitionState {
   readonly uploaded?: { readonly endOffset: number; readonly lastEpoch: number } | null
   /** `min.insync.replicas`, already capped at the number of replicas. */
   readonly minInsyncReplicas: number
+  /** The demoted replicas that the ISR can spare. They keep replicating, but the leader keeps them out of the ISR. */
+  readonly spared?: readonly number[]
 }
 
 /** The leader epochs from `from` up to, but not including, `to`. */

@@ -13,7 +13,7 @@ import type { BrokerState, PartitionState } from '@millrace/replication'
 export function partitionState(
   image: PartitionImage,
   minInsyncReplicas: number,
-  head: TierHead | null = null,
+  { head = null, spared = [] }: { readonly head?: TierHead | null; readonly spared?: readonly number[] } = {},
 ): PartitionState {
   const {
     replicas,
@@ -44,6 +44,7 @@ export function partitionState(
     keptEpochs,
     staleLeaderEpoch,
     uploaded: head,
+    spared,
     minInsyncReplicas: neededInSync(image, minInsyncReplicas),
   }
 }
@@ -55,6 +56,8 @@ export function partitionState(
  */
 export class BrokerStates {
   map: ReadonlyMap<number, BrokerState> = new Map()
+  /** The brokers from which `map` was built. */
+  private images: ReadonlyMap<number, BrokerImage> = new Map()
 
   /** Refreshes the given brokers, and returns the IDs of those that changed. */
   update(image: ClusterImage, ids: Iterable<number>): ReadonlySet<number> {
@@ -63,8 +66,13 @@ export class BrokerStates {
       const [known, broker] = [this.map.get(id), image.brokers.get(id)]
       const now = broker && toBrokerState(broker)
       if (known?.epoch !== now?.epoch || known?.eligible !== now?.eligible) changed.add(id)
+      const old = this.images.get(id)
+      if (old?.demotion?.stage !== broker?.demotion?.stage || old?.awaitsRelief !== broker?.awaitsRelief)
+        changed.add(id)
     }
-    if (changed.size > 0) this.map = new Map(Array.from(image.brokers, ([id, broker]) => [id, toBrokerState(broker)]))
+    if (changed.size === 0) return changed
+    this.images = new Map(image.brokers)
+    this.map = new Map(Array.from(image.brokers, ([id, broker]) => [id, toBrokerState(broker)]))
     return changed
   }
 }

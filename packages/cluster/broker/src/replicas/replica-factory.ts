@@ -1,5 +1,5 @@
 import type { Uuid } from '@millrace/base'
-import { minInsyncReplicas, type PartitionImage } from '@millrace/metadata'
+import { minInsyncReplicas, type PartitionImage, sparedReplicas } from '@millrace/metadata'
 import { createPartition } from '@millrace/replication'
 import { brokerConfigValue, storageLocation } from '@millrace/settings'
 import type { MetadataDelta } from '../controller-link/metadata-delta.ts'
@@ -71,7 +71,8 @@ export class ReplicaFactory {
     }
     replica.deletedEnd = this.deps.membership.image.deletedEnd(image.topicId, image.partition)
     const minInsync = minInsyncReplicas(this.deps.membership.image, image.topic)
-    replica.update(image, partitionState(image, minInsync, head), this.brokers.map)
+    const spared = sparedReplicas(this.deps.membership.image, image)
+    replica.update(image, partitionState(image, minInsync, { head, spared }), this.brokers.map)
   }
 
   settingsFor({ topicId, topic }: PartitionImage): TopicSettings {

@@ -164,6 +164,8 @@ function partitionChanges(
     epoch: -1,
     fenced: true,
     shuttingDown: false,
+    demotion: old?.demotion ?? null,
+    awaitsRelief: false,
   }
   const damaged = new Set(request.damaged.map(partitionIdKey))
   const itself = new Set([brokerId])

@@ -145,6 +145,27 @@ export interface BrokerImage {
    * gets a new generation.
    */
   readonly outdated: readonly Uuid[]
+  /** The broker's demotion, or null if it has none. A demotion survives a restart of the broker. */
+  readonly demotion: Demotion | null
+  /**
+   * Whether the broker has asked to shut down, and waits for demoted replicas to take its place in ISRs. It no longer
+   * counts toward the ISR floor.
+   */
+  readonly awaitsRelief: boolean
+}
+
+/** The state of a broker that is or was kept out of the write path, because it is slow or an operator asked for it. */
+export interface Demotion {
+  /**
+   * - `demoted`: The broker leads nothing that another can lead, and is outside the ISRs that can spare it.
+   * - `probation`: The broker may join all ISRs, but does not get its leaderships back yet.
+   * - `readmitted`: The broker is treated like any other. The state only remembers `probationMs` for a relapse.
+   */
+  readonly stage: 'demoted' | 'probation' | 'readmitted'
+  readonly cause: 'manual' | 'disk' | 'pauses' | 'network' | 'unknown'
+  /** When the stage began, in Unix time. */
+  readonly sinceMs: number
+  readonly probationMs: number
 }
 
 /**

@@ -35,7 +35,7 @@ export function snapshotParts(
     section(finalizedLevel === null ? [] : [finalizedLevel], (level) => ({ name: 'finalizedLevel', value: { level } })),
     section(clusterId === null ? [] : [clusterId], (id) => ({ name: 'cluster', value: { clusterId: id } })),
     section(image.features, ([name, level]) => ({ name: 'featureLevel', value: { name, level } })),
-    section(image.brokers.values(), brokerRecord),
+    section([...image.brokers.values()].flatMap(brokerRecords), (record) => record),
     { count: topics.size + image.partitionCount, records: topicRecords([...topics.values()]) },
     ...CONFIG_KINDS.map((kind) =>
       nested(image.configured(kind), (resource, name, value) => configRecord({ kind, name: resource }, name, value)),
@@ -117,12 +117,14 @@ export function configRecord(resource: ConfigResource, name: string, value: stri
   }
 }
 
-function brokerRecord(broker: BrokerImage): MetadataRecord {
-  const { id, flushMode, ...rest } = broker
-  return {
-    name: 'registerBroker',
-    value: { ...rest, brokerId: id, flushMode: flushMode === 'fsync' ? 0 : 1 },
-  }
+function brokerRecords(broker: BrokerImage): MetadataRecord[] {
+  const { id: brokerId, flushMode, demotion, awaitsRelief, ...rest } = broker
+  const records: MetadataRecord[] = [
+    { name: 'registerBroker', value: { ...rest, brokerId, flushMode: flushMode === 'fsync' ? 0 : 1 } },
+  ]
+  if (demotion !== null) records.push({ name: 'brokerDemotion', value: { brokerId, demotion } })
+  if (awaitsRelief) records.push({ name: 'brokerAwaitsRelief', value: { brokerId } })
+  return records
 }
 
 /** The record with the whole state of a partition. */

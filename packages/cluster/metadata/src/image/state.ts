@@ -7,6 +7,7 @@ import type {
   BrokerImage,
   ClusterImage,
   ConfigResource,
+  Demotion,
   DirectoryGeneration,
   FollowedImage,
   ImageChanges,
@@ -238,11 +239,12 @@ export class ImageState implements FollowedImage {
         return this.registerBroker(record.value, index)
       case 'brokerChange':
         return this.changeBroker(record.value)
+      case 'brokerDemotion':
+        return this.markBroker(record.value.brokerId, { demotion: record.value.demotion as Demotion | null })
+      case 'brokerAwaitsRelief':
+        return this.markBroker(record.value.brokerId, { awaitsRelief: true })
       case 'unregisterBroker':
-        this.brokers.delete(record.value.brokerId)
-        this.settings.broker.delete(String(record.value.brokerId))
-        this.changes?.broker(record.value.brokerId)
-        return
+        return this.unregisterBroker(record.value.brokerId)
       case 'config':
         return this.setConfig(record.value)
       case 'featureLevel':
@@ -303,7 +305,22 @@ export class ImageState implements FollowedImage {
       id: brokerId,
       epoch: epoch === -1 ? index : epoch,
       flushMode: flushMode === 0 ? 'fsync' : 'pagecache',
+      demotion: this.brokers.get(brokerId)?.demotion ?? null,
+      awaitsRelief: false,
     })
+    this.changes?.broker(brokerId)
+  }
+
+  private unregisterBroker(brokerId: number): void {
+    this.brokers.delete(brokerId)
+    this.settings.broker.delete(String(brokerId))
+    this.changes?.broker(brokerId)
+  }
+
+  private markBroker(brokerId: number, mark: Partial<Pick<BrokerImage, 'demotion' | 'awaitsRelief'>>): void {
+    const old = this.brokers.get(brokerId)
+    assert(old !== undefined, `broker ${brokerId} is not registered`)
+    this.brokers.set(brokerId, { ...old, ...mark })
     this.changes?.broker(brokerId)
   }
 

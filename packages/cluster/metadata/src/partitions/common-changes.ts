@@ -3,6 +3,7 @@ import type { Uuid } from '@millrace/base'
 import { type PartitionImage, UNASSIGNED } from '../image/image.ts'
 import { isReassigning } from '../placement/reassignment.ts'
 import type { ElectionContext, RequestedChange } from './requested-change.ts'
+import { isDemoted } from './isr-floor.ts'
 
 /**
  * Whether a leaderless partition needs no change, because it is waiting for an ELR member and none of its replicas can
@@ -31,8 +32,8 @@ function isOrdinary(partition: PartitionImage): boolean {
 
 /**
  * Returns the new ISR if the change qualifies for the fast path, or else null. A change qualifies if the partition has
- * a leader both before and after it, and no reassignment, stale replica, lost directory or full disk is involved.
- * `buildFastPathChange` then gives the same result as `buildGeneralChange` at a fraction of the cost.
+ * a leader both before and after it, and no reassignment, stale replica, lost directory, full disk or demoted ISR member
+ * is involved. `buildFastPathChange` then gives the same result as `buildGeneralChange` at a fraction of the cost.
  */
 export function fastPathIsr(
   partition: PartitionImage,
@@ -48,6 +49,7 @@ export function fastPathIsr(
     const directory = directories[at] as Uuid
     if (context.eligible(broker, directory)) {
       if (!context.hasSpace(broker, directory)) return null
+      if (isDemoted(context.broker(broker)) && isr.includes(broker)) return null
     } else if (context.currentDirectory(broker, directory) !== directory) return null
     else if (isr.includes(broker)) isr = isr.filter((member) => member !== broker)
   }

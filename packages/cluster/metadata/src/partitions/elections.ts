@@ -7,6 +7,7 @@ import type { SplitDecision } from '../split-decision.ts'
 import type { MetadataRecord, RecordValue } from '../records/records.ts'
 import type { ResponseOf, RequestOf, ElectionResult, Outcome } from '../requests.ts'
 import { isActive, PartitionDecider } from './partition-decider.ts'
+import { avoidsLeadership } from './isr-floor.ts'
 
 /**
  * Runs the elections that an operator requests. A preferred election picks the preferred leader. An unclean election
@@ -60,7 +61,7 @@ function electOne(decider: PartitionDecider, partition: PartitionImage, election
   if (election === 'preferred' && leader !== partition.replicas[0])
     return rejected(
       ErrorCode.PREFERRED_LEADER_NOT_AVAILABLE,
-      `the preferred leader, broker ${partition.replicas[0]}, is not in sync`,
+      `the preferred leader, broker ${partition.replicas[0]}, is ${avoidsLeadership(decider.broker(partition.replicas[0] as number)) ? 'demoted' : 'not in sync'}`,
     )
   if (leader === -1)
     return rejected(ErrorCode.ELIGIBLE_LEADERS_NOT_AVAILABLE, 'no broker with a replica of the partition is running')
@@ -89,7 +90,7 @@ export function* balanceLeaders(
   }
   let records: MetadataRecord[] = []
   for (const broker of state.brokers.values())
-    if (isActive(broker) && brokers?.includes(broker.id) !== false)
+    if (isActive(broker) && !avoidsLeadership(broker) && brokers?.includes(broker.id) !== false)
       records = yield* splitter.each(state.displacedFrom(broker.id), elect, records)
   return { records, response: moved }
 }

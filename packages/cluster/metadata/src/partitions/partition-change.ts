@@ -13,6 +13,7 @@ import {
 } from '../placement/reassignment.ts'
 import type { MetadataRecord } from '../records/records.ts'
 import type { RequestedChange, ElectionContext } from './requested-change.ts'
+import { avoidsLeadership, canSpare, fittestLeader, withoutSpared } from './isr-floor.ts'
 
 /**
  * This file works out how a requested partition change affects the ISR, the eligible leader replicas (ELR) and the
@@ -63,7 +64,7 @@ function buildFastPathChange(
   requested: RequestedChange,
   context: ElectionContext,
 ): MetadataRecord | null {
-  const leader = leaderWithin(partition, isr, requested)
+  const leader = leaderWithin(partition, isr, requested, context)
   const isEnough = isr.length >= neededInSync(partition, context.minIsr)
   const elr = isEnough ? EMPTY : computeElr(partition, isr, completeReplicas(partition, requested), context)
   const moved = leader !== partition.leader
@@ -104,6 +105,7 @@ export function buildGeneralChange(
   context: ElectionContext,
 ): MetadataRecord | null {
   const { next, outcome } = applyChange(partition, requested, context)
+  outcome.isr = withoutSpared(next, outcome, context)
   if (outcome.leader !== -1) outcome.directories = currentDirectories(next, outcome, context)
   const unclean = outcome.fallback === 'unclean'
   const allInSync = outcome.isr.length === next.replicas.length
@@ -201,7 +203,12 @@ function applyChange(
   const next = requested.assignment === undefined ? partition : withAssignment(partition, requested.assignment)
   const outcome = decide(next, requested, context)
   const target = targetReplicas(next)
-  if (!isReassigning(next) || !target.every((broker) => outcome.isr.includes(broker))) return { next, outcome }
+  // A running demoted replica is outside the ISR by design, so the reassignment does not wait for it.
+  const isReady = (broker: number): boolean =>
+    outcome.isr.includes(broker) ||
+    (context.eligible(broker, next.directories[next.replicas.indexOf(broker)] as Uuid) &&
+      canSpare({ ...next, isr: outcome.isr }, broker, context))
+  if (!isReassigning(next) || !target.every(isReady)) return { next, outcome }
   if (next.removingReplicas.some((broker) => !outcome.isr.includes(broker) && mayBeBestReplica(next, broker, context)))
     return { next, outcome }
   const moved = withAssignment(next, stableAssignment(target))
@@ -244,10 +251,13 @@ function decide(partition: PartitionImage, requested: RequestedChange, context: 
   const able = (requested.resignsTo ?? []).filter(
     (broker) => partition.replicas.includes(broker) && alive(broker) && context.hasSpace(broker, directoryOf(broker)),
   )
-  const heir = able.find((broker) => partition.elr.includes(broker))
+  const heir = fittestLeader(
+    able.filter((broker) => partition.elr.includes(broker)),
+    context,
+  )
   if (heir !== undefined && able.length >= neededInSync(partition, context.minIsr)) return ledBy(heir, [heir])
-  if (isr.length > 0) return ledBy(leaderWithin(partition, isr, requested), isr)
-  const [newLeader] = withSpace(complete.filter(alive))
+  if (isr.length > 0) return ledBy(leaderWithin(partition, isr, requested, context), isr)
+  const newLeader = fittestLeader(withSpace(complete.filter(alive)), context)
   if (newLeader !== undefined) return ledBy(newLeader, [newLeader])
   return withoutCleanLeader(partition, requested, context, { complete, alive, withSpace })
 }
@@ -260,11 +270,21 @@ function completeReplicas(
   return replicas.filter((broker) => (isr.includes(broker) || elr.includes(broker)) && !untrusted.has(broker))
 }
 
-function leaderWithin(partition: PartitionImage, isr: readonly number[], requested: RequestedChange): number {
+// oxlint-disable-next-line max-params -- those of `buildPartitionChange`, and the ISR.
+function leaderWithin(
+  partition: PartitionImage,
+  isr: readonly number[],
+  requested: RequestedChange,
+  context: ElectionContext,
+): number {
   const preferred = partition.replicas[0] as number
-  if (requested.election === 'preferred' && isr.includes(preferred)) return preferred
+  if (requested.election === 'preferred' && isr.includes(preferred) && !avoidsLeadership(context.broker(preferred)))
+    return preferred
   if (isr.includes(partition.leader)) return partition.leader
-  return partition.replicas.find((broker) => isr.includes(broker)) as number
+  return fittestLeader(
+    partition.replicas.filter((broker) => isr.includes(broker)),
+    context,
+  ) as number
 }
 
 function computeElr(

@@ -8,6 +8,8 @@ import { isOffline } from '../brokers/offline-directories.ts'
 import type { MetadataRecord } from '../records/records.ts'
 import { effectiveMinIsr, allowsUncleanElection } from '../configs/settings.ts'
 import type { ImageState } from '../image/state.ts'
+import { canSpare } from './isr-floor.ts'
+import { isReassigning } from '../placement/reassignment.ts'
 
 /**
  * Broker or setting changes that are still being decided. Partition changes are computed as if these were already
@@ -55,6 +57,11 @@ export class PartitionDecider {
     return broker !== undefined && isActive(broker) && broker.directories.includes(directory)
   }
 
+  /** Whether this broker is demoted, and the partition's ISR does not need it. */
+  canSpare(partition: PartitionImage, id: number): boolean {
+    return canSpare(partition, id, this.electionContext(partition.topic))
+  }
+
   /** Whether the disk of this directory has free space. */
   hasSpace(id: number, directory: Uuid): boolean {
     return this.broker(id)?.fullDirectories.includes(directory) !== true
@@ -67,10 +74,12 @@ export class PartitionDecider {
   }
 
   /**
-   * Whether a partition needs an update when this broker becomes active. It does if the partition has no leader, or if
-   * the broker's replica needs a directory.
+   * Whether a partition needs an update when this broker becomes active. It does if the partition has no leader, if
+   * the broker's replica needs a directory, or if a reassignment can complete without the replica joining the ISR.
    */
-  waitsFor({ leader, replicas, directories }: PartitionImage, id: number): boolean {
+  waitsFor(partition: PartitionImage, id: number): boolean {
+    const { leader, replicas, directories } = partition
+    if (isReassigning(partition) && this.canSpare(partition, id)) return true
     return leader === -1 || !this.hasDirectory(id, directories[replicas.indexOf(id)] as Uuid)
   }
 
@@ -88,6 +97,7 @@ export class PartitionDecider {
     if (known !== undefined) return known
     const clusterWide = this.settings('broker', '')
     const context: ElectionContext = {
+      broker: (id) => this.broker(id),
       eligible: (id, directory) => this.eligible(id, directory),
       outdated: (id, directory) => this.broker(id)?.outdated.includes(directory) ?? false,
       hasDirectory: (id, directory) => this.hasDirectory(id, directory),

@@ -103,6 +103,7 @@ function proposalProblem(
   const someHaveSpace = [...members].some(hasSpace)
   const eligible = item.isr.every(({ brokerId, brokerEpoch }) => {
     if (someHaveSpace && !hasSpace(brokerId) && !partition.isr.includes(brokerId)) return false
+    if (!partition.isr.includes(brokerId) && decider.canSpare(partition, brokerId)) return false
     return decider.broker(brokerId)?.epoch === brokerEpoch && decider.eligible(brokerId, directoryOf(brokerId))
   })
   return eligible ? ErrorCode.NONE : ErrorCode.INELIGIBLE_REPLICA

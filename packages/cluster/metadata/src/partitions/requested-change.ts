@@ -1,5 +1,6 @@
 import type { Uuid } from '@millrace/base'
 import type { Assignment } from '../placement/reassignment.ts'
+import type { FloorContext } from './isr-floor.ts'
 
 /** A requested change to a partition. `buildPartitionChange` works out its consequences. */
 export interface RequestedChange {
@@ -52,7 +53,7 @@ export interface OutdatedLeader {
 }
 
 /** What a decision must know about brokers and settings, as they will be after the change. */
-export interface ElectionContext {
+export interface ElectionContext extends FloorContext {
   /** Whether the broker is unfenced, is not shutting down, and has this directory online. */
   eligible(broker: number, directory: Uuid): boolean
   /** Whether the directory was restored from an older copy and has no new generation yet. */
@@ -63,6 +64,5 @@ export interface ElectionContext {
   hasSpace(broker: number, directory: Uuid): boolean
   /** Returns `directory` if it still exists, or else a replacement directory for the replica. */
   currentDirectory(broker: number, directory: Uuid): Uuid
-  readonly minIsr: number
   readonly uncleanElection: boolean
 }

@@ -1,7 +1,7 @@
 import { ErrorCode, METADATA_LEVEL_FEATURE } from '@millrace/base'
 import type { ClusterImage } from '../image/image.ts'
 import type { MachineContext } from '../context.ts'
-import { levelOfFeature, metadataLevel, NEWEST_LEVEL, OLDEST_LEVEL } from './levels.ts'
+import { levelOfFeature, levelOfRecord, metadataLevel, NEWEST_LEVEL, OLDEST_LEVEL } from './levels.ts'
 import { duplicates, Rejected, succeeded } from '../outcome.ts'
 import type { MetadataRecord } from './records.ts'
 import type { Decision, FeatureUpdate, RequestOf, ResponseOf } from '../requests.ts'
@@ -68,7 +68,9 @@ export function updateFeatures(
     const records = updates
       .filter(({ name, level }) => level !== featureLevel(state, name))
       .map(({ name, level }): MetadataRecord =>
-        name === METADATA_LEVEL_FEATURE ? FINALIZATION : { name: 'featureLevel', value: { name, level } },
+        name === METADATA_LEVEL_FEATURE
+          ? { name: 'finalizedLevel', value: { level } }
+          : { name: 'featureLevel', value: { name, level } },
       )
     return { records: validateOnly ? [] : records, response: succeeded }
   } catch (error) {
@@ -107,7 +109,8 @@ function changeProblem(image: ClusterImage, update: FeatureUpdate, controllers: 
 function finalizationProblem(image: ClusterImage, level: number, controllers: ControllerLevels): string | null {
   const current = metadataLevel(image)
   if (level < current) return `the metadata level is ${current}, and cannot be lowered`
-  if (level < NEWEST_LEVEL) return `the metadata level can only be raised to ${NEWEST_LEVEL}`
+  const lowest = levelOfRecord('finalizedLevel')
+  if (level < lowest) return `the metadata level can only be raised to ${lowest} or higher`
   const outdated = nodesBelow(image, controllers, level)
   const down = sortedIds([
     ...[...controllers.keys()].filter((id) => controllers.get(id) === null),

@@ -59,6 +59,12 @@ const TABLE = [
     },
     records: ['finalizedLevel', 'logStart', ...TABLE_NAMES],
   },
+  {
+    level: 10,
+    version: '0.3',
+    features: { demotion: 'demoted brokers' },
+    records: ['brokerDemotion', 'brokerAwaitsRelief'],
+  },
 ] as const satisfies readonly Level[]
 
 type KeysOfEach<T> = T extends unknown ? keyof T : never

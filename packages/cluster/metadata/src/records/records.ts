@@ -1,6 +1,6 @@
 import { array, DecodeError, decodeFrom, encodeTo, Reader, record, recordRegistry, Writer } from '@millrace/codec'
 import { bool, bytes, float64, int16, int32, int64, int8, nullableArray, nullableString } from '@millrace/codec'
-import { string, struct, tagged, uuid } from '@millrace/codec'
+import { nullableStruct, string, struct, tagged, uuid } from '@millrace/codec'
 import type { RecordSchema, Schema } from '@millrace/codec'
 import { TIER_RECORDS } from '../tiering/tier-records.ts'
 import { TABLE_RECORDS, type TableName, type TableRows } from './table-records.ts'
@@ -290,6 +290,27 @@ const LogStartRecord = record({
   fields: { topicId: uuid, partition: int32, offset: int64 },
 })
 
+/** Sets the demotion of a registered broker; null lifts it. */
+const BrokerDemotionRecord = record({
+  type: 40,
+  name: 'brokerDemotion',
+  versions: [0, 0],
+  flexible: 0,
+  fields: {
+    brokerId: int32,
+    demotion: nullableStruct({ stage: string, cause: string, sinceMs: float64, probationMs: float64 }),
+  },
+})
+
+/** Marks a broker that is about to shut down, until it registers again. See `BrokerImage.awaitsRelief`. */
+const BrokerAwaitsReliefRecord = record({
+  type: 41,
+  name: 'brokerAwaitsRelief',
+  versions: [0, 0],
+  flexible: 0,
+  fields: { brokerId: int32 },
+})
+
 const REGISTRY = recordRegistry([
   ClusterRecord,
   TopicRecord,
@@ -311,6 +332,8 @@ const REGISTRY = recordRegistry([
   FinalizedLevelRecord,
   LogStartRecord,
   ...TABLE_RECORDS,
+  BrokerDemotionRecord,
+  BrokerAwaitsReliefRecord,
 ])
 
 type AnySchema = (typeof REGISTRY)['schemas'][number]

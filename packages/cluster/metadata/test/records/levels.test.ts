@@ -105,17 +105,18 @@ describe('state that Millrace 0.1 stores as settings', () => {
     cluster.commit([TOPIC])
     expect(restore(SETTINGS.map(typedForm))).toEqual(SETTINGS)
     setLevel(cluster, NEWEST_LEVEL)
-    expect(restore(SETTINGS).map(({ name }) => levelOfRecord(name))).toEqual(SETTINGS.map(() => NEWEST_LEVEL))
+    expect(restore(SETTINGS).map(({ name }) => levelOfRecord(name))).toEqual(SETTINGS.map(() => 9))
   })
 })
 
 describe('the metadata level', () => {
-  test('rises only to the newest one, once, and never falls', () => {
+  test('rises once for each release, and never falls', () => {
     const cluster = new Harness()
     expect(setLevel(cluster, 5)).toContain('can only be raised to 9')
-    expect(setLevel(cluster, 10)).toContain('supports the levels 1 to 9')
-    expect([setLevel(cluster, 9), cluster.records]).toEqual([null, [FINALIZATION]])
-    expect([setLevel(cluster, 9), cluster.records]).toEqual([null, []])
+    expect(setLevel(cluster, 11)).toContain('supports the levels 1 to 10')
+    expect([setLevel(cluster, 9), metadataLevel(cluster.committed)]).toEqual([null, 9])
+    expect([setLevel(cluster, 10), cluster.records]).toEqual([null, [FINALIZATION]])
+    expect([setLevel(cluster, 10), cluster.records]).toEqual([null, []])
     for (const upgradeType of [1, 2, 3]) expect(setLevel(cluster, 1, upgradeType)).toContain('cannot be lowered')
   })
 
@@ -126,8 +127,8 @@ describe('the metadata level', () => {
   })
 
   test('of a later release stops this one with an explanation', () => {
-    expect(() => imageOf([{ name: 'finalizedLevel', value: { level: 10 } }])).toThrow(
-      'the cluster is at metadata level 10, and the node supports only level 9: upgrade it',
+    expect(() => imageOf([{ name: 'finalizedLevel', value: { level: 11 } }])).toThrow(
+      'the cluster is at metadata level 11, and the node supports only level 10: upgrade it',
     )
   })
 

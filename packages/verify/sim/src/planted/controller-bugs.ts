@@ -56,7 +56,7 @@ const FINALIZATION_BUGS: readonly PlantedBug[] = [
 export const CONTROLLER_BUGS: readonly PlantedBug[] = [
   bug('any replica that is alive may lead', [
     'cluster/metadata/src/partitions/partition-change.ts',
-    'const [newLeader] = withSpace(complete.filter(alive))',
+    'const newLeader = fittestLeader(withSpace(complete.filter(alive)), context)',
     'const [newLeader] = withSpace(partition.replicas.filter(alive))',
   ]),
   bug('a new leader gets the epoch of the old one', [
@@ -89,7 +89,7 @@ export const CONTROLLER_BUGS: readonly PlantedBug[] = [
   ...FINALIZATION_BUGS,
   bug('a fenced broker is elected', [
     'cluster/metadata/src/partitions/partition-change.ts',
-    'const [newLeader] = withSpace(complete.filter(alive))',
+    'const newLeader = fittestLeader(withSpace(complete.filter(alive)), context)',
     'const [newLeader] = complete',
   ]),
 ]
