@@ -1,4 +1,4 @@
-import { assert, type Entry, type EntryKind, type VoterId } from '@millrace/base'
+import { assert, type Entry, type EntryKind, quorumShortfall, type VoterId } from '@millrace/base'
 import { bestSuccessor, tickTransfer } from './leader-transfer.ts'
 import type { Leadership } from './leadership.ts'
 import type { RaftNode } from './node.ts'
@@ -22,6 +22,7 @@ export function becomeLeader(node: RaftNode): void {
   node.votes.clear()
   node.leadership = {
     firstIndex: node.log.lastIndex + 1,
+    diskTestIndex: 0,
     progress: new Map(),
     heartbeatEnd: node.log.lastIndex,
     heartbeatElapsed: 0,
@@ -123,6 +124,14 @@ export function propose(node: RaftNode, payload: Uint8Array): LogPosition | Raft
 }
 
 /**
+ * Appends a no-op entry that a member must have on disk to count toward a voter change. While the log is idle, nothing
+ * else reveals that a disk hangs.
+ */
+export function testDisks(node: RaftNode): void {
+  if (node.leadership !== null) node.leadership.diskTestIndex = appendOwn(node, 'noop', NO_PAYLOAD).index
+}
+
+/**
  * Changes the voter set by one voter. Only one change may be in flight, and the leader must first have committed an
  * entry in its own term. Without the second rule, two leaders could each have an uncommitted voter set, with majorities
  * that do not overlap. This flaw in single-server changes was found after the Raft thesis was published.
@@ -148,20 +157,32 @@ function nextVoters(node: RaftNode, leadership: Leadership, change: VoterChange)
   if ('move' in change) return includesVoter(voters, change.move) ? voters : 'no-change'
   if ('add' in change) {
     if (includesVoter(voters, change.add)) return 'no-change'
-    if (leadership.progress.get(voterKey(change.add))?.caughtUp !== true) return 'not-caught-up'
-    return [...voters, change.add]
+    const isCaughtUp = leadership.progress.get(voterKey(change.add))?.caughtUp === true
+    if (!isCaughtUp || !isHealthy(node, leadership, change.add)) return 'not-caught-up'
+    const extended = [...voters, change.add]
+    return canCommit(node, leadership, extended) ? extended : 'quorum-would-be-lost'
   }
   if (!includesVoter(voters, change.remove) || voters.length === 1) return 'no-change'
   const left = voters.filter((voter) => !sameVoter(voter, change.remove))
-  // Check that the remaining voters can form a quorum. A voter whose connection broke counts only once it has responded
-  // again, because it may have lost its disk in the meantime.
-  const hasResponded = (voter: VoterId): boolean => (leadership.progress.get(voterKey(voter))?.match ?? 0) > 0
-  const responded = left.filter((voter) => node.isSelf(voter) || hasResponded(voter))
-  if (responded.length < majority(left.length) || !hasQuorum(node, leadership, left)) return 'quorum-would-be-lost'
+  if (!canCommit(node, leadership, left)) return 'quorum-would-be-lost'
   // Keep the removed voter as a learner until its connection closes, so that it still receives the entry that removes
   // it.
   if (!node.isSelf(change.remove)) node.learners.set(voterKey(change.remove), change.remove)
   return left
+}
+
+/** Whether `voters` have a healthy majority. A change to any other set could be neither committed nor undone. */
+function canCommit(node: RaftNode, leadership: Leadership, voters: readonly VoterId[]): boolean {
+  const health = voters.map((voter) => ({ id: voter.id, isHealthy: isHealthy(node, leadership, voter) }))
+  return quorumShortfall(health) === null
+}
+
+function isHealthy(node: RaftNode, { progress, diskTestIndex }: Leadership, member: VoterId): boolean {
+  if (node.isSelf(member)) return !node.stalled && node.log.durableIndex >= diskTestIndex
+  const peer = progress.get(voterKey(member))
+  if (peer === undefined || peer.stalled || peer.silentTicks >= node.config.electionTicks) return false
+  // A peer whose connection broke counts only once it has responded again, because it may have lost its disk.
+  return peer.effectiveMatch >= Math.max(1, diskTestIndex)
 }
 
 function appendOwn(node: RaftNode, kind: EntryKind, payload: Uint8Array): LogPosition {

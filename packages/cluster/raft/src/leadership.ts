@@ -7,6 +7,8 @@ export interface Leadership {
    * The index of the no-op entry that began the term. The commit index cannot advance until a majority has this entry.
    */
   readonly firstIndex: number
+  /** The index of the last entry that `testDisks` appended, or 0. */
+  diskTestIndex: number
   readonly progress: Map<string, Progress>
   /** The end of the log at the last heartbeat. A peer that has the log up to here has caught up. */
   heartbeatEnd: number

@@ -21,6 +21,7 @@ import {
   propose,
   startRound,
   syncPeers,
+  testDisks,
   tickLeader,
 } from './leader.ts'
 import { RaftNode } from './node.ts'
@@ -67,6 +68,8 @@ function step(node: RaftNode, tokens: Tokens, input: RaftInput): void {
       return entriesRead(node, input.request, input.entries)
     case 'snapshotReady':
       return node.log.snapshotTaken(input.index, input.term, input.trimTo)
+    case 'testDisks':
+      return testDisks(node)
     case 'snapshotInstalled':
       return snapshotInstalled(node, input.index, input.term, input.voterSet)
     case 'connectionBroken':

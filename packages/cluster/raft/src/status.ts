@@ -11,6 +11,7 @@ export function raftStatus(node: RaftNode): RaftStatus {
     state: progress.state,
     active: progress.silentTicks < node.config.electionTicks,
     caughtUp: progress.caughtUp,
+    impaired: progress.stalled || progress.hasLostState,
   }))
   return {
     role: node.visibleRole,

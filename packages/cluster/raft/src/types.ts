@@ -174,6 +174,8 @@ export type RaftInput =
    * elect a leader.
    */
   | { readonly kind: 'disk'; readonly stalled: boolean }
+  /** Makes a leader append a no-op entry. Later voter changes count only the members that have it on disk. */
+  | { readonly kind: 'testDisks' }
   /** The result of a `read`: consecutive entries beginning at its `from`; empty if they were removed from the log. */
   | { readonly kind: 'entries'; readonly request: number; readonly entries: readonly Entry[] }
   /** The node has written a snapshot of its state at this committed index. Entries up to `trimTo` may be removed. */
@@ -261,6 +263,8 @@ export interface PeerProgress {
   readonly active: boolean
   /** Whether the peer has all entries that the leader had at the last heartbeat. */
   readonly caughtUp: boolean
+  /** Whether the peer cannot help to commit, because its disk has stalled or it has lost durable state. */
+  readonly impaired: boolean
 }
 
 /** The state of the machine at one moment, for status pages and invariant checks. */

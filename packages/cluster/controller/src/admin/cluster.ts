@@ -37,7 +37,9 @@ export const describeQuorum: AdminHandler<DescribeQuorumRequest, DescribeQuorumR
       topicName === METADATA_TOPIC && partitionIndex === 0 ? describePartition(status) : unknown(partitionIndex),
     ),
   }))
-  const nodes = [...status.voters, ...status.learners].flatMap(({ id }) => {
+  // A controller that died while it was regaining its vote is neither a voter nor a learner, but is still listed.
+  const ids = new Set([...status.voters, ...status.learners, ...deps.quorum.controllers].map(({ id }) => id))
+  const nodes = [...ids].flatMap((id) => {
     const address = deps.quorum.addressOf(id)
     return address === null ? [] : [{ nodeId: id, listeners: [{ name: 'CONTROLLER', ...address }] }]
   })
@@ -53,7 +55,9 @@ function describePartition(status: QuorumStatus): Topics[number]['partitions'][n
     leaderEpoch: status.term,
     // Add one, because Kafka's high watermark is the offset after the last committed entry.
     highWatermark: status.commitIndex + 1,
-    currentVoters: status.voters.map(replicaState),
+    currentVoters: status.voters.map((voter) =>
+      replicaState(voter.id === status.leader && status.diskStalled ? { ...voter, lastCaughtUpMs: -1 } : voter),
+    ),
     observers: status.learners.map(replicaState),
   }
 }

@@ -116,8 +116,9 @@ function outcomeProblem(outcome: Exclude<ChangeOutcome, 'done' | 'not-leader'>, 
 
 const REASONS = {
   unknown: 'the change was written, but not committed in time, and may still take effect',
-  'not-caught-up': 'it is not connected, or has not caught up with the metadata log yet',
-  'quorum-would-be-lost': 'without it too few of the other voters are running',
+  'not-caught-up': 'it does not respond, its disk has stalled, or it has not caught up with the metadata log yet',
+  'quorum-would-be-lost':
+    'too few of the other voters are running with a working disk. Repair or remove those first; millrace doctor names them',
   'change-in-flight': 'another change of the voters is in progress',
   transferring: 'the active controller is transferring its leadership',
   'too-much-uncommitted': 'the controllers are overloaded',

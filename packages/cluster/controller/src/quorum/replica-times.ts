@@ -38,7 +38,8 @@ export class ReplicaTimes {
     if (progress === undefined) return { id, directoryId, logEnd: -1, lastFetchMs: -1, lastCaughtUpMs: -1 }
     const key = voterKey(member)
     const lastContactMs = this.#lastContactMs.get(key) ?? -1
-    if (progress.caughtUp) this.#caughtUpMs.set(key, lastContactMs)
+    if (progress.impaired) this.#caughtUpMs.delete(key)
+    else if (progress.caughtUp) this.#caughtUpMs.set(key, lastContactMs)
     const lastCaughtUpMs = this.#caughtUpMs.get(key) ?? -1
     return { id, directoryId, logEnd: progress.match + 1, lastFetchMs: lastContactMs, lastCaughtUpMs }
   }

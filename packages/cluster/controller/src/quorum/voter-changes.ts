@@ -32,6 +32,9 @@ const TRANSIENT: ReadonlySet<ChangeOutcome> = new Set<ChangeOutcome>([
   'quorum-would-be-lost',
 ])
 
+/** A change that is still waiting tests the disks again after this time, so that it never relies on an old result. */
+const DISK_TEST_INTERVAL_US = 2_000_000
+
 interface PlannedChange {
   readonly change: VoterChange
   readonly addresses: readonly VoterAddress[]
@@ -40,6 +43,8 @@ interface PlannedChange {
 interface PendingChange {
   readonly request: VoterRequest
   readonly deadlineUs: number
+  /** The time at which the next disk test is due. */
+  diskTestUs: number
   /** The log position of the entry with this change, or null until it is written. */
   position: LogPosition | null
   /** The response callback, or null once it has been called. */
@@ -73,7 +78,7 @@ export class VoterChanges {
   request(request: VoterRequest, done: (outcome: ChangeOutcome) => void): void {
     if (this.#pending !== null) return done('change-in-flight')
     const deadlineUs = this.#deps.world.clock.monotonicUs() + request.timeoutMs * 1000
-    this.#pending = { request, deadlineUs, position: null, done }
+    this.#pending = { request, deadlineUs, diskTestUs: -Infinity, position: null, done }
     this.tick()
   }
 
@@ -108,6 +113,7 @@ export class VoterChanges {
       return false
     }
     const plan = this.#plan(pending.request, status)
+    const isTesting = typeof plan !== 'string' && this.#testDisks(pending)
     const answer = typeof plan === 'string' ? plan : this.#write(plan, false)
     if (typeof answer !== 'string') {
       pending.position = answer
@@ -115,17 +121,30 @@ export class VoterChanges {
       return true
     }
     if (late || !TRANSIENT.has(answer)) this.#finish(pending, answer)
-    return false
+    return isTesting
+  }
+
+  /** Starts a disk test if one is due. Returns whether it did. */
+  #testDisks(pending: PendingChange): boolean {
+    const nowUs = this.#deps.world.clock.monotonicUs()
+    if (nowUs < pending.diskTestUs) return false
+    pending.diskTestUs = nowUs + DISK_TEST_INTERVAL_US
+    this.#deps.machine.step({ kind: 'testDisks' })
+    return true
   }
 
   #plan(request: VoterRequest, status: RaftStatus): PlannedChange | ChangeOutcome {
     const { voter } = request
-    const addresses = this.#addresses(this.#intendedVoters(status).filter((id) => id !== voter.id))
+    const intended = this.#intendedVoters(status)
+    const addresses = this.#addresses(intended.filter((id) => id !== voter.id))
+    const hasVote = status.voters.some(({ id }) => id === voter.id)
     if (request.kind === 'remove') {
+      // A node that is between the two steps of a disk replacement has no identity in the log, only an address.
+      if (!hasVote && intended.includes(voter.id)) return { change: { move: this.#deps.machine.view.self }, addresses }
       if (!includesVoter(status.voters, voter)) return 'voter-not-found'
       return status.voters.length === 1 ? 'last-voter' : { change: { remove: voter }, addresses }
     }
-    if (status.voters.some(({ id }) => id === voter.id)) return 'duplicate-voter'
+    if (hasVote) return 'duplicate-voter'
     const address = this.#deps.addressOf(voter.id)
     if (address === null || !includesVoter(this.#deps.connected(), voter)) return 'not-caught-up'
     return { change: { add: voter }, addresses: [...addresses, { id: voter.id, address }] }

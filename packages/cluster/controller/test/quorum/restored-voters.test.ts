@@ -91,9 +91,14 @@ describe('the first of two controllers', () => {
   it('goes on if it lost power while it added the other one', async () => {
     const { group, backup } = await alone()
     const { machine, quorum } = group.member(1)
-    machine.slowDisk(Infinity)
+    const second = group.machine(2).incarnation!
+    group.schedule.pause(second)
     const voter = { id: 2, directoryId: group.machine(2).directoryId }
     machine.call(() => quorum.changeVoters({ kind: 'add', voter, timeoutMs: 10_000, untilCommitted: true }, () => {}))
+    // The disk hangs after it has passed the test that precedes the change.
+    await group.pause(100)
+    machine.slowDisk(Infinity)
+    group.schedule.resume(second)
     await group.pause(1000)
     expect(quorum.status.voters).toHaveLength(2)
     for (const id of [1, 2]) group.kill(id)
