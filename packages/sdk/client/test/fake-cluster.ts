@@ -141,9 +141,15 @@ export class FakeCluster implements AsyncDisposable {
     this.script(MetadataApi, answer, times)
   }
 
-  /** Lets the first broker coordinate all groups. */
-  coordinateGroups(): void {
-    const address = { nodeId: 1, host: '127.0.0.1', port: this.ports[0] as number, errorCode: 0, errorMessage: null }
+  /** Lets a broker coordinate all groups. */
+  coordinateGroups(nodeId = 1): void {
+    const address = {
+      nodeId,
+      host: '127.0.0.1',
+      port: this.ports[nodeId - 1] as number,
+      errorCode: 0,
+      errorMessage: null,
+    }
     const older = { errorCode: 0, errorMessage: null, nodeId: 0, host: '', port: 0 }
     this.script(
       FindCoordinatorApi,

@@ -120,7 +120,7 @@ export class Brokers {
     accepted?: string,
   ): Promise<Reply<R>> {
     const { world, connectTimeoutMs, requestTimeoutMs } = this.options
-    const failed = (address: Address): void => void this.failedAt.set(formatAddress(address), world.now())
+    const failed = (address: Address): void => this.markFailed(address)
     let unanswered = 0
     const sendInOrder = async (from: Address, isOver: () => boolean): Promise<Reply<R>> => {
       const sendOver = (connection: Connection): Promise<R> => {
@@ -158,6 +158,10 @@ export class Brokers {
       choose: (errors) =>
         (this.running.size > 0 ? errors.findLast(isRetriable) : undefined) ?? (errors.at(-1) as Error),
     })
+  }
+
+  markFailed(address: Address): void {
+    this.failedAt.set(formatAddress(address), this.options.world.now())
   }
 
   /** Lets requests borrow a pool's idle connections. Returns a function that ends the loan. */

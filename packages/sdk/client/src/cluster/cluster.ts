@@ -219,14 +219,17 @@ export class Cluster {
   }
 
   /**
-   * Like `broker`, but takes over the existing metadata connection if that connection goes to the broker's advertised
-   * address. A connection to a different bootstrap address is not reused, because that address may be a load balancer
-   * that leads to any broker.
+   * Gives a pool the existing metadata connection, if that connection goes to the broker's advertised address. A
+   * connection to a different bootstrap address is not reused, because that address may be a load balancer that leads
+   * to any broker.
    */
-  async adoptOrConnect(pool: ConnectionPool, id: number): Promise<Connection> {
-    const address = this.addressOf(id)
-    pool.adopt(this.pool, address)
-    return pool.connect(address)
+  giveConnection(pool: ConnectionPool, id: number): void {
+    pool.adopt(this.pool, this.addressOf(id))
+  }
+
+  /** Makes lookups try other brokers first, because a response from this address is overdue. */
+  avoid(address: Address): void {
+    this.brokers.markFailed(address)
   }
 
   /**

@@ -191,12 +191,14 @@ export class Coordinators {
   }
 
   /**
-   * Whether the coordinator's broker has left the cluster and another broker has taken over the group. If the old
-   * coordinator is still in the cluster, it reports a move itself, by rejecting the group's requests.
+   * Whether another broker has taken over the group. The old coordinator may still be in the cluster, for example if it
+   * was demoted. A second lookup must then confirm the move, because one broker may have stale metadata.
    */
   private async hasMoved(groupId: string, coordinator: Coordinator): Promise<boolean> {
+    const isElsewhere = async (): Promise<boolean> =>
+      formatAddress(await this.lookUp(groupId)) !== formatAddress(coordinator)
     await this.cluster.update([])
-    return this.hasLeft(coordinator) && formatAddress(await this.lookUp(groupId)) !== formatAddress(coordinator)
+    return (await isElsewhere()) && (this.hasLeft(coordinator) || (await isElsewhere()))
   }
 
   private async lookUp(groupId: string): Promise<Coordinator> {

@@ -7,6 +7,8 @@ import { type Connection, PROMPT_MS } from './connection.ts'
 
 /** While a request is pending, how often to check whether another broker has taken over as leader or coordinator. */
 const CHECK_MS = 1_000
+/** The interval in the first `PROMPT_MS` after a leader's response was due. Most failovers complete in that time. */
+const OVERDUE_CHECK_MS = 250
 
 /**
  * Describes a request to watch. If the broker is stalled or cut off by a network partition, it can lose its role as
@@ -17,6 +19,8 @@ export interface Watch {
   readonly address: Address
   /** Whether another broker has taken over the role. An error is treated as false. */
   readonly hasMoved: () => Promise<boolean>
+  /** When a healthy broker will have responded. It is omitted if that is unknown. */
+  readonly dueAt?: number
 }
 
 /**
@@ -25,7 +29,7 @@ export interface Watch {
  */
 export async function unlessMoved<R>(
   { world, options }: Cluster,
-  { pool, address, hasMoved }: Watch,
+  { pool, address, hasMoved, dueAt = Number.POSITIVE_INFINITY }: Watch,
   send: (connection: Connection) => Promise<R>,
 ): Promise<R> {
   const checkMs = Math.min(CHECK_MS, options.requestTimeoutMs)
@@ -34,8 +38,9 @@ export async function unlessMoved<R>(
     const isMoved = await hasMoved().catch(() => false)
     if (isOver) return
     const problem = `${formatAddress(address)} has not responded, and another broker has taken over from it`
-    if (isMoved) pool.abandon(address, new ConnectionError(problem))
-    else timer = world.after(checkMs, () => void check())
+    if (isMoved) return pool.abandon(address, new ConnectionError(problem))
+    const overdueMs = world.now() - dueAt
+    timer = world.after(overdueMs > 0 && overdueMs < PROMPT_MS ? OVERDUE_CHECK_MS : checkMs, () => void check())
   }
   let timer = world.after(checkMs, () => void check())
   try {
@@ -53,6 +58,8 @@ export interface LeaderRequest {
   readonly partitions: readonly (TopicPartition & { readonly fromFollower?: boolean })[]
   /** How long a healthy leader may hold the request. Default 0. */
   readonly holdsMs?: number
+  /** Whether the connection may be closed now that a partition has another leader. By default it may. */
+  readonly mayAbandon?: () => boolean
 }
 
 /**
@@ -61,7 +68,7 @@ export interface LeaderRequest {
  */
 export async function sendToLeader<R>(
   cluster: Cluster,
-  { pool, leader, partitions, holdsMs = 0 }: LeaderRequest,
+  { pool, leader, partitions, holdsMs = 0, mayAbandon }: LeaderRequest,
   send: (connection: Connection) => Promise<R>,
 ): Promise<R> {
   const address = cluster.addressOf(leader)
@@ -75,8 +82,10 @@ export async function sendToLeader<R>(
   }
   const hasMoved = async (): Promise<boolean> => {
     const topics = [...new Set(partitions.map(({ topic }) => topic))]
-    if (cluster.world.now() > dueAt || topics.some((topic) => cluster.isStale(topic))) await cluster.update(topics)
-    return partitions.some(isElsewhere)
+    const isOverdue = cluster.world.now() > dueAt
+    if (isOverdue) cluster.avoid(address)
+    if (isOverdue || topics.some((topic) => cluster.isStale(topic))) await cluster.update(topics)
+    return partitions.some(isElsewhere) && (mayAbandon?.() ?? true)
   }
-  return unlessMoved(cluster, { pool, address, hasMoved }, send)
+  return unlessMoved(cluster, { pool, address, hasMoved, dueAt }, send)
 }

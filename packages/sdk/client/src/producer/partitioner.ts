@@ -1,5 +1,5 @@
 import { argument, errorMessage, MillraceError } from '@millrace/base'
-import type { TopicMetadata } from '../cluster/metadata-cache.ts'
+import type { PartitionMetadata, TopicMetadata } from '../cluster/metadata-cache.ts'
 import { callback } from '../options.ts'
 import { originalRecord } from '../records/encoder.ts'
 import type { Data, ProducerRecord } from '../records/record.ts'
@@ -10,8 +10,8 @@ const { oneOf } = argument
 
 /**
  * Chooses the partition of a record that does not specify one. `murmur2`, `crc32` and `kafkajs-legacy` hash the key,
- * and send keyless records to a random partition per batch. `round-robin` ignores the key. A custom function receives
- * the record and the number of partitions.
+ * and send keyless records to a random partition per batch, avoiding slow brokers. `round-robin` ignores the key. A
+ * custom function receives the record and the number of partitions.
  */
 export type Partitioner<K = Data, V = Data> =
   | 'murmur2'
@@ -27,26 +27,33 @@ export const PARTITIONER: argument.Validator = {
 }
 
 const MAX_SCRATCH_TEXT = 256
+/** A leader is slow if its latency exceeds both `SLOW_MS` and `SLOW_FACTOR` times that of the topic's fastest leader. */
+const SLOW_MS = 150
+const SLOW_FACTOR = 5
+
+/** What the choice of a partition for keyless records needs to know from the sender. */
+interface SenderLoad {
+  isFilling(topic: string, partition: PartitionMetadata, chosenAt: number): boolean
+  latencyMs(broker: number): number
+}
 
 /** Applies a partitioner to the records of all topics. */
 export class PartitionChooser<K, V> {
-  private readonly world: Pick<ClientWorld, 'random'>
+  private readonly world: Pick<ClientWorld, 'random' | 'now'>
   private readonly partitioner: Partitioner<K, V>
   private readonly hash: KeyHash
-  private readonly hasOpenBatch: (topic: string, partition: number) => boolean
-  /** The partition of the last record without a key, by topic. */
+  private readonly load: SenderLoad
+  /** The partition for records without a key, by topic. */
+  private readonly stickyPartitions = new Map<string, { readonly partition: number; readonly chosenAt: number }>()
+  /** The last partition in round-robin order, by topic. */
   private readonly last = new Map<string, number>()
   /** Holds the bytes of a string key while its hash is computed. */
   private readonly scratch = Buffer.allocUnsafeSlow(MAX_SCRATCH_TEXT * 3)
 
-  constructor(
-    world: Pick<ClientWorld, 'random'>,
-    partitioner: Partitioner<K, V>,
-    hasOpenBatch: (topic: string, partition: number) => boolean,
-  ) {
+  constructor(world: Pick<ClientWorld, 'random' | 'now'>, partitioner: Partitioner<K, V>, load: SenderLoad) {
     this.world = world
     this.partitioner = partitioner
-    this.hasOpenBatch = hasOpenBatch
+    this.load = load
     this.hash =
       typeof partitioner === 'string' && partitioner !== 'round-robin' ? KEY_HASHES[partitioner] : KEY_HASHES.murmur2
   }
@@ -75,18 +82,30 @@ export class PartitionChooser<K, V> {
     return this.hash(bytes, bytes.length)
   }
 
-  /**
-   * Returns the same partition until its batch is full or sent. Then picks a partition at random, preferring those that
-   * have a leader.
-   */
+  /** Returns the same partition while its batch is filling, and then picks one at random. */
   private sticky({ name, partitions }: TopicMetadata): number {
-    const sticky = this.last.get(name)
-    if (sticky !== undefined && sticky < partitions.length && this.hasOpenBatch(name, sticky)) return sticky
+    const last = this.stickyPartitions.get(name)
+    const current = last && partitions[last.partition]
+    if (last && current && this.load.isFilling(name, current, last.chosenAt)) return last.partition
     const led = partitions.filter(({ leader }) => leader >= 0)
-    const from = led.length > 0 ? led : partitions
-    const chosen = from[Math.floor(this.world.random() * from.length)]?.partition ?? 0
-    this.last.set(name, chosen)
-    return chosen
+    const partition = (led.length > 0 ? this.pickResponsive(led) : this.pick(partitions))?.partition ?? 0
+    this.stickyPartitions.set(name, { partition, chosenAt: this.world.now() })
+    return partition
+  }
+
+  /** Picks a partition whose leader is not slow. */
+  private pickResponsive(partitions: readonly PartitionMetadata[]): PartitionMetadata | undefined {
+    const first = this.pick(partitions)
+    if (first === undefined || this.load.latencyMs(first.leader) <= SLOW_MS) return first
+    const latencies = new Map<number, number>()
+    for (const { leader } of partitions) if (!latencies.has(leader)) latencies.set(leader, this.load.latencyMs(leader))
+    const limitMs = Math.max(SLOW_MS, SLOW_FACTOR * Math.min(...latencies.values()))
+    const isResponsive = ({ leader }: PartitionMetadata): boolean => (latencies.get(leader) as number) <= limitMs
+    return isResponsive(first) ? first : this.pick(partitions.filter(isResponsive))
+  }
+
+  private pick(partitions: readonly PartitionMetadata[]): PartitionMetadata | undefined {
+    return partitions[Math.floor(this.world.random() * partitions.length)]
   }
 
   /** Returns the next partition in round-robin order, skipping leaderless partitions unless all are leaderless. */

@@ -110,9 +110,7 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
         connection.withdrawsRequests = options.mayWrite !== undefined
       },
     })
-    const chooser = new PartitionChooser(cluster.world, partitioner, (topic, partition) =>
-      sender.hasOpenBatch(topic, partition),
-    )
+    const chooser = new PartitionChooser(cluster.world, partitioner, sender)
     this.sender = sender
     this.scheduling = new Scheduling({ cluster, chooser, signal, deliveryTimeoutMs: settings.deliveryTimeoutMs })
     this.intake = new ProducerIntake({

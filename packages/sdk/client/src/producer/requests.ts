@@ -4,11 +4,13 @@ import { withMaxVersion } from '../cluster/api-versions.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { ConnectionPool } from '../cluster/connection-pool.ts'
 import type { Connection } from '../cluster/connection.ts'
+import { sendToLeader } from '../cluster/leader-watch.ts'
 import { ConnectionError } from '../errors.ts'
 import type { ProducerEpoch } from '../records/batch-writer.ts'
 import { withDeadline } from '../retry.ts'
 import type { ProducerBatch } from './batch.ts'
 import type { ProducerIds } from './idempotence.ts'
+import type { InFlightRequests } from './in-flight-requests.ts'
 import type { ProducerSettings } from './options.ts'
 import type { PartitionQueue } from './partition-queue.ts'
 import type { RequestSize } from './request-size.ts'
@@ -60,6 +62,7 @@ export interface RequestDeps {
   readonly cluster: Cluster
   readonly options: ProducerSettings
   readonly size: RequestSize
+  readonly inFlight: InFlightRequests
   /** The source of the producer ID, or null if the producer is not idempotent. */
   readonly ids: ProducerIds | null
   /** Aborted when the producer is closed. */
@@ -75,6 +78,7 @@ export class ProduceRequests {
   private readonly stopLending: (() => void) | null
   private readonly options: ProducerSettings
   private readonly size: RequestSize
+  private readonly inFlight: InFlightRequests
   private readonly ids: ProducerIds | null
   private readonly signal: AbortSignal
   private readonly beforeRequest: RequestDeps['beforeRequest']
@@ -94,10 +98,11 @@ export class ProduceRequests {
    */
   private readonly lastSent = new Map<number, Promise<void>>()
 
-  constructor({ cluster, options, size, ids, signal, beforeRequest }: RequestDeps) {
+  constructor({ cluster, options, size, inFlight, ids, signal, beforeRequest }: RequestDeps) {
     this.cluster = cluster
     this.options = options
     this.size = size
+    this.inFlight = inFlight
     this.ids = ids
     this.signal = signal
     this.beforeRequest = beforeRequest
@@ -126,27 +131,43 @@ export class ProduceRequests {
     leader: number,
     batches: readonly SentBatch[],
   ): Promise<ReadonlyMap<string, PartitionResponse>> {
+    const partitions = batches.map(({ queue }) => queue)
+    const pending = this.inFlight.begin(leader, partitions)
     const before = this.lastSent.get(leader)
     const sent = Promise.withResolvers<void>()
     this.lastSent.set(leader, sent.promise)
     try {
       const request = await this.encode(batches)
       await before
-      const connection = await this.cluster.adoptOrConnect(this.pool, leader)
-      this.size.adaptTo(connection.version(ProduceApi))
-      this.beforeRequest(connection)
-      for (const { batch } of batches) batch.attempted()
-      const refusal = this.refuseOversized(request)
-      if (refusal !== null) return refusal
-      const response =
-        request.acks === 0 && !this.suspected.has(leader)
-          ? this.sendWithoutResponse(leader, connection, request)
-          : this.sendWithResponse(leader, connection, request)
-      sent.resolve()
-      return await response
+      this.cluster.giveConnection(this.pool, leader)
+      const watch = { pool: this.pool, leader, partitions, mayAbandon: () => this.mayAbandon(leader) }
+      return await sendToLeader(this.cluster, watch, async (connection) => {
+        this.size.adaptTo(connection.version(ProduceApi))
+        this.beforeRequest(connection)
+        for (const { batch } of batches) batch.attempted()
+        const refusal = this.refuseOversized(request)
+        if (refusal !== null) return refusal
+        const response =
+          request.acks === 0 && !this.suspected.has(leader)
+            ? this.sendWithoutResponse(leader, connection, request)
+            : this.sendWithResponse(leader, connection, request)
+        sent.resolve()
+        return response
+      })
     } finally {
       sent.resolve()
+      this.inFlight.end(pending)
     }
+  }
+
+  /**
+   * Whether the connection to a former leader may be closed, which fails all its requests. Without idempotence, their
+   * retries would duplicate the batches of partitions that the broker still leads.
+   */
+  private mayAbandon(broker: number): boolean {
+    if (this.ids !== null) return true
+    const partitions = this.inFlight.to(broker).flatMap((request) => request.partitions)
+    return partitions.every(({ topic, partition }) => this.cluster.leader(topic, partition) !== broker)
   }
 
   /**

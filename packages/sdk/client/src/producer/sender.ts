@@ -1,5 +1,6 @@
 import { ErrorCode } from '@millrace/base'
 import { type Cluster, UNKNOWN_TOPIC_TIMEOUT_MS } from '../cluster/cluster.ts'
+import type { PartitionMetadata } from '../cluster/metadata-cache.ts'
 import { type Denials, MetadataRefresher } from '../cluster/metadata-refresher.ts'
 import { KafkaError, TimeoutError } from '../errors.ts'
 import type { ClientTimer } from '../world.ts'
@@ -8,6 +9,7 @@ import { canShareRequest } from './delivery.ts'
 import { FailedBatches } from './failed-batches.ts'
 import type { Flushes } from './flushes.ts'
 import { PartitionSequence, ProducerIdentity, type ProducerIds } from './idempotence.ts'
+import { InFlightRequests } from './in-flight-requests.ts'
 import type { ProducerSettings } from './options.ts'
 import { type PartitionLog, PartitionQueue } from './partition-queue.ts'
 import { RequestSize } from './request-size.ts'
@@ -33,6 +35,8 @@ export interface SenderHooks {
 
 /** Metadata is refreshed at this fraction of its maximum age, so that a busy producer never waits for it. */
 const REFRESH_AGE = 0.9
+/** Keyless records fill the batch of a busy leader for at least this long, so that batches stay large. */
+const MIN_FILL_MS = 5
 
 /**
  * Sends the batches of all partitions to their leaders, and retries them until they are written or fail permanently.
@@ -48,8 +52,7 @@ export class ProducerSender {
   private readonly active = new Set<PartitionQueue>()
   /** Queues whose batches wait for the response to earlier ones. */
   private readonly blocked = new Set<PartitionQueue>()
-  /** The number of requests in flight to each broker. */
-  private readonly inFlight = new Map<number, number>()
+  private readonly inFlight: InFlightRequests
   private readonly refresher: MetadataRefresher
   /** The source of the producer ID, or null if the producer is not idempotent. */
   private readonly ids: ProducerIds | null
@@ -68,7 +71,9 @@ export class ProducerSender {
     this.ids = hooks.transactional ?? (options.idempotent ? new ProducerIdentity(cluster, hooks.signal) : null)
     const { maxRequestBytes = cluster.options.maxRequestBytes, transactionalId } = options
     this.size = new RequestSize(maxRequestBytes, [cluster.options.clientId, transactionalId])
+    this.inFlight = new InFlightRequests(cluster.world)
     this.requests = new ProduceRequests({
+      inFlight: this.inFlight,
       size: this.size,
       cluster,
       options,
@@ -95,10 +100,19 @@ export class ProducerSender {
     return this.buffered
   }
 
-  /** Whether the partition has an open batch that is not full yet. */
-  hasOpenBatch(topic: string, partition: number): boolean {
+  /**
+   * Whether a partition that was chosen for keyless records at `chosenAt` is still filling its batch. A batch that is
+   * unsent only because its leader is busy does not count, or the slowest broker would get the most records (KIP-794).
+   */
+  isFilling(topic: string, { partition, leader }: PartitionMetadata, chosenAt: number): boolean {
     const queue = this.queues.get(topic)?.[partition]
-    return queue !== undefined && queue.hasOpenBatch && !queue.full
+    if (queue === undefined || !queue.hasOpenBatch || queue.full) return false
+    if (leader >= 0 && this.inFlight.to(leader).length === 0) return true
+    return this.cluster.world.now() - chosenAt <= Math.max(this.options.lingerMs, MIN_FILL_MS)
+  }
+
+  latencyMs(broker: number): number {
+    return this.inFlight.latencyMs(broker)
   }
 
   partitionLog(topic: string, partition: number): PartitionLog | null {
@@ -275,7 +289,7 @@ export class ProducerSender {
     queue.leaderless = 0
     queue.missingSince = null
     const request = requests.get(leader) ?? { batches: [], bytes: 0 }
-    if ((this.inFlight.get(leader) ?? 0) >= this.options.maxInFlight) return false
+    if (this.inFlight.to(leader).length >= this.options.maxInFlight) return false
     const bytes = this.size.estimate(queue.topic, queue.nextBytes)
     const isCompatible = canShareRequest(request.batches[0]?.batch.delivery, queue.head?.delivery)
     if (request.bytes > 0 && (request.bytes + bytes > this.size.capacity || !isCompatible)) {
@@ -319,9 +333,7 @@ export class ProducerSender {
 
   /** Sends batches to a leader and handles their outcomes. Never rejects. */
   private async send(leader: number, batches: readonly SentBatch[]): Promise<void> {
-    this.inFlight.set(leader, (this.inFlight.get(leader) ?? 0) + 1)
     const outcomes = await this.requests.send(leader, batches)
-    this.inFlight.set(leader, (this.inFlight.get(leader) ?? 1) - 1)
     for (const [at, sent] of batches.entries()) {
       this.handleOutcome(sent, outcomes[at] as PartitionResponse | Error)
       this.failed.handle(sent.queue)

@@ -1,6 +1,10 @@
+import { setTimeout as sleep } from 'node:timers/promises'
+import { ProduceApi } from '@millrace/protocol'
 import { Partitioners } from 'kafkajs'
 import { describe, expect, it } from 'vitest'
 import { murmur2, partitionOfKey, type Partitioner } from '../../src/index.ts'
+import { InFlightRequests } from '../../src/producer/in-flight-requests.ts'
+import { PartitionChooser } from '../../src/producer/partitioner.ts'
 import { FakeCluster } from '../fake-cluster.ts'
 
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text)
@@ -100,5 +104,54 @@ describe('a partitioner', () => {
       outcomes.map((outcome) => (outcome.status === 'rejected' ? (outcome.reason as Error).message : null)),
     ).toEqual(['topic t: the partitioner failed: a bug', null, 'partition 3 of topic t: it has partitions 0 to 2'])
     expect(cluster.values('t', 1)).toEqual(['good'])
+  })
+})
+
+describe('records without a key', () => {
+  /** Sends a record every 2 ms to three brokers, and returns the share of the first. The others respond at once. */
+  function shareOfSlowBroker(latencyMs: number, slow: readonly number[] = [1]): number {
+    let nowMs = 0
+    let draws = 0
+    const world = { now: () => nowMs, random: () => (++draws * 0.618_034) % 1 }
+    const requests = new InFlightRequests(world)
+    const load = { isFilling: () => false, latencyMs: (broker: number) => requests.latencyMs(broker) }
+    const chooser = new PartitionChooser(world, 'murmur2', load)
+    const topic = { name: 't', partitions: [0, 1, 2].map((partition) => ({ partition, leader: partition + 1 })) }
+    let count = 0
+    for (; nowMs < 20_000; nowMs += 2) {
+      const leader = chooser.choose({ topic: 't', value: 'x' }, topic as never) + 1
+      if (leader === 1) count++
+      requests.begin(leader, [])
+      for (const request of [1, 2, 3].flatMap((broker) => requests.to(broker)))
+        if (!slow.includes(request.broker) || nowMs - request.startedAt >= latencyMs) requests.end(request)
+    }
+    return count / 10_000
+  }
+
+  it('avoid a slow broker, but try it again from time to time', () => {
+    expect(shareOfSlowBroker(300)).toBeLessThan(0.03)
+    expect(shareOfSlowBroker(300)).toBeGreaterThan(3 * shareOfSlowBroker(Number.POSITIVE_INFINITY))
+  })
+
+  it('are spread evenly if a broker is merely distant, or if all are slow', () => {
+    expect(shareOfSlowBroker(70)).toBeCloseTo(1 / 3, 1)
+    expect(shareOfSlowBroker(300, [1, 2, 3])).toBeCloseTo(1 / 3, 1)
+  })
+
+  it('do not pile up behind a request that gets no response', async () => {
+    await using cluster = await FakeCluster.with('t', 3, 3)
+    let nowMs = 0
+    const producer = cluster.client({}, { now: () => nowMs }).producer({ lingerMs: 0, acks: 1 })
+    const released = Promise.withResolvers<'pass'>()
+    cluster.script(ProduceApi, () => released.promise)
+    const sends = [producer.send({ topic: 't', partition: 0, value: 'held' })]
+    await expect.poll(() => cluster.count(ProduceApi)).toBe(1)
+    for (; nowMs < 900; nowMs += 10) {
+      sends.push(producer.send({ topic: 't', value: 'x' }))
+      await Promise.race([sends.at(-1), sleep(20)])
+    }
+    released.resolve('pass')
+    await Promise.all(sends)
+    expect(cluster.values('t', 0).length).toBeLessThan(30)
   })
 })
