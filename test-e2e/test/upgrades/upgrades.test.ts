@@ -14,6 +14,7 @@ import { readBack } from '../../src/harness/cluster/clients/read-back.ts'
 import {
   FIRST_RELEASE,
   LAST_RELEASE,
+  RELEASE_0_1,
   releasedProgram,
   releases,
   upgradeNode,
@@ -148,18 +149,21 @@ afterEach(async () => {
   await cluster?.stop()
 })
 
-describe.runIf(releases.includes(LAST_RELEASE))('the last release', () => {
+/** The last build of each version, with the level of its new clusters and the highest level that it supports. */
+const VERSIONS = [
+  { release: RELEASE_0_1, previousLevel: 1, supported: 8 },
+  { release: LAST_RELEASE, previousLevel: 9, supported: 9 },
+].filter(({ release }) => releases.some((commit) => commit === release))
+
+describe.each(VERSIONS)('a cluster of $release', ({ release, previousLevel, supported }) => {
   it(
     'is upgraded, rolled back, upgraded and finalized under load, and then refused',
     { timeout: 600_000 },
     async () => {
-      const released = await releasedProgram(LAST_RELEASE)
+      const released = await releasedProgram(release)
       // Take metadata snapshots often, to test that the old and new versions can load each other's snapshots, including
       // the balancer state and log start offsets.
-      await startReleased(LAST_RELEASE, [
-        'metadata.log.max.record.bytes.between.snapshots=1000',
-        'auto.balance.enable=true',
-      ])
+      await startReleased(release, ['metadata.log.max.record.bytes.between.snapshots=1000', 'auto.balance.enable=true'])
       await using client = createClient({ bootstrap: cluster.bootstrap })
       await view.createTopic('trimmed', [[1, 2, 3]], {})
       for (let count = 0; count < 5; count++) await writeTo(await view.inSync('trimmed', 3), 'trimmed', String(count))
@@ -167,27 +171,29 @@ describe.runIf(releases.includes(LAST_RELEASE))('the last release', () => {
 
       await roll([1, 2], MILLRACE)
       // The text depends on the versions of the responding broker and of the active controller.
-      await expect(finalize()).rejects.toThrow(/upgrade node 3|runs Millrace 0\.1/)
+      await expect(finalize()).rejects.toThrow(/upgrade node 3|runs Millrace 0\.[12]/)
       await roll([3], MILLRACE)
-      await expect.poll(() => finalize(true), { timeout: 30_000 }).toEqual({ previousLevel: 1, level: 9 })
+      await expect.poll(() => finalize(true), { timeout: 30_000 }).toEqual({ previousLevel, level: 10 })
       await client.admin.deleteRecords('trimmed', 0, 2)
       await roll([3, 2, 1], released)
       await client.admin.deleteRecords('trimmed', 0, 3)
       await roll([1, 2, 3], MILLRACE)
-      await expect.poll(() => finalize(), { timeout: 30_000 }).toMatchObject({ level: 9 })
+      await expect.poll(() => finalize(), { timeout: 30_000 }).toMatchObject({ level: 10 })
       await client.admin.deleteRecords('trimmed', 0, 4)
       await roll([1, 2], MILLRACE)
 
       const { data } = cluster.node(3)
       await cluster.node(3).kill('SIGTERM')
       const files = checksums(data)
-      expect(await refusalOf(3, released)).toContain('finalized by Millrace 0.2')
+      expect(await refusalOf(3, released)).toContain('finalized by Millrace 0.3')
       expect(checksums(data)).toEqual(files)
       await roll([3], MILLRACE)
 
       await cluster.node(3).kill('SIGTERM')
       rmSync(data, { recursive: true })
-      expect(await refusalOf(3, released)).toContain('supports only level 8: upgrade it to Millrace 0.2 or later')
+      expect(await refusalOf(3, released)).toContain(
+        `supports only level ${supported}: upgrade it to Millrace 0.3 or later`,
+      )
       await roll([3], MILLRACE)
       await expectNothingLost()
       expect(await client.admin.partitionOffsets([{ topic: 'trimmed', partition: 0 }], 'earliest')).toEqual([4])
@@ -196,10 +202,12 @@ describe.runIf(releases.includes(LAST_RELEASE))('the last release', () => {
 
   it('can create a cluster together with the present version, which is then not finalized', async () => {
     cluster = await ProcessCluster.prepare(3)
-    cluster.node(3).start(await releasedProgram(LAST_RELEASE))
+    cluster.node(3).start(await releasedProgram(release))
     await cluster.startAll()
     await upgradeNode(cluster, 3)
-    await expect.poll(() => finalize(true), { timeout: 30_000 }).toEqual({ previousLevel: 1, level: 9 })
+    await expect
+      .poll(() => finalize(true), { timeout: 30_000 })
+      .toMatchObject({ previousLevel: expect.toBeOneOf([1, previousLevel]), level: 10 })
   })
 })
 

@@ -38,8 +38,8 @@ function releasedSite(release: string): PointSite {
   return site
 }
 
-it('restores the last point of a bucket that release a2b24852 wrote', async () => {
-  const site = releasedSite('a2b24852')
+it.each(['a2b24852', '2b69e8157'])('restores the last point of a bucket that release %s wrote', async (release) => {
+  const site = releasedSite(release)
   const next = await site.cluster()
   expect(await site.report(next)).toMatchObject({ pointAt: expect.any(Number) as number, damage: [] })
   expect(await valuesOf(next, 'orders')).toEqual(['a', 'b'])

@@ -10,7 +10,7 @@ import { SAMPLE, SAMPLE_VALUES } from './sample.ts'
 
 const AS_JSON = SAMPLE.map(({ schema, value }) => decodeValue(null, parseExactly(encodeValue(schema, value))))
 
-describe.each(['bfbfe45b', '3521d7e3', '3bae461c', 'a2b24852'])('what %s has written', (release) => {
+describe.each(['bfbfe45b', '3521d7e3', '3bae461c', 'a2b24852', '2b69e8157'])('what %s has written', (release) => {
   const { backups, topics } = JSON.parse(
     readFileSync(new URL(`golden/${release}.json`, import.meta.url), 'utf8'),
   ) as Recording
