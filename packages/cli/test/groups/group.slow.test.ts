@@ -187,6 +187,24 @@ describe('millrace group reset-offsets', () => {
     ])
   })
 
+  it('rewinds a retry topic only if it is named', async () => {
+    const topic = '__retry.retrying'
+    await newGroup('retrying')
+    await cluster.client.admin.createTopic({ name: topic, partitions: 1 })
+    await cluster.client.producer().send({ topic, value: 'done' })
+    await cluster.client.admin.groups.alterOffsets('retrying', [{ topic, partition: 0, offset: 1 }])
+    const { stderr } = await group('reset-offsets', 'retrying', '--to-earliest', '--all-topics')
+    expect(stderr).toContain(`${topic} is not rewound`)
+    expect(await committed('retrying')).toEqual(
+      expect.arrayContaining([
+        [topic, 0, 1],
+        [ORDERS, 0, 0],
+      ]),
+    )
+    await group('reset-offsets', 'retrying', '--to-earliest', '--topic', topic)
+    expect(await committed('retrying')).toContainEqual([topic, 0, 0])
+  })
+
   it('changes nothing with --dry-run', async () => {
     await newGroup('planned')
     const { code, stdout, stderr } = await group(

@@ -1,4 +1,4 @@
-import { commandText, MillraceError, pluralize, sum } from '@millrace/base'
+import { commandText, isRetryTopic, MillraceError, pluralize, sum } from '@millrace/base'
 import type { Admin, GroupDescription, NewOffset, TopicPartition } from '@millrace/client'
 import { planOffsets } from '@millrace/operations'
 import { confirm, type ConfirmOptions } from '../../confirm.ts'
@@ -40,7 +40,8 @@ export async function resetOffsets(groupId: string, options: ResetOptions): Prom
     rejectActive(group)
     const committed = await groups.offsets(groupId)
     const topicPartitions = scope === null ? [] : await selectPartitions(admin, groupId, { scope, committed })
-    const plan = await planned(admin, target, { topicPartitions, committed })
+    const wanted = await planned(admin, target, { topicPartitions, committed })
+    const plan = scope === 'committed' ? withoutOldRetries(wanted, committed) : wanted
     if (options.dryRun !== true && options.execute !== true)
       await confirm(options, {
         question: `Reset the offsets of group ${groupId}?`,
@@ -50,6 +51,21 @@ export async function resetOffsets(groupId: string, options: ResetOptions): Prom
     await printPlan(groupId, plan, options)
     if (options.dryRun !== true && options.json !== true) printReplaced(committed, plan)
   })
+}
+
+/** Keeps the offsets of retry topics from moving back, which would repeat the retries that are already done. */
+function withoutOldRetries(plan: readonly NewOffset[], committed: readonly NewOffset[]): readonly NewOffset[] {
+  const before = new Map(committed.map((position) => [text(position), position.offset]))
+  const kept = new Set<string>()
+  const safe = plan.map((position) => {
+    const offset = before.get(text(position)) ?? position.offset
+    if (!isRetryTopic(position.topic) || offset <= position.offset) return position
+    kept.add(position.topic)
+    return { ...position, offset }
+  })
+  for (const topic of kept)
+    warn(`${topic} is not rewound, because old retries would run again. To rewind it, name it with --topic.`)
+  return safe
 }
 
 function resetEffects(committed: readonly NewOffset[], plan: readonly NewOffset[]): readonly string[] {

@@ -1,4 +1,4 @@
-import { commandText } from '@millrace/base'
+import { commandText, isRetryTopic } from '@millrace/base'
 import type { Admin, StartPosition } from '@millrace/client'
 import { planOffsets } from '@millrace/operations'
 import type { PageRequest } from '../page.ts'
@@ -41,7 +41,11 @@ export async function readReset(
   const isPlanned = target !== null && !isTooLarge && movable.length > 0
   const names = [...new Set(movable.map(({ topic }) => topic))]
   const topics = isPlanned ? await visitor.client.admin.describeTopics(names) : []
-  const topicPartitions = isPlanned ? await resolveOffsets(visitor.client.admin, movable, target) : []
+  const resolved = isPlanned ? await resolveOffsets(visitor.client.admin, movable, target) : []
+  // A reset of the whole group does not rewind a retry topic, which would repeat the retries that are already done.
+  const topicPartitions = resolved.map((entry) =>
+    of === '' && isRetryTopic(entry.topic) ? { ...entry, offset: Math.max(entry.offset, entry.from) } : entry,
+  )
   // In a share group, the first unfinished record cannot be derived from the lag, so use the group's current offset.
   const known = group.isShare
     ? topicPartitions.map((topicPartition) => ({ ...topicPartition, firstUnread: topicPartition.from }))
@@ -90,7 +94,7 @@ export function formatCommand({ name, partitions }: GroupDetails, { target, plan
   const moved = plan.filter(({ stays }) => !stays)
   const committed = partitions.filter(({ offset }) => offset !== null)
   const scope =
-    moved.length === committed.length || (plan.length === 0 && of === '')
+    (moved.length === committed.length && !isRetryTopic(of)) || (plan.length === 0 && of === '')
       ? ['--all-topics']
       : plan.length === 0
         ? [`--topic ${commandText(of)}`]
