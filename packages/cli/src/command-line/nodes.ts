@@ -166,6 +166,7 @@ export function addSecurity(program: Command): void {
     .option('--containers', 'generate files for the containers of deploy/compose.secure.yaml')
     .option('--admin <name>', 'user name of the administrator (default: admin)')
     .option('--name <name>', 'readable name of the cluster')
+    .option('--new-ca', 'generate a new CA for an existing cluster whose CA files are no longer in the directory')
     .option('--registry', 'run the schema registry on each node')
     .option('--console', 'run the web console on each node')
     .option('--bucket <url>', 'bucket for backups and tiered storage: s3://BUCKET/PREFIX, or a shared directory')

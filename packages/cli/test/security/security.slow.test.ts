@@ -266,8 +266,12 @@ describe('millrace security init', () => {
     await run(['security', 'init', made, '--nodes', '1'])
     const former = ca()
     for (const name of ['authority.pem', 'authority-key.pem']) rmSync(join(made, name))
-    for (let times = 0; times < 2; times++) {
-      expect(await run(['security', 'init', made])).toMatchObject({ code: 0 })
+    const refused = await run(['security', 'init', made])
+    expect([refused.code, refused.stderr]).toEqual([1, expect.stringContaining('add --new-ca')])
+    expect(trusted('node-1.properties')).toEqual([former])
+    for (const flags of [['--new-ca'], []]) {
+      const { code, stderr } = await run(['security', 'init', made, ...flags])
+      expect([code, stderr.includes('a new CA is generated')]).toEqual([0, flags.length > 0])
       for (const name of ['node-1.properties', 'admin.properties']) expect(trusted(name)).toEqual([former, ca()])
     }
   })

@@ -1,6 +1,7 @@
 import { type CertificateAuthority, createCa, type KeyPair, loadCa } from '@millrace/certificates'
 import { commandText, MillraceError, parseProperties, pemText } from '@millrace/base'
 import { parseJaas } from '@millrace/security'
+import { hasStrictGuards } from '@millrace/settings'
 import { randomBytes } from 'node:crypto'
 import { chmodSync, existsSync, mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { basename, join, resolve } from 'node:path'
@@ -42,6 +43,7 @@ interface Topology {
 
 interface InitOptions extends Topology, Extras {
   readonly admin?: string
+  readonly newCa?: boolean
 }
 
 const NODES = 3
@@ -78,6 +80,7 @@ export function initSecurity(dir: string, options: InitOptions): void {
   if (asked.bucket?.startsWith('file:') && topology.hosts === undefined && topology.containers !== true)
     mkdirSync(fileURLToPath(asked.bucket), { recursive: true })
   if (topology.containers === true) chmodSync(path, 0o700)
+  if (known !== null) checkCa(path, known, options)
   const ca = caIn(path)
   const [bootstrap, external] = [bootstrapServers(layouts), externalBootstrapServers(layouts)]
   const isRenewal = known?.administrator.name === admin && known.bootstrap === bootstrap && known.external === external
@@ -215,6 +218,23 @@ function splitList(text: string): string[] {
   return text.split(',').map((item) => item.trim())
 }
 
+/** Guards against replacing a cluster's CA by accident: running nodes and clients would reject its certificates. */
+function checkCa(path: string, { isStrict }: ExistingSetup, { newCa = false }: InitOptions): void {
+  if (existsSync(join(path, CA_FILE))) {
+    if (!newCa) return
+    throw new UsageError(`--new-ca: ${path} still has a CA.`, `Move ${CA_FILE} and ${CA_KEY_FILE} out of it first.`)
+  }
+  if (isStrict && !newCa)
+    throw new MillraceError('CONFIG_INVALID', `${path} has the settings of a cluster, but not its CA.`, {
+      fix: `Restore ${CA_FILE} and ${CA_KEY_FILE}. To replace the CA instead, add --new-ca.`,
+    })
+  const key = join(path, CA_KEY_FILE)
+  if (existsSync(key)) renameSync(key, join(path, freeName(path, `${CA_KEY_FILE}.old`)))
+  printError(
+    `Warning: ${CA_FILE} is missing, so a new CA is generated. Add it to the truststore of every node and client before any node uses its new certificate.\n`,
+  )
+}
+
 function caIn(path: string): CertificateAuthority {
   const [certificate, key] = [join(path, CA_FILE), join(path, CA_KEY_FILE)]
   if (!existsSync(certificate)) return createCa({ name: 'Millrace authority' })
@@ -234,6 +254,8 @@ interface ExistingSetup {
   /** The bootstrap addresses for clients in another network, or empty if there are none. */
   readonly external: string
   readonly containers: boolean
+  /** Whether a node has `strict.guards.enable`. */
+  readonly isStrict: boolean
   readonly extras: Extras
 }
 
@@ -248,6 +270,7 @@ function readExistingSetup(path: string): ExistingSetup | null {
   const external = readBootstrap(readSettings(join(path, EXTERNAL_ADMIN)))
   let jaas = admin?.get('sasl.jaas.config')
   let containers = false
+  let isStrict = false
   const extras: Extras = {}
   for (const name of readdirSync(path)) {
     const [, id] = /^node-(\d+)\.properties$/.exec(name) ?? []
@@ -258,13 +281,14 @@ function readExistingSetup(path: string): ExistingSetup | null {
     const outside = advertised.split(',').find((listener) => listener.startsWith(`${EXTERNAL}://`))
     if (outside !== undefined) external[Number(id) - 1] = outside.slice(`${EXTERNAL}://`.length)
     containers ||= advertised.includes(`${HOST}://`)
+    isStrict ||= hasStrictGuards(node)
     Object.assign(extras, readExtras(node))
     jaas ??= [...node].find(([key]) => key.endsWith('.sasl.jaas.config'))?.[1]
   }
   const administrator = administratorFrom(jaas)
   return administrator === null
     ? null
-    : { administrator, bootstrap: addresses.join(), external: external.join(), containers, extras }
+    : { administrator, bootstrap: addresses.join(), external: external.join(), containers, isStrict, extras }
 }
 
 function readBootstrap(client: ReadonlyMap<string, string> | null): string[] {
