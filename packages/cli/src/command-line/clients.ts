@@ -1,6 +1,6 @@
 import type { ApplicationKind } from '@millrace/client'
 import { type Command, Option } from 'commander'
-import { collect, integer, unsigned, withCluster, withConfirmation } from './options.ts'
+import { collect, integer, joinLists, onlyOnce, unsigned, withCluster, withConfirmation } from './options.ts'
 
 export function addGroup(program: Command): void {
   const group = program
@@ -68,7 +68,10 @@ function addGroupReset(group: Command): void {
   withCluster(withConfirmation(group.command('reset-offsets <group>'), 'show the new offsets without committing them'))
     .description('reset the offsets of a group that has no active members')
     .option('--topic <name[:0,1]>', 'topic to reset, optionally with partitions; may be repeated', collect)
-    .option('--all-topics', 'reset all topics for which the group has committed offsets')
+    .option(
+      '--all-topics',
+      'reset all topics for which the group has committed offsets, but never rewind a retry topic',
+    )
     .option('--to-earliest', 'reset to the earliest offset')
     .option('--to-latest', 'reset to the latest offset')
     .option('--to-current', 'keep the committed offset, or reset to the latest offset if there is none')
@@ -155,24 +158,32 @@ export function addAcl(program: Command): void {
   const load = () => import('../commands/security/acl.ts')
   const forResource = (command: Command): Command =>
     withCluster(command)
-      .option('--topic <name,...>', "topic names, or '*' for all topics")
-      .option('--group <id>', "group id, or '*' for all groups")
-      .option('--transactional-id <id>', "transactional id, or '*' for all ids")
+      .option('--topic <name,...>', "topic names, or '*' for all topics; may be repeated", joinLists)
+      .option('--group <id>', "group id, or '*' for all groups", onlyOnce)
+      .option('--transactional-id <id>', "transactional id, or '*' for all ids", onlyOnce)
       .option('--cluster', 'the cluster resource')
-      .option('--user <name>', "principal, such as ann, or '*' for all users")
+      .option('--user <name>', "principal, such as ann, or '*' for all users", onlyOnce)
   const forAcl = (command: Command): Command =>
     forResource(command)
       .option('--prefixed', 'match the resource name as a prefix')
-      .option('--allow <operations>', 'operations to allow, such as read,write or all')
-      .option('--deny <operations>', 'operations to deny; deny takes precedence over allow')
-      .option('--host <address>', 'client IP address the ACL applies to')
+      .option('--allow <operations>', 'operations to allow, such as read,write or all; may be repeated', joinLists)
+      .option('--deny <operations>', 'operations to deny; deny takes precedence over allow; may be repeated', joinLists)
+      .option('--host <address>', 'client IP address the ACL applies to', onlyOnce)
       .addOption(
         new Option('--for <kind>', 'all ACLs that this kind of application needs; a name that ends with * is a prefix')
           .choices(APPLICATION_KINDS)
           .conflicts(['allow', 'deny', 'cluster']),
       )
-      .option('--table <name,...>', 'with --for: the topics that a streams application reads as tables')
-      .option('--output <name,...>', 'with --for: the topics to which the application writes results')
+      .option(
+        '--table <name,...>',
+        'with --for: the topics that a streams application reads as tables; may be repeated',
+        joinLists,
+      )
+      .option(
+        '--output <name,...>',
+        'with --for: the topics to which the application writes results; may be repeated',
+        joinLists,
+      )
       .option('--dead-letter-topic <name>', 'with --for: the dead letter topic')
       .option('--retry-topic <name>', 'with --for: the topic of delayed retries, __retry.GROUP')
       .option('--name <name>', 'with --for: the name of the streams application or connector')

@@ -1,6 +1,6 @@
 import type { Command } from 'commander'
 import { parseRate } from '../byte-sizes.ts'
-import { unsigned, withCluster, withConfirmation } from './options.ts'
+import { onlyOnce, unsigned, withCluster, withConfirmation } from './options.ts'
 
 export function addCluster(program: Command): void {
   const cluster = program
@@ -79,7 +79,7 @@ export function addChanges(program: Command): void {
   withCluster(program.command('changes'))
     .description('show the audit log of changes to topics, settings, ACLs, users, quotas, groups and schemas')
     .option('--since <time>', 'show only changes since a time (2026-01-31T12:00:00Z) or a duration ago (1d)')
-    .option('--topic <name>', 'show only changes to this topic and its committed offsets')
+    .option('--topic <name>', 'show only changes to this topic and its committed offsets', onlyOnce)
     .option('--user <name>', 'show only changes made by this user')
     .action(async (options) => (await import('../commands/cluster/changes.ts')).listChanges(options))
 }

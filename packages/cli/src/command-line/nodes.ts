@@ -1,7 +1,7 @@
 import { type Command, Option } from 'commander'
 import { parseSize } from '../byte-sizes.ts'
 import { addChaosService } from './chaos-service.ts'
-import { alias, collect, positive, unsigned, withCluster } from './options.ts'
+import { alias, collect, onlyOnce, positive, unsigned, withCluster } from './options.ts'
 
 export function addServer(program: Command): void {
   program
@@ -196,12 +196,9 @@ export function addRestore(program: Command): void {
     .option('--at <time>', AT)
     .addOption(new Option('--list', 'list the restore points').conflicts(['at', 'data', 'topic', 'fromSnapshot']))
     .addOption(
-      new Option('--topic <name>', 'restore only this topic, into a running cluster').conflicts([
-        'data',
-        'force',
-        'allowMissing',
-        'fromSnapshot',
-      ]),
+      new Option('--topic <name>', 'restore only this topic, into a running cluster')
+        .argParser(onlyOnce)
+        .conflicts(['data', 'force', 'allowMissing', 'fromSnapshot']),
     )
     .option('--as <name>', 'with --topic: name of the new topic (default: the old name)')
     .addOption(

@@ -60,6 +60,17 @@ export function collect(text: string, before: readonly string[] = []): readonly 
   return [...before, text]
 }
 
+/** Joins the values of a repeated option that takes a comma-separated list. */
+export function joinLists(text: string, before?: string): string {
+  return before === undefined ? text : `${before},${text}`
+}
+
+/** Refuses a second value for an option that selects what a command acts on, because the first would be left out. */
+export function onlyOnce(text: string, before: string = text): string {
+  if (text !== before) throw new InvalidArgumentError(`It is already "${before}". Run the command once for each value.`)
+  return text
+}
+
 export function withCluster(command: Command): Command {
   for (const flags of ['--bootstrap-server <host:port,...>', '--broker-list <host:port,...>'])
     alias(command, flags, 'bootstrap')

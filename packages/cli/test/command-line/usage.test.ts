@@ -71,6 +71,8 @@ describe('the command line', () => {
     [['group', 'describe', 'g', '--members', '--state'], /--members and --state cannot be combined/],
     [['group', 'list', '--state', 'stable,asleep'], /"asleep" is unknown[^]*Stable, Empty/],
     [['group', 'delete'], /missing required argument 'groups'/],
+    [['restore', '--topic', 'a', '--topic', 'b'], /It is already "a"/],
+    [['acl', 'add', '--group', 'a', '--group', 'b'], /It is already "a"/],
     [['group', 'reset-offsets', 'g', '--all-topics'], /No new offset was given[^]*--to-earliest/],
     [['group', 'reset-offsets', 'g', '--to-latest'], /No topic was given[^]*--all-topics/],
     [['group', 'reset-offsets', 'g', '--to-latest', '--all-topics', '--topic', 't'], /--all-topics and --topic cannot/],

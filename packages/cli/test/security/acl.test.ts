@@ -36,6 +36,17 @@ describe('millrace acl', () => {
     expect(await acl(...none, '--json')).toEqual({ code: 0, stdout: '', stderr: '' })
   })
 
+  it('uses all values of a repeated --topic or --deny', async () => {
+    const line = '--topic a --topic b --user u --deny read --deny write --dry-run --json'
+    const entries = jsonLines(await acl('add', ...line.split(' ')))
+    expect(entries.map((entry) => [entry['resourceName'], entry['operation']].join())).toEqual([
+      'a,read',
+      'a,write',
+      'b,read',
+      'b,write',
+    ])
+  })
+
   it("includes the ACLs for a worker's retry topic and for the scheduler", async () => {
     const names = async (options: string) =>
       jsonLines(await acl('add', ...options.split(' '), '--user', 'u', '--dry-run', '--json')).map(
