@@ -11,12 +11,14 @@ export interface LeaderBalanceDeps {
 }
 
 const INTERVAL = 'leader.imbalance.check.interval.seconds'
+/** A readmitted broker gets the extra checks for this long, while its replicas rejoin their ISRs. */
+const RETURN_MS = 300_000
 const QUICK_CHECK_US = 5_000_000
 
 /**
  * Periodically moves leadership back to the preferred leaders. If a broker leads far fewer partitions than it should,
  * as after a restart, it is checked more often. It then regains leadership soon after its replicas catch up. These
- * extra checks are off if the operator has set the check interval.
+ * extra checks are off if the operator has set the check interval, except for a broker whose demotion has just ended.
  */
 export class LeaderBalance {
   private readonly deps: LeaderBalanceDeps
@@ -33,7 +35,7 @@ export class LeaderBalance {
     const { properties } = this.deps
     if (!parseBoolean(brokerConfigValue(properties, 'auto.leader.rebalance.enable'))) return
     this.checkAllLater()
-    if (!properties.has(INTERVAL)) this.checkReturningLater()
+    this.checkReturningLater()
   }
 
   end(): void {
@@ -50,12 +52,14 @@ export class LeaderBalance {
   }
 
   private checkReturningLater(): void {
-    const { world, machine } = this.deps
+    const { world, machine, properties } = this.deps
     this.quick = world.timers.after(QUICK_CHECK_US, () => {
-      for (const { id, fenced } of machine.image.brokers.values()) {
+      for (const { id, fenced, demotion } of machine.image.brokers.values()) {
         const lacking = fenced ? 0 : machine.displacedLeaders(id)
-        if (lacking >= LIMITS.displacedLeaders) this.returning.add(id)
-        else if (lacking === 0) this.returning.delete(id)
+        const isReadmitted = demotion?.stage === 'readmitted' && world.clock.wallMs() - demotion.sinceMs < RETURN_MS
+        if (lacking === 0) this.returning.delete(id)
+        else if (isReadmitted || (lacking >= LIMITS.displacedLeaders && !properties.has(INTERVAL)))
+          this.returning.add(id)
       }
       if (this.returning.size === 0) this.checkReturningLater()
       else this.balance({ brokers: [...this.returning] }, () => this.checkReturningLater())

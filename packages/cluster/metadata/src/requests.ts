@@ -231,6 +231,8 @@ export interface Requests {
       readonly appliedIndex: number
       readonly wantFence: boolean
       readonly wantShutdown: boolean
+      /** Whether the shutdown may still be postponed until demoted replicas have rejoined the ISRs that need them. */
+      readonly mayAwaitRelief?: boolean
       readonly offlineDirectories: readonly Uuid[]
       /** The paths of the offline directories, in the same order. Older brokers do not send them. */
       readonly offlinePaths?: readonly string[]

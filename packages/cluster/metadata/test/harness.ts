@@ -7,6 +7,7 @@ import type {
   RequestOf,
   ClusterImage,
   ControllerMachine,
+  Demotion,
   FollowedImage,
   ImageChanges,
   MetadataRecord,
@@ -109,6 +110,18 @@ export class Harness {
       this.heartbeat(id)
     }
     return this
+  }
+
+  /** Raises the cluster to the newest metadata level. */
+  finalize(): this {
+    this.commit([{ name: 'finalizedLevel', value: { level: NEWEST_LEVEL } }])
+    return this
+  }
+
+  /** Demotes these brokers for their disks, unless `more` says otherwise. */
+  demote(brokerIds: readonly number[], more: Partial<Demotion> = {}): ResponseOf<'setDemotion'> {
+    const demotion: Demotion = { stage: 'demoted', cause: 'disk', sinceMs: 1, probationMs: 2, ...more }
+    return this.ask({ kind: 'setDemotion', brokerIds, demotion })
   }
 
   fence(brokerId: number): void {

@@ -1,6 +1,13 @@
 import { type Clock, LONG_MAX } from '@millrace/base'
 import { parseInteger } from '@millrace/settings'
-import { balancerState, type ClusterImage, isCopyingTo, moveKey, type PartitionImage } from '@millrace/metadata'
+import {
+  avoidsLeadership,
+  balancerState,
+  type ClusterImage,
+  isCopyingTo,
+  moveKey,
+  type PartitionImage,
+} from '@millrace/metadata'
 import type { SendSession } from './send-session.ts'
 import { ThrottledReplicas } from '../replicas/throttled-replicas.ts'
 
@@ -63,6 +70,9 @@ export class ReplicationThrottle {
 
   private bucketsFor({ replica, brokerId: follower }: SendSession): readonly TokenBucket[] {
     if (replica.machine.isr.includes(follower)) return NONE
+    // A demoted replica is the reserve for the next failure, so it has to stay close behind.
+    const isReserve = avoidsLeadership(this.deps.image.brokers.get(follower))
+    if (isReserve && !replica.image.addingReplicas.includes(follower)) return NONE
     const { throttledLeaders, throttledFollowers } = replica.settings
     const buckets = this.balancerBuckets(replica, follower)
     const { brokerId } = this.deps

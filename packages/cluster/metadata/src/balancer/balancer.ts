@@ -15,6 +15,7 @@ import { balancerSettings, type BalancerSettings, balancerState, type BalancerSt
 import { moveKey, auditRecords, OFF, stateRecords } from './stored.ts'
 import { ScanOrder } from './scan-order.ts'
 import { supports } from '../records/levels.ts'
+import { sparedReplicas } from '../partitions/isr-floor.ts'
 
 type Request = RequestOf<'balanceReplicas'>
 
@@ -157,7 +158,8 @@ class Step {
   private replacement(partition: PartitionImage, gone: readonly number[], loads: Loads): Choice | null {
     const { leader, isr, addingReplicas, staleLeaderEpoch } = partition
     const replicas = targetReplicas(partition)
-    const canFinish = replicas.every((id) => gone.includes(id) || isr.includes(id) || addingReplicas.includes(id))
+    const settled = [...gone, ...isr, ...addingReplicas, ...sparedReplicas(this.state, partition)]
+    const canFinish = replicas.every((id) => settled.includes(id))
     if (leader === -1 || staleLeaderEpoch > 0 || !canFinish) return null
     return loads.replacement(replicas, gone)
   }

@@ -4,6 +4,7 @@ import { isCordoned } from '../brokers/log-dirs.ts'
 import type { ImageState } from '../image/state.ts'
 import type { SeenBroker } from './progress.ts'
 import { isLostBroker, type BalancerSettings } from './stored.ts'
+import { avoidsLeadership, isDemoted } from '../partitions/isr-floor.ts'
 
 /**
  * How long the balancer assigns no replicas to a broker after its disk was full. Cancelling the moves to that broker
@@ -48,17 +49,21 @@ export class BrokerWatch {
       seen.size !== this.seen.size || [...this.seen].some(([id, now]) => seen.get(id)?.condition !== now.condition)
   }
 
-  /** Returns a reason to postpone balancing if a broker is down but may come back, or else null. */
+  /** Returns a reason to postpone balancing if a broker is demoted, or is down but may come back, or else null. */
   get downBrokerProblem(): string | null {
     const awaited = this.down.filter(({ id }) => !this.lost.has(id))
-    return awaited.length === 0 ? null : `${brokersText(awaited)} down`
+    if (awaited.length > 0) return `${brokersText(awaited)} down`
+    const demoted = [...this.deps.state.brokers.values()].filter(
+      (broker) => isActive(broker) && avoidsLeadership(broker),
+    )
+    return demoted.length === 0 ? null : `${brokersText(demoted)} demoted`
   }
 
   /** Whether the balancer may give this broker replicas and leaderships. */
   acceptsReplicas(id: number): boolean {
     const { state, nowMs } = this.deps
     const broker = state.brokers.get(id)
-    if (broker === undefined || !isActive(broker) || isCordoned(state, id)) return false
+    if (broker === undefined || !isActive(broker) || avoidsLeadership(broker) || isCordoned(state, id)) return false
     return (this.seen.get(id) as SeenBroker).fullUntilMs <= nowMs
   }
 
@@ -77,6 +82,7 @@ export class BrokerWatch {
     const broker = state.brokers.get(id)
     if (broker === undefined) return `broker ${id} was unregistered`
     if (isCordoned(state, id)) return `broker ${id} is cordoned`
+    if (isDemoted(broker)) return `broker ${id} is demoted`
     if (broker.fullDirectories.length > 0) return `a disk of broker ${id} is full`
     const { downSinceMs } = this.seen.get(id) as SeenBroker
     if (downSinceMs !== null && nowMs - downSinceMs >= settings.delayMs) return `broker ${id} is down`
@@ -94,7 +100,7 @@ export class BrokerWatch {
     if (settings.isEnabled && !isUp && (isOverdue || wasLost)) this.lost.add(id)
     const isFull = broker.fullDirectories.length > 0
     this.seen.set(id, {
-      condition: [epoch, isUp, isFull, isCordoned(state, id), this.lost.has(id)].join(),
+      condition: [epoch, isUp, isFull, avoidsLeadership(broker), isCordoned(state, id), this.lost.has(id)].join(),
       downSinceMs: isUp ? null : (before?.downSinceMs ?? nowMs),
       missedSinceMs,
       fullUntilMs: isFull ? nowMs + FULL_PAUSE_MS : (before?.fullUntilMs ?? nowMs),

@@ -12,6 +12,7 @@ import type { RequestedChange } from '../partitions/requested-change.ts'
 import type { MetadataRecord } from '../records/records.ts'
 import type { ResponseOf, RequestOf, Decision, Outcome, RegisterBroker } from '../requests.ts'
 import { PartitionDecider, isActive } from '../partitions/partition-decider.ts'
+import { needsRelief } from './demotions.ts'
 
 /** The oldest inter-node protocol that this release accepts. */
 export const OLDEST_PROTOCOL = 1
@@ -204,7 +205,10 @@ export function* heartbeat(
   const error = epochError(broker, request.brokerEpoch)
   if (broker === undefined || error !== ErrorCode.NONE)
     return { records: [], response: { error, fenced: true, shuttingDown: false, handedOver: 0 } }
-  const next = stateAfter(broker, request)
+  const waits = request.wantShutdown && request.mayAwaitRelief === true && (yield* needsRelief(context, broker))
+  const mark: MetadataRecord[] =
+    waits && !broker.awaitsRelief ? [{ name: 'brokerAwaitsRelief', value: { brokerId: broker.id } }] : []
+  const next = stateAfter(broker, waits ? { ...request, wantShutdown: false } : request)
   const { fenced, shuttingDown, fullDirectories } = next
   const hasNewFullDirectory = fullDirectories.some((directory) => !broker.fullDirectories.includes(directory))
   let handedOver = 0
@@ -212,7 +216,7 @@ export function* heartbeat(
     if (name === 'partitionChange' && partition.leader === broker.id && value.leader !== broker.id) handedOver++
   }
   const records = next === broker ? [] : yield* brokerRecords(context, broker, next, hasNewFullDirectory ? count : null)
-  return { records, response: { error, fenced, shuttingDown, handedOver } }
+  return { records: [...records, ...mark], response: { error, fenced, shuttingDown, handedOver } }
 }
 
 /**

@@ -3,7 +3,7 @@ import type { MachineContext } from '../context.ts'
 import type { BrokerImage, ClusterImage, PartitionImage } from '../image/image.ts'
 import { Rejected, succeeded } from '../outcome.ts'
 import { avoidsLeadership, isDemoted, machineOf } from '../partitions/isr-floor.ts'
-import { PartitionDecider } from '../partitions/partition-decider.ts'
+import { isActive, PartitionDecider } from '../partitions/partition-decider.ts'
 import { metadataLevel, supports } from '../records/levels.ts'
 import type { MetadataRecord } from '../records/records.ts'
 import type { Outcome, RequestOf } from '../requests.ts'
@@ -71,4 +71,28 @@ function checkOneMachine({ brokers }: ClusterImage, named: readonly BrokerImage[
     .map(({ id }) => id)
   if (others.length > 0)
     refuse(`broker ${others[0]} already is: run "millrace cluster promote ${others.join(' ')}" first`)
+}
+
+/**
+ * Whether stopping this broker now would take an ISR below its floor, although a running demoted replica could take the
+ * broker's place.
+ */
+export function* needsRelief(
+  { state, config, splitter }: MachineContext,
+  broker: BrokerImage,
+): Generator<readonly MetadataRecord[], boolean, void> {
+  const reserves = [...state.brokers.values()].filter((other) => isActive(other) && avoidsLeadership(other))
+  if (reserves.length === 0 || !isActive(broker) || avoidsLeadership(broker)) return false
+  const decider = new PartitionDecider(state, config.properties, { brokers: [{ ...broker, awaitsRelief: true }] })
+  const isMissed = (partition: PartitionImage, id: number): boolean => {
+    const directory = partition.directories[partition.replicas.indexOf(id)]
+    if (directory === undefined || partition.isr.includes(id) || partition.addingReplicas.includes(id)) return false
+    return decider.eligible(id, directory) && decider.hasSpace(id, directory) && !decider.canSpare(partition, id)
+  }
+  for (const partition of state.partitionsOf(broker.id)) {
+    if (splitter.isFull) yield* splitter.endPart([])
+    splitter.visited++
+    if (partition.isr.includes(broker.id) && reserves.some(({ id }) => isMissed(partition, id))) return true
+  }
+  return false
 }

@@ -6,6 +6,8 @@ export interface RankedBroker {
   readonly rack: string | null
   /** 2 if the broker is active and has disk space, 1 if it is active but full, and 0 if it is inactive. */
   readonly fitness: number
+  /** Whether the broker is demoted or on probation. */
+  readonly isAvoided?: boolean
   /** The number of partitions in the cluster that have this broker as their preferred leader. */
   readonly leaders: number
   readonly replicas: number
@@ -18,7 +20,8 @@ const TIE_BREAKER_RANGE = 2 ** 30
  * Chooses the brokers for new replicas, one topic at a time. The criteria, in order of priority, are:
  *
  * 1. Prefer active brokers with free disk space, then active brokers with full disks. Inactive brokers never lead.
- * 2. Put a partition's replicas in different racks. A broker without a rack counts as a rack of its own.
+ * 2. Put a partition's replicas in different racks. A broker without a rack counts as a rack of its own. Where
+ *    the racks leave a choice, avoid demoted brokers.
  * 3. Spread the topic's leaders, and then its replicas, evenly over the brokers.
  * 4. Prefer the broker with the fewest leaders or replicas in the whole cluster.
  * 5. For a follower, prefer the broker with the most leaders, to leave room on the others for upcoming leaders.
@@ -97,11 +100,12 @@ export class BrokerRanking {
     return chosen.map(({ id }) => id)
   }
 
-  private add({ id, fitness, leaders, replicas }: RankedBroker, rack: Rack): void {
+  private add({ id, fitness, isAvoided = false, leaders, replicas }: RankedBroker, rack: Rack): void {
     const one: Candidate = {
       id,
       rack,
       fitness,
+      isAvoided,
       leaders: 0,
       replicas: 0,
       clusterLeaders: leaders,
@@ -139,6 +143,7 @@ export class BrokerRanking {
     this.comparisons++
     return (
       b.fitness - a.fitness ||
+      Number(a.isAvoided) - Number(b.isAvoided) ||
       a.leaders - b.leaders ||
       a.clusterLeaders - b.clusterLeaders ||
       byReplicas(a, b) ||
@@ -152,6 +157,7 @@ export class BrokerRanking {
     return (
       b.fitness - a.fitness ||
       a.rack.chosen - b.rack.chosen ||
+      Number(a.isAvoided) - Number(b.isAvoided) ||
       byReplicas(a, b) ||
       b.clusterLeaders - a.clusterLeaders ||
       a.tieBreaker - b.tieBreaker
@@ -177,6 +183,7 @@ interface Candidate extends Share {
   readonly id: number
   readonly rack: Rack
   readonly fitness: number
+  readonly isAvoided: boolean
   clusterLeaders: number
   clusterReplicas: number
   /**

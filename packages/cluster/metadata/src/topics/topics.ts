@@ -27,6 +27,7 @@ import { isActive } from '../partitions/partition-decider.ts'
 import { restoreAttempt, topicIncarnation } from '../tiering/restore-state.ts'
 import { configRecord, partitionRecord } from '../image/snapshot.ts'
 import { checkTiering, deletedTier } from '../tiering/tiered-topics.ts'
+import { fittestLeader } from '../partitions/isr-floor.ts'
 
 /**
  * The partition limit of a cluster whose controller cannot split a change across log entries (see `SplitDecision`). All
@@ -225,6 +226,7 @@ export function newPartitions(
   const leaderEpoch = Math.max(restoreCount(topic) * RESTORE_GAP, topicIncarnation(state, topic.id))
   // Check the directory that would actually be chosen, which can be a full disk if the others are cordoned.
   const hasSpace = (broker: BrokerImage): boolean => !broker.fullDirectories.includes(placement.peek(broker))
+  const brokers = { broker: (id: number) => state.brokers.get(id) }
   return assignments.map((replicas, at) => {
     const active = replicas.filter((id) => isActive(state.brokers.get(id) as BrokerImage))
     const withFreeSpace = active.filter((id) => hasSpace(state.brokers.get(id) as BrokerImage))
@@ -241,12 +243,13 @@ export function newPartitions(
       partition,
       replicas,
       directories,
+      // The leader removes a demoted replica at its first tick, if the topic's settings allow that.
       isr,
       elr: [],
       lastKnownElr: [],
       addingReplicas: [],
       removingReplicas: [],
-      leader: isr[0] ?? -1,
+      leader: fittestLeader(isr, brokers) ?? -1,
       leaderEpoch,
       partitionEpoch: 0,
       leaderRecovery: 'recovered',

@@ -1,6 +1,13 @@
 import type { BrokerStatus } from '@millrace/broker'
 import type { Controller } from '@millrace/controller'
-import { type BrokerImage, type ClusterImage, isOffline, type PartitionImage } from '@millrace/metadata'
+import {
+  avoidsLeadership,
+  type BrokerImage,
+  type ClusterImage,
+  isOffline,
+  type PartitionImage,
+  sparedReplicas,
+} from '@millrace/metadata'
 
 /** A reason why a node is not ready, or a warning about a node that is ready. */
 export interface HealthReason {
@@ -13,6 +20,7 @@ export interface HealthReason {
     | 'fenced'
     | 'isolated'
     | 'catching-up'
+    | 'demoted'
     | 'disk-offline'
     | 'disk-full'
     | 'disk-stalled'
@@ -65,6 +73,12 @@ export function controllerWarnings({ diskStalled }: Controller['status']): reado
   return diskStalled ? [METADATA_DISK] : []
 }
 
+const DEMOTED: HealthReason = {
+  reason: 'demoted',
+  message:
+    'The node is demoted or on probation: it replicates, but leads only what no other broker can lead. "millrace doctor" shows why.',
+}
+
 const COPYING_METADATA: HealthReason = {
   reason: 'catching-up',
   message: 'The node is replicating the metadata log from the active controller.',
@@ -107,6 +121,7 @@ export class Health {
     const isAlone = status.controllerId === -1 && outOfService?.reason !== 'no-controller' && outOfService !== ISOLATED
     const warnings = [
       ...(isAlone && status.phase === 'running' ? [NO_CONTROLLER] : []),
+      ...(avoidsLeadership(image.brokers.get(this.nodeId)) ? [DEMOTED] : []),
       ...(status.isolation === 'possible' ? [MAYBE_ISOLATED] : []),
       ...disks.filter((disk) => !blocks(disk)),
     ]
@@ -150,7 +165,8 @@ export class Health {
       // Readiness does not wait for this replica if both the replica and its leader are on full disks. The partition
       // rejects writes, and nothing can be copied until space is freed.
       else if ([leader, this.nodeId].every((id) => isOnFullDisk(image, partition, id))) withoutSpace++
-      else copied++
+      // A demoted replica that its ISR can spare is not meant to join.
+      else if (!sparedReplicas(image, partition).includes(this.nodeId)) copied++
     }
     this.hasCaughtUp = copied + onOfflineDisks + withoutSpace === 0
     return { copied, onOfflineDisks }
