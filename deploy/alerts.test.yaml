@@ -129,6 +129,34 @@ tests:
     promql_expr_test:
       - { expr: *firing, eval_time: 12m }
       - { expr: *firing, eval_time: 14m, exp_samples: [{ labels: '{alertname="MillracePartitionsUnderReplicated", instance="n1"}', value: 1 }] }
+  - name: a broker is demoted
+    interval: 1m
+    input_series:
+      - { series: 'millrace_controller_broker_demoted{instance="n1"}', values: 0x2 1x9 }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 3m }
+      - { expr: *firing, eval_time: 5m, exp_samples: [{ labels: '{alertname="MillraceBrokerDemoted", instance="n1"}', value: 1 }] }
+  - name: a demoted broker falls behind
+    interval: 1m
+    input_series:
+      - { series: 'millrace_broker_demoted_lag_seconds{instance="n1"}', values: 0x2 90x9 }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 4m }
+      - { expr: *firing, eval_time: 6m, exp_samples: [{ labels: '{alertname="MillraceDemotedBrokerBehind", instance="n1"}', value: 1 }] }
+  - name: a slow broker is not demoted
+    interval: 1m
+    input_series:
+      - { series: 'millrace_controller_broker_slow{instance="n1"}', values: 0x2 1x9 }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 7m }
+      - { expr: *firing, eval_time: 9m, exp_samples: [{ labels: '{alertname="MillraceBrokerSlow", instance="n1"}', value: 1 }] }
+  - name: several machines are slow
+    interval: 1m
+    input_series:
+      - { series: 'millrace_controller_overloaded{instance="n1"}', values: 0x2 1x9 }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 7m }
+      - { expr: *firing, eval_time: 9m, exp_samples: [{ labels: '{alertname="MillraceClusterOverloaded", instance="n1"}', value: 1 }] }
   - name: partitions have no leader; one alert for all brokers
     interval: 1m
     input_series:

@@ -177,6 +177,38 @@ groups:
           summary: "{{ $labels.instance }} leads under-replicated partitions"
           description: "{{ $value }} partitions have replicas that are out of sync."
           runbook_url: docs/operate/runbooks.md#millracepartitionsunderreplicated
+      - alert: MillraceBrokerDemoted
+        expr: millrace_controller_broker_demoted == 1
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "Broker {{ $labels.broker }} is demoted ({{ $labels.cause }})"
+          description: "New records of its partitions have one guaranteed copy fewer."
+          runbook_url: docs/operate/runbooks.md#millracebrokerdemoted
+      - alert: MillraceDemotedBrokerBehind
+        expr: millrace_broker_demoted_lag_seconds > 30
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: "A demoted broker does not keep up with {{ $labels.instance }}"
+          description: "It is {{ $value }} s behind. A second failure would stop writes until it has caught up."
+          runbook_url: docs/operate/runbooks.md#millracedemotedbrokerbehind
+      - alert: MillraceBrokerSlow
+        expr: millrace_controller_broker_slow == 1 unless ignoring (cause) millrace_controller_broker_demoted == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "Broker {{ $labels.broker }} is slow, but not demoted"
+          description: "Writes with acks=all wait for it."
+          runbook_url: docs/operate/runbooks.md#millracebrokerslow
+      - alert: MillraceClusterOverloaded
+        expr: millrace_controller_overloaded == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "Several machines of the cluster are slow"
+          description: "A demotion would not help."
+          runbook_url: docs/operate/runbooks.md#millraceclusteroverloaded
       - alert: MillracePartitionsWithoutLeader
         # Every broker reports the same number, so one alert is enough.
         expr: max by (cluster_name) (millrace_cluster_leaderless_partitions) > 0

@@ -19,6 +19,7 @@ export function addCluster(program: Command): void {
     .description('reassign all partitions of a broker so that it can be decommissioned')
     .option('--remove', 'then wait for the broker to stop, and unregister it')
     .action(async (id, options) => (await import('../commands/cluster/cluster-drain.ts')).drain(id, options))
+  addDemotion(cluster)
   withCluster(cluster.command('features [name=level...]'))
     .description('show the feature levels of the cluster, or set them, as in share.version=2')
     .option('--downgrade', 'allow a lower level, if no metadata is lost')
@@ -31,6 +32,17 @@ export function addCluster(program: Command): void {
   )
     .description('finish an upgrade by raising the metadata level; a rollback is impossible afterwards')
     .action(async (options) => (await import('../commands/cluster/cluster-features.ts')).finalize(options))
+}
+
+function addDemotion(cluster: Command): void {
+  const load = () => import('../commands/cluster/cluster-demote.ts')
+  const addId = (text: string, ids: readonly number[] = []): number[] => [...new Set([...ids, unsigned(text)])]
+  withCluster(cluster.command('demote').argument('<id...>', 'the broker ids of one machine', addId))
+    .description('take a slow broker out of leaderships and ISRs, until it is promoted')
+    .action(async (ids, options) => (await load()).demote(ids, options))
+  withCluster(cluster.command('promote').argument('<id...>', 'broker ids', addId))
+    .description('lift the demotion of a broker')
+    .action(async (ids, options) => (await load()).promote(ids, options))
 }
 
 function withMoves(command: Command): Command {

@@ -41,6 +41,7 @@ import { ReplicationStreams } from './replication/replication-streams.ts'
 import { type BrokerTiering, createTiering, computeRemoteSizes } from './tiering/broker-tiering.ts'
 import { Turn } from './turn.ts'
 import type { BrokerConfig, BrokerContext } from './types.ts'
+import { demotedFollowers } from './replicas/demoted-followers.ts'
 
 /** The broker role of one node. */
 export interface Broker {
@@ -232,6 +233,7 @@ class BrokerNode implements Broker, BrokerInspection {
       producerIds,
       failures: membership.failures,
       load: { lag, counters, disks: directories.list.map(({ logs }) => logs) },
+      demotedFollowers: () => demotedFollowers(image, slots),
       remoteSizes: (replica) => computeRemoteSizes(replica, tiering),
     }
   }

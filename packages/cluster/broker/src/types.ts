@@ -444,6 +444,8 @@ export interface BrokerContext {
   readonly config: BrokerConfig
   readonly image: ClusterImage
   readonly replicas: Replicas
+  /** The lag of the demoted brokers in the partitions that this broker leads. */
+  demotedFollowers(): readonly DemotedFollower[]
   readonly logDirMoves: LogDirMoves
   readonly controller: ControllerLink
   readonly groups: Groups
@@ -459,3 +461,12 @@ export interface BrokerContext {
 }
 
 export type { AppendCallback, AppendProgress, PartitionImage }
+
+/** A broker that is demoted or on probation, as the leader of some of its partitions sees it. */
+export interface DemotedFollower {
+  readonly id: number
+  /** The number of its replicas that are outside the ISR. */
+  readonly replicas: number
+  /** The largest lag among those replicas. */
+  readonly lagMs: number
+}

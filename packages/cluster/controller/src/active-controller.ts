@@ -24,6 +24,7 @@ import { Liveness } from './liveness.ts'
 import type { LivenessConfig } from './liveness.ts'
 import { Proposals, type Rejected } from './proposals.ts'
 import type { Quorum } from './quorum/types.ts'
+import { ReliefDeadlines } from './relief-deadlines.ts'
 
 export interface ActiveControllerDeps {
   readonly world: World
@@ -45,6 +46,7 @@ export interface ActiveControllerDeps {
  */
 export class ActiveController {
   readonly term: number
+  readonly health = { report: () => ({ overloaded: false, brokers: [] }) }
   private readonly deps: ActiveControllerDeps
   private readonly proposals: Proposals
   private readonly liveness: Liveness
@@ -94,8 +96,10 @@ export class ActiveController {
       properties,
       log: world.log,
       clock: world.clock,
+      health: this.health,
     })
     this.sessions = new BrokerSessions({
+      relief: new ReliefDeadlines(world, properties),
       clocks: new ClockReadings(world.clock, deps.nodeId),
       world,
       quorum,

@@ -15,6 +15,7 @@ import { unreadableRefusal } from './readable-metadata.ts'
 import type { Quorum } from './quorum/types.ts'
 import { flatAddresses } from './quorum/voters-codec.ts'
 import { commitTiers, locateTier } from './tier-requests.ts'
+import type { ReliefDeadlines } from './relief-deadlines.ts'
 
 type Frame<K extends BrokerFrame['kind']> = Extract<BrokerFrame, { readonly kind: K }>
 
@@ -26,6 +27,7 @@ export interface BrokerSessionsDeps {
   readonly admin: Admin
   readonly proposals: Proposals
   readonly liveness: Liveness
+  readonly relief: ReliefDeadlines
   readonly clocks: ClockReadings
   readonly term: number
   readonly clusterId: string
@@ -179,7 +181,9 @@ export class BrokerSessions implements SessionHandler {
   }
 
   private decideHeartbeat(session: BrokerSession, frame: Frame<'heartbeat'>): void {
-    this.deps.proposals.submit({ ...frame, brokerId: session.brokerId }, (response, index) => {
+    const { relief, machine } = this.deps
+    const mayAwaitRelief = frame.wantShutdown && relief.mayWait(machine.image.brokers.get(session.brokerId))
+    this.deps.proposals.submit({ ...frame, brokerId: session.brokerId, mayAwaitRelief }, (response, index) => {
       if (response === null || !session.isOpen) return
       if (response.handedOver > 0) {
         const fields = { broker: session.brokerId, leaderships: response.handedOver }

@@ -18,6 +18,7 @@ import { createQuorum } from './quorum/quorum.ts'
 import type { Leadership, Quorum, QuorumConfig, QuorumListener, QuorumStatus, VoterAddress } from './quorum/types.ts'
 import { flatAddresses } from './quorum/voters-codec.ts'
 import { unreadableRefusal } from './readable-metadata.ts'
+import type { HealthReport } from './health/report.ts'
 
 /** The settings of a controller. */
 export interface ControllerConfig {
@@ -58,6 +59,8 @@ export interface Controller {
   readonly raft: RaftView | null
   /** Whether this node is the active controller. */
   readonly active: boolean
+  /** The judgement of the brokers' health, or null if this node is not the active controller. */
+  readonly health: HealthReport | null
   /** Stops the controller. The active controller first transfers its leadership. */
   stop(done: Done<void>): void
 }
@@ -127,6 +130,10 @@ class ControllerNode implements Controller, QuorumListener {
 
   get raft(): RaftView | null {
     return this.quorum.raft
+  }
+
+  get health(): HealthReport | null {
+    return this.activeController?.health.report() ?? null
   }
 
   get active(): boolean {

@@ -4,6 +4,7 @@ import {
   AddRaftVoterApi,
   AlterClientQuotasApi,
   AlterConfigsApi,
+  AlterDemotionApi,
   AlterPartitionReassignmentsApi,
   AlterReplicaLogDirsApi,
   AlterShareGroupOffsetsApi,
@@ -23,9 +24,11 @@ import {
   DeleteShareGroupOffsetsApi,
   DeleteTopicsApi,
   DescribeAclsApi,
+  DescribeBrokerHealthApi,
   DescribeClientQuotasApi,
   DescribeClusterApi,
   DescribeConfigsApi,
+  DescribeDemotedLagApi,
   DescribeGroupsApi,
   DescribeLogDirsApi,
   DescribeProducersApi,
@@ -150,6 +153,12 @@ import { awaitingNewPartitions, indexedPartitions } from './cluster/new-partitio
 import type { Handler } from './handler-deps.ts'
 import { incrementalAlterConfigs } from './settings/broker-loggers.ts'
 import { shareAccess } from './share/share-response.ts'
+import {
+  alterDemotionError,
+  brokerHealthError,
+  describeDemotedLag,
+  describeDemotedLagAccess,
+} from './apis/broker-health.ts'
 
 type Versions = readonly [min: number, max: number]
 
@@ -261,6 +270,9 @@ export const API_TABLE: readonly ServedApi[] = [
   served(AlterShareGroupOffsetsApi, [0, 0], alterShareGroupOffsetsAccess, alterShareGroupOffsets),
   served(DeleteShareGroupOffsetsApi, [0, 0], deleteShareGroupOffsetsAccess, deleteShareGroupOffsets),
   served(DebugNodeApi, [0, 0], debugNodeAccess, debugNode),
+  forwarded(DescribeBrokerHealthApi, [0, 0], onCluster(Operation.DESCRIBE, brokerHealthError), brokerHealthError),
+  forwarded(AlterDemotionApi, [0, 0], onCluster(Operation.ALTER, alterDemotionError), alterDemotionError),
+  served(DescribeDemotedLagApi, [0, 0], describeDemotedLagAccess, describeDemotedLag),
 ]
 
 /** The APIs of a broker with remote storage. */

@@ -81,6 +81,7 @@ const NO_SHARE_STATES: BrokerContext['shareStates'] = {
 }
 
 export class FakeBroker implements BrokerContext {
+  readonly demotedFollowers = (): [] => []
   readonly load = { lag: { shareOf: () => 0 }, counters: { stalls: 0, stalledUs: 0 }, disks: [] }
   readonly remoteSizes = (): null => null
   readonly world: World

@@ -34,6 +34,7 @@ export class Leader {
   readonly isr: InSyncSet
   readonly followers: Followers
   private readonly replica: ReplicaContext
+  private readonly electedUs: number
   private state: PartitionState
   private readonly logEnds: LogEndHistory
   private readonly resignation: Resignation
@@ -41,6 +42,7 @@ export class Leader {
   constructor(replica: ReplicaContext, state: PartitionState) {
     this.replica = replica
     this.state = state
+    this.electedUs = replica.clock.nowUs
     this.epoch = state.leaderEpoch
     this.epochStart = replica.log.endOffset
     this.isr = new InSyncSet(state.isr, state.partitionEpoch, replica.nextRequestId)
@@ -74,6 +76,12 @@ export class Leader {
 
   get minInsyncReplicas(): number {
     return this.state.minInsyncReplicas
+  }
+
+  followerLagUs(id: number): number {
+    const follower = this.followers.get(id)
+    if (follower === undefined || follower.durableEnd >= this.replica.log.endOffset) return 0
+    return this.replica.clock.nowUs - Math.max(follower.caughtUpUs, follower.lastCaughtUpUs, this.electedUs)
   }
 
   /** Handles metadata of the same leader epoch. */

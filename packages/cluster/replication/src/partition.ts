@@ -109,6 +109,10 @@ class Partition implements PartitionMachine, PartitionInspection, ReplicaContext
     return this.leader?.enoughReplicas ?? false
   }
 
+  followerLagUs(id: number): number {
+    return this.leader?.followerLagUs(id) ?? 0
+  }
+
   get epochStart(): number {
     return this.leader?.epochStart ?? -1
   }

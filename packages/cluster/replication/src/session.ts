@@ -46,6 +46,8 @@ export class FollowerState implements FollowerProgress {
   /** When the follower's log last grew. */
   progressedUs = -Infinity
   caughtUpUs: number
+  /** Like `caughtUpUs`, but it outlives the follower's sessions. It serves only to report the lag. */
+  lastCaughtUpUs = -Infinity
   sentHighWatermark = -1
   sentLogStart = -1
   readonly joinBackoff = new Backoff(FIRST_JOIN_RETRY_US, MAX_JOIN_RETRY_US)
@@ -84,6 +86,7 @@ export class FollowerState implements FollowerProgress {
     this.isFreshCopy = false
     this.brokerEpoch = -1
     this.durableEnd = -1
+    this.lastCaughtUpUs = Math.max(this.lastCaughtUpUs, this.caughtUpUs)
     if (!this.inSync) this.caughtUpUs = -Infinity
   }
 

@@ -357,6 +357,8 @@ export interface PartitionView {
   readonly canServeLatest: boolean
   /** Leader: the ISR has at least min.insync.replicas members, so records with acks=all are accepted. */
   readonly enoughReplicas: boolean
+  /** Leader: the time since a follower last had the whole log, counted from the election at the earliest. */
+  followerLagUs(id: number): number
   /** Leader: the offset at which its epoch begins; -1 in other roles. */
   readonly epochStart: number
   /**

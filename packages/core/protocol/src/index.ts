@@ -197,3 +197,12 @@ export { BackUpClusterApi, BackUpClusterRequest, BackUpClusterResponse } from '.
 export { DebugNodeApi, DebugNodeRequest, DebugNodeResponse } from './messages/debug.ts'
 export { NO_LEADER, AUTHORIZED_OPERATIONS_OMITTED } from './messages/shared.ts'
 export { apiByKey, APIS } from './registry.ts'
+export {
+  AlterDemotionApi,
+  AlterDemotionRequest,
+  AlterDemotionResponse,
+  DescribeBrokerHealthApi,
+  DescribeBrokerHealthResponse,
+  DescribeDemotedLagApi,
+  DescribeDemotedLagResponse,
+} from './messages/broker-health.ts'

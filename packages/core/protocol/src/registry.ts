@@ -66,6 +66,7 @@ import { DeleteShareGroupOffsetsApi } from './messages/92-delete-share-group-off
 import { BackUpClusterApi } from './messages/backup.ts'
 import { DebugNodeApi } from './messages/debug.ts'
 import { RestoreClusterApi, RestoreMetadataApi } from './messages/restore.ts'
+import { AlterDemotionApi, DescribeBrokerHealthApi, DescribeDemotedLagApi } from './messages/broker-health.ts'
 
 /** All declared APIs, ordered by key. A broker advertises only the APIs that it has a handler for. */
 export const APIS: readonly Api[] = Object.freeze([
@@ -136,7 +137,16 @@ export const APIS: readonly Api[] = Object.freeze([
 ])
 
 const BY_KEY: ReadonlyMap<number, Api> = new Map(
-  [...APIS, BackUpClusterApi, DebugNodeApi, RestoreClusterApi, RestoreMetadataApi].map((api) => [api.key, api]),
+  [
+    ...APIS,
+    BackUpClusterApi,
+    DebugNodeApi,
+    RestoreClusterApi,
+    RestoreMetadataApi,
+    AlterDemotionApi,
+    DescribeBrokerHealthApi,
+    DescribeDemotedLagApi,
+  ].map((api) => [api.key, api]),
 )
 
 /** Returns the API with this key, or undefined if there is none. A broker closes the connection on an unknown key. */

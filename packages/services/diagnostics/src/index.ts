@@ -5,7 +5,14 @@ export { checkCertificates } from './doctor/certificates.ts'
 export type { CheckResult } from './doctor/check-result.ts'
 export { checkClocks } from './doctor/clocks.ts'
 export type { NodeReport } from './doctor/clocks.ts'
-export { checkDisks, checkPartitions, checkSettings, checkTopics, checkVersions } from './doctor/cluster.ts'
+export {
+  checkBrokers,
+  checkDisks,
+  checkPartitions,
+  checkSettings,
+  checkTopics,
+  checkVersions,
+} from './doctor/cluster.ts'
 export { type ActivityReport, checkRequests } from './doctor/requests.ts'
 export { checkControllers } from './doctor/controllers.ts'
 export { aclMissing, checkPermissions, messageAndCommand, missingAcls } from './doctor/permissions.ts'
@@ -32,3 +39,4 @@ export { parseSamples } from './watch/metrics-text.ts'
 export { type NodeRetries, retrySchedules, withErrorMessages } from './watch/retries-reader.ts'
 export type { NodeEndpoints } from './watch/traffic-reader.ts'
 export type { WatchWorld } from './watch/watch-world.ts'
+export { diagnoseHealth } from './judge/health.ts'

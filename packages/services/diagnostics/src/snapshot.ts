@@ -1,4 +1,4 @@
-import type { BackupStatus, RemoteLog } from '@millrace/client'
+import type { BackupStatus, BrokerDemotion, RemoteLog } from '@millrace/client'
 import type { WaitingRetries } from '@millrace/client/internal'
 import type { Finding } from './finding.ts'
 
@@ -44,6 +44,8 @@ export interface BrokerState {
   readonly port: number
   /** Whether the broker is serving clients. */
   readonly isRunning: boolean
+  /** The broker's demotion, if it is demoted or on probation. */
+  readonly demotion?: BrokerDemotion | undefined
   /** The number of partitions that the broker leads. */
   readonly leaders: number
   readonly replicas: number

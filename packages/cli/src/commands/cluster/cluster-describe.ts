@@ -1,16 +1,23 @@
 import { type ClusterView, viewCluster } from '@millrace/operations'
 import { formatAddress, sizeText } from '@millrace/base'
 import type { Client } from '@millrace/client'
+import { diagnoseHealth } from '@millrace/diagnostics'
 import { type ClusterOptions, withClient } from '../../connect.ts'
 import { displayName, print, printJson, printTable } from '../../output.ts'
+
+const HEALTH_TIMEOUT_MS = 5_000
 
 /** Lists the registered brokers with their replica counts, leader counts and sizes. */
 export async function describeBrokers(options: ClusterOptions): Promise<void> {
   await withClient(options, async ({ admin }) => {
-    const view = await viewCluster(admin)
+    // The brokers can be listed without an active controller, and without the permission to see their health.
+    const judged = admin.health.describe({ timeoutMs: HEALTH_TIMEOUT_MS }).catch(() => null)
+    const [view, health] = await Promise.all([viewCluster(admin), judged])
+    const demotions = new Map(health?.brokers.map(({ id, demotion }) => [id, demotion ?? undefined]))
     const rows = await Promise.all(
       view.brokers.map(async (broker) => ({
         ...describeBroker(view, broker),
+        demotion: demotions.get(broker.id),
         ...(broker.isRunning ? await fetchReport(admin, broker.id) : NO_REPORT),
       })),
     )
@@ -18,10 +25,10 @@ export async function describeBrokers(options: ClusterOptions): Promise<void> {
     else
       printTable(
         ['BROKER', 'ADDRESS', 'STATE', 'RACK', 'REPLICAS', 'LEADERS', 'SIZE', 'VERSION'],
-        rows.map(({ broker, address, state, rack, replicas, leaders, bytes, version }) => [
+        rows.map(({ broker, address, state, rack, replicas, leaders, bytes, version, demotion }) => [
           broker,
           address,
-          state,
+          demotion === undefined ? state : `${state},${demotion.stage}`,
           rack ?? '-',
           replicas,
           leaders,
@@ -29,6 +36,7 @@ export async function describeBrokers(options: ClusterOptions): Promise<void> {
           version ?? '-',
         ]),
       )
+    if (options.json !== true) for (const { message } of diagnoseHealth(health)) print(`\n${message}\n`)
     const name = rows.find((row) => row.clusterName !== undefined)?.clusterName
     if (options.json !== true && name !== undefined) print(`\nCluster name: ${displayName(name)}\n`)
     const balancing = rows.find((row) => row.balancing !== undefined)?.balancing

@@ -4,6 +4,7 @@ import {
   checkAddresses,
   type ActivityReport,
   checkBackups,
+  checkBrokers,
   checkBucket,
   checkCertificates,
   checkClocks,
@@ -73,6 +74,8 @@ async function examine(
   const addresses = await checkAddresses(running, clusterId, connection)
   const reports = httpAccess(connection).then(async (access) => fetchNodeReports(await httpEndpoints(client, access)))
   const settings = fetchSettings(client, running)
+  const health = client.admin.health.describe()
+  const knownHealth = health.catch(() => null)
   // Ignore failures, because free disk space can be checked without the settings and metrics.
   const ofDisks = async () => ({
     settings: await settings.catch(() => new Map()),
@@ -81,11 +84,12 @@ async function examine(
   const checks: readonly (readonly [CheckResult['check'], () => Promise<readonly CheckResult[]>])[] = [
     ['certificates', async () => certificatesAt(running.map(formatAddress), connection)],
     ['controllers', () => checkControllers(client.admin)],
-    ['partitions', () => checkPartitions(client.admin, brokers)],
+    ['brokers', async () => checkBrokers(await health)],
+    ['partitions', async () => checkPartitions(client.admin, brokers, await knownHealth)],
     ['topics', async () => checkTopics(client.admin, await ofDisks())],
     ['versions', async () => checkVersions(await client.admin.features.describe())],
     ['disks', async () => checkDisks(await client.admin.logDirs.describe(), await ofDisks())],
-    ['requests', async () => checkRequests(await reports)],
+    ['requests', async () => checkRequests(await reports, await knownHealth)],
     ['retries', async () => checkRetries(client, await reports, details)],
     ['bucket', async () => checkBucket(await ofDisks())],
     ['backups', async () => checkBackups(await ofDisks())],

@@ -1,5 +1,5 @@
 import { BrokenInvariant, ErrorCode, LIMITS } from '@millrace/base'
-import { apiByKey, RestoreMetadataApi } from '@millrace/protocol'
+import { AlterDemotionApi, apiByKey, DescribeBrokerHealthApi, RestoreMetadataApi } from '@millrace/protocol'
 import type { Api } from '@millrace/protocol'
 import { decode, DecodeError, EncodeError, encodeToBytes } from '@millrace/codec'
 import { DecisionTooLarge, NOT_APPLIED } from '../proposals.ts'
@@ -15,6 +15,7 @@ import { restoreMetadata } from './restore.ts'
 import { alterUserScramCredentials } from './scram-credentials.ts'
 import { createPartitions, createTopics, deleteTopics } from './topics.ts'
 import { addRaftVoter, removeRaftVoter } from './voters.ts'
+import { alterDemotion, describeBrokerHealth } from './demotions.ts'
 
 /** A client's request that a broker forwarded: the body without the header. */
 export interface Forwarded {
@@ -57,13 +58,20 @@ const HANDLERS: ReadonlyMap<number, AdminHandler<never, unknown>> = new Map<numb
   [80, addRaftVoter],
   [81, removeRaftVoter],
   [RestoreMetadataApi.key, restoreMetadata],
+  [DescribeBrokerHealthApi.key, describeBrokerHealth],
+  [AlterDemotionApi.key, alterDemotion],
 ])
 
 /**
  * The handlers that read the quorum's state directly, bypassing `Proposals.submit`. Leadership must be confirmed before
  * they run.
  */
-const QUORUM_HANDLERS: ReadonlySet<unknown> = new Set([describeQuorum, addRaftVoter, removeRaftVoter])
+const QUORUM_HANDLERS: ReadonlySet<unknown> = new Set([
+  describeQuorum,
+  describeBrokerHealth,
+  addRaftVoter,
+  removeRaftVoter,
+])
 
 /** The estimated memory overhead of a queued request, in addition to its body. */
 const WAITING_OVERHEAD_BYTES = 512

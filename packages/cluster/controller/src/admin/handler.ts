@@ -4,6 +4,7 @@ import type { ClusterImage } from '@millrace/metadata'
 import type { Proposals } from '../proposals.ts'
 import type { Quorum } from '../quorum/types.ts'
 import type { MutationQuota } from './mutation-quota.ts'
+import type { HealthReport } from '../health/report.ts'
 
 export interface AdminDeps {
   readonly quorum: Quorum
@@ -11,6 +12,7 @@ export interface AdminDeps {
   readonly properties: Properties
   readonly log: Logger
   readonly clock: Clock
+  readonly health: { report(): HealthReport }
 }
 
 /** The context that is passed to the handler of one admin request. */

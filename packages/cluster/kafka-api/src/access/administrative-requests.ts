@@ -2,6 +2,7 @@ import {
   AddRaftVoterApi,
   AlterClientQuotasApi,
   AlterConfigsApi,
+  AlterDemotionApi,
   AlterPartitionReassignmentsApi,
   AlterReplicaLogDirsApi,
   AlterShareGroupOffsetsApi,
@@ -72,6 +73,7 @@ const SUBJECTS: ReadonlyMap<number, Subjects> = new Map([
   entryFor(DebugNodeApi, ({ nodeId, action }) =>
     ['set-level', 'log-requests', 'report', 'start-profile'].includes(action) ? [`${action} on node ${nodeId}`] : [],
   ),
+  entryFor(AlterDemotionApi, ({ brokerIds }) => brokerIds.map((id) => `broker ${id}`)),
   entryFor(UnregisterBrokerApi, ({ brokerId }) => [`broker ${brokerId}`]),
   entryFor(AddRaftVoterApi, ({ voterId }) => [`controller ${voterId}`]),
   entryFor(RemoveRaftVoterApi, ({ voterId }) => [`controller ${voterId}`]),

@@ -23,11 +23,11 @@ export function apiVersions(
   if (hasFeatures) exchange.connection.software = request.clientSoftwareName === CLIENT_SOFTWARE ? 'millrace' : 'other'
   const isValid = !hasFeatures || hasValidNames(request)
   const features = hasFeatures && isValid ? FEATURES : []
-  // Advertise DebugNode only to Millrace's client. Other clients cannot use it, and would list it as unknown.
+  // Advertise DebugNode and the later APIs only to Millrace's client. Other clients would list them as unknown.
   const isOwnClient = exchange.connection.software === 'millrace'
   exchange.respond({
     errorCode: isValid ? ErrorCode.NONE : ErrorCode.INVALID_REQUEST,
-    apiKeys: isValid ? deps.apiVersions.filter(({ apiKey }) => isOwnClient || apiKey !== DebugNodeApi.key) : [],
+    apiKeys: isValid ? deps.apiVersions.filter(({ apiKey }) => isOwnClient || apiKey < DebugNodeApi.key) : [],
     throttleTimeMs: 0,
     supportedFeatures: features.map(({ name, min, max }) => ({ name, minVersion: min, maxVersion: max })),
     finalizedFeaturesEpoch: hasFeatures && isValid ? deps.broker.image.index : -1,

@@ -4,6 +4,7 @@ import {
   AddRaftVoterApi,
   AlterClientQuotasApi,
   AlterConfigsApi,
+  AlterDemotionApi,
   AlterPartitionReassignmentsApi,
   AlterReplicaLogDirsApi,
   AlterShareGroupOffsetsApi,
@@ -31,6 +32,7 @@ import type { Exchange } from '../connections/exchange.ts'
 import {
   addVoterChanges,
   configChanges,
+  demotionChanges,
   featureChanges,
   removeVoterChanges,
   unregisterChanges,
@@ -74,6 +76,7 @@ const DESCRIBED: ReadonlyMap<number, Describe<never, never>> = new Map([
   entryFor(AlterConfigsApi, configChanges),
   entryFor(IncrementalAlterConfigsApi, configChanges),
   entryFor(UpdateFeaturesApi, featureChanges),
+  entryFor(AlterDemotionApi, demotionChanges),
   entryFor(UnregisterBrokerApi, unregisterChanges),
   entryFor(AddRaftVoterApi, addVoterChanges),
   entryFor(RemoveRaftVoterApi, removeVoterChanges),

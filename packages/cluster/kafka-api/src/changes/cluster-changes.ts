@@ -1,9 +1,10 @@
 import { ErrorCode } from '@millrace/base'
-import { type ConfigResource, featureLevel } from '@millrace/metadata'
+import { avoidsLeadership, type ConfigResource, featureLevel } from '@millrace/metadata'
 import type {
   AddRaftVoterRequest,
   AlterConfigsRequest,
   AlterConfigsResponse,
+  AlterDemotionRequest,
   RemoveRaftVoterRequest,
   UnregisterBrokerRequest,
   UpdateFeaturesRequest,
@@ -88,3 +89,16 @@ export const unregisterChanges: Describe<UnregisterBrokerRequest, OnlyError> = (
 }
 export const addVoterChanges = voterChanges('create')
 export const removeVoterChanges = voterChanges('delete')
+
+export const demotionChanges: Describe<AlterDemotionRequest, OnlyError> = ({ brokerIds }, { image }) => {
+  const stateOf = (id: number): ReadonlyMap<string, string> => {
+    const broker = image.brokers.get(id)
+    return new Map([['demotion', (avoidsLeadership(broker) && broker?.demotion?.cause) || 'none']])
+  }
+  const before = [...new Set(brokerIds)].map((id) => ({ id, state: stateOf(id) }))
+  return ({ errorCode }) =>
+    before.flatMap(({ id, state }): Change[] => {
+      const settings = errorCode === ErrorCode.NONE ? diffSettings(state, stateOf(id)) : []
+      return settings.length === 0 ? [] : [{ type: 'broker', name: String(id), action: 'alter', settings }]
+    })
+}

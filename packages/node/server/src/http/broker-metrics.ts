@@ -1,6 +1,6 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { Broker, BrokerCounters, BrokerStatus, DirectoryStatus, GroupLag, PartitionLag } from '@millrace/broker'
-import { type Exposition, gauge, histogram, type MetricFamily, OFFSETS_TOPIC } from '@millrace/base'
+import { type Exposition, gauge, histogram, type MetricFamily, OFFSETS_TOPIC, sum } from '@millrace/base'
 import { addShareMetrics } from './share-metrics.ts'
 import { addTieringMetrics } from './tiering-metrics.ts'
 
@@ -88,6 +88,16 @@ export const METRICS = {
     'millrace_broker_under_replicated_partitions',
     [],
     'Number of under-replicated partitions that this broker leads.',
+  ),
+  demotedLag: gauge(
+    'millrace_broker_demoted_lag_seconds',
+    [],
+    'The largest lag of a demoted replica in the partitions that this broker leads; 0 if there is none.',
+  ),
+  demotedReplicas: gauge(
+    'millrace_broker_demoted_replicas',
+    [],
+    'Number of demoted replicas that are outside the ISR, in the partitions that this broker leads.',
   ),
   underMinIsr: gauge(
     'millrace_broker_under_min_isr_partitions',
@@ -202,6 +212,9 @@ export async function addBrokerMetrics(into: Exposition, broker: Broker, invalid
     samples = 0
     await nextTurn()
   }
+  const demoted = broker.context.demotedFollowers()
+  into.add(METRICS.demotedLag, [], Math.max(0, ...demoted.map(({ lagMs }) => lagMs)) / 1000)
+  into.add(METRICS.demotedReplicas, [], sum(demoted.map(({ replicas }) => replicas)))
   for (const group of broker.lags.all()) {
     addGroup(into, cluster, group)
     await yieldAfter(12 + 3 * group.partitions.length)

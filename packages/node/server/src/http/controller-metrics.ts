@@ -1,6 +1,6 @@
 import { type Exposition, gauge } from '@millrace/base'
-import type { Controller } from '@millrace/controller'
-import { balancerState } from '@millrace/metadata'
+import type { Controller, HealthReport } from '@millrace/controller'
+import { avoidsLeadership, balancerState, type ClusterImage } from '@millrace/metadata'
 
 const CLUSTER = ['cluster_name'] as const
 
@@ -31,6 +31,26 @@ const METRICS = {
     [...CLUSTER, 'state'],
     'Number of registered brokers that serve clients (active), and of those that do not (fenced). Only the active controller reports it.',
   ),
+  demoted: gauge(
+    'millrace_controller_broker_demoted',
+    [...CLUSTER, 'broker', 'cause'],
+    'Whether a broker is demoted or on probation: 1 or 0. The cause is manual, disk, pauses, network, unknown or none. Only the active controller reports it.',
+  ),
+  slow: gauge(
+    'millrace_controller_broker_slow',
+    [...CLUSTER, 'broker'],
+    'Whether a broker is slow, in absolute terms and compared with its peers: 1 or 0. Only the active controller reports it.',
+  ),
+  delay: gauge(
+    'millrace_controller_broker_delay_seconds',
+    [...CLUSTER, 'broker'],
+    'The average delay that a broker adds to a write that waits for it. Only the active controller reports it.',
+  ),
+  overloaded: gauge(
+    'millrace_controller_overloaded',
+    CLUSTER,
+    'Whether several machines are slow, so that a demotion would not help: 1 or 0. Only the active controller reports it.',
+  ),
   balancer: gauge(
     'millrace_controller_balancer_state',
     [...CLUSTER, 'state'],
@@ -52,7 +72,7 @@ const BALANCER_STATES = ['off', 'balanced', 'moving', 'waiting', 'blocked'] as c
 const OFFLINE_AFTER_MS = 5_000
 
 /** Adds the metrics of a controller. */
-export function addControllerMetrics(into: Exposition, { active, status, image }: Controller): void {
+export function addControllerMetrics(into: Exposition, { active, status, image, health }: Controller): void {
   const cluster = image.clusterId ?? ''
   into.add(METRICS.active, [cluster], active ? 1 : 0)
   into.add(METRICS.term, [cluster], status.term)
@@ -72,4 +92,18 @@ export function addControllerMetrics(into: Exposition, { active, status, image }
   for (const state of BALANCER_STATES)
     into.add(METRICS.balancer, [cluster, state], Number(balancer.status.state === state))
   into.add(METRICS.balancerMoves, [cluster], balancer.moves.size)
+  if (health !== null) addHealth(into, image, health)
+}
+
+function addHealth(into: Exposition, { clusterId, brokers }: ClusterImage, health: HealthReport): void {
+  const cluster = clusterId ?? ''
+  into.add(METRICS.overloaded, [cluster], Number(health.overloaded))
+  const judged = new Map(health.brokers.map((broker) => [broker.id, broker]))
+  for (const [id, broker] of brokers) {
+    const demotion = avoidsLeadership(broker) ? broker.demotion : null
+    const { suspect = false, delayMs = 0 } = judged.get(id) ?? {}
+    into.add(METRICS.demoted, [cluster, String(id), demotion?.cause ?? 'none'], Number(demotion !== null))
+    into.add(METRICS.slow, [cluster, String(id)], Number(suspect))
+    into.add(METRICS.delay, [cluster, String(id)], delayMs / 1000)
+  }
 }

@@ -56,6 +56,7 @@ import {
   type TopicRef,
 } from './topics.ts'
 import { TransactionAdmin } from './transactions.ts'
+import { HealthAdmin } from './health.ts'
 
 /**
  * Describes and changes a cluster. The last argument of each method accepts `signal` and `timeoutMs`.
@@ -82,6 +83,8 @@ export class Admin extends BackupAdmin {
   readonly scram: ScramAdmin
   /** Versions of the cluster's features. */
   readonly features: FeatureAdmin
+  /** Slow brokers and their demotion. */
+  readonly health: HealthAdmin
   /** The controller quorum, which stores the metadata. */
   readonly quorum: QuorumAdmin
   /** The directories in which brokers store their logs. */
@@ -104,6 +107,7 @@ export class Admin extends BackupAdmin {
     this.quotas = new QuotaAdmin(this.calls)
     this.scram = new ScramAdmin(this.calls)
     this.features = new FeatureAdmin(this.calls)
+    this.health = new HealthAdmin(this.calls)
     this.quorum = new QuorumAdmin(this.calls)
     this.logDirs = new LogDirAdmin(this.calls)
     this.nodes = new NodeAdmin(this.calls)

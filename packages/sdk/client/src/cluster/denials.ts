@@ -2,7 +2,16 @@
 // follows from the API, and is the same in Apache Kafka and Millrace. The resource name is taken from the part of the
 // response that contains the error, or from the request.
 import { ZERO_UUID } from '@millrace/base'
-import { type Api, BackUpClusterApi, DebugNodeApi, MetadataApi, RestoreClusterApi } from '@millrace/protocol'
+import {
+  AlterDemotionApi,
+  type Api,
+  BackUpClusterApi,
+  DebugNodeApi,
+  DescribeBrokerHealthApi,
+  DescribeDemotedLagApi,
+  MetadataApi,
+  RestoreClusterApi,
+} from '@millrace/protocol'
 import { type Denial, DENIAL_CODES } from '../security/authorization-error.ts'
 
 type Fields = Record<string, unknown>
@@ -53,6 +62,9 @@ const OPERATIONS: Readonly<Record<number, Denial['operation'] | Partial<Record<R
   91: 'read', // AlterShareGroupOffsets
   92: { group: 'delete', topic: 'read' }, // DeleteShareGroupOffsets
   [BackUpClusterApi.key]: 'alter',
+  [DescribeBrokerHealthApi.key]: 'describe',
+  [DescribeDemotedLagApi.key]: 'describe',
+  [AlterDemotionApi.key]: 'alter',
   [DebugNodeApi.key]: 'alter-configs',
   [RestoreClusterApi.key]: 'alter',
 }

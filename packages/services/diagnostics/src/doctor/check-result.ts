@@ -4,6 +4,7 @@ export interface CheckResult {
     | 'certificates'
     | 'addresses'
     | 'controllers'
+    | 'brokers'
     | 'partitions'
     | 'topics'
     | 'disks'

@@ -1,5 +1,13 @@
 import { getOrInsert, toChunks } from '@millrace/base'
-import type { Admin, BrokerDescription, ConfigEntry, Feature, LogDir, TopicMetadata } from '@millrace/client'
+import type {
+  Admin,
+  BrokerDescription,
+  ClusterHealth,
+  ConfigEntry,
+  Feature,
+  LogDir,
+  TopicMetadata,
+} from '@millrace/client'
 import type { Finding } from '../finding.ts'
 import { diagnoseClosedTopics, parseBackupStatus } from '../judge/backups.ts'
 import { diagnoseBroker } from '../judge/brokers.ts'
@@ -13,6 +21,7 @@ import { partialResults } from '../watch/refresh-context.ts'
 import { parseSettings } from '../watch/topic-details.ts'
 import { type CheckResult, orOk } from './check-result.ts'
 import { diagnoseUpgrade } from '../judge/upgrade.ts'
+import { diagnoseHealth } from '../judge/health.ts'
 
 const TOPICS_PER_REQUEST = 500
 /** The kinds of findings that warn about a future failure while all replicas are still in sync. */
@@ -27,6 +36,8 @@ const OWN_SETTINGS = [
   /\.(dirs?|location|path)$|\.(key|trust)store\.type$|^migration\.source\.config$/,
   // Status values, which the bucket and backup checks already report.
   /^(remote\.log\.owner|backup)\.status$/,
+  // The exemption of a broker from automatic demotion.
+  /^auto\.demotion\.enable$/,
   // Throttles that tools set on individual brokers during a reassignment.
   /\.throttled\.rate$|^replica\.alter\.log\.dirs\.io\.max\.bytes\.per\.second$/,
 ]
@@ -35,10 +46,11 @@ const OWN_SETTINGS = [
 export async function checkPartitions(
   admin: Admin,
   brokers: readonly BrokerDescription[],
+  health: ClusterHealth | null = null,
 ): Promise<readonly CheckResult[]> {
   const topics = await admin.listTopics()
   const minInSync = await readMinIsr(admin, topics)
-  const brokerSet = toBrokerSet(brokers)
+  const brokerSet = toBrokerSet(brokers, health)
   const ofBrokers = brokers.flatMap(({ id, fenced }) =>
     diagnoseBroker({ id, isRunning: !fenced, directories: [], fullAtMs: null }, null, 0),
   )
@@ -56,7 +68,17 @@ export async function checkPartitions(
       found.filter(({ kind }) => RISKS.has(kind) === areRisks),
     )
   const count = topics.reduce((sum, { partitions }) => sum + partitions.length, 0)
-  return [...orOk('partitions', results(false), `All replicas of ${count} partitions are in sync.`), ...results(true)]
+  const except = brokerSet.demoted?.size ? ', except on the demoted broker' : ''
+  return [
+    ...orOk('partitions', results(false), `All replicas of ${count} partitions are in sync${except}.`),
+    ...results(true),
+  ]
+}
+
+/** Reports slow and demoted brokers. Returns nothing for Apache Kafka and earlier releases, which do not judge them. */
+export function checkBrokers(health: ClusterHealth | null): readonly CheckResult[] {
+  if (health === null) return []
+  return orOk('brokers', toResults('brokers', diagnoseHealth(health)), 'No broker is slow or demoted.')
 }
 
 /** `min.insync.replicas` of each topic; null where the settings cannot be read. */

@@ -1,4 +1,5 @@
 import { listText } from '@millrace/base'
+import type { ClusterHealth } from '@millrace/client'
 import { diagnoseRequests, parseActivity } from '../judge/requests.ts'
 import { type CheckResult, orOk } from './check-result.ts'
 import type { NodeReport } from './clocks.ts'
@@ -9,11 +10,14 @@ export interface ActivityReport extends Omit<NodeReport, 'aheadMs'> {
 }
 
 /** Reports the causes of slow, throttled and rejected requests. Older nodes and Apache Kafka have no such figures. */
-export function checkRequests(reports: readonly ActivityReport[]): readonly CheckResult[] {
+export function checkRequests(
+  reports: readonly ActivityReport[],
+  health: ClusterHealth | null = null,
+): readonly CheckResult[] {
   const check = 'requests'
   const activities = reports.flatMap(({ activity }) => parseActivity(activity?.body ?? '') ?? [])
   const missing = reports.filter(({ node }) => !activities.some(({ broker }) => broker === node))
-  const found = diagnoseRequests(activities).map(({ severity, message, fix }): CheckResult => ({
+  const found = diagnoseRequests(activities, health).map(({ severity, message, fix }): CheckResult => ({
     check,
     severity,
     message,

@@ -10,6 +10,7 @@ import {
   type RejectedWrites,
   speedText,
 } from '@millrace/base'
+import type { ClusterHealth } from '@millrace/client'
 import { brokerWarning, type Finding } from '../finding.ts'
 import { clientText, percentText, quotaCommand } from '../text.ts'
 import { diagnoseSlowWrites } from './slow-writes.ts'
@@ -53,8 +54,15 @@ export function parseActivity(text: string): BrokerActivity | null {
 }
 
 /** Explains why requests were recently slow, throttled or rejected. */
-export function diagnoseRequests(activities: readonly BrokerActivity[]): readonly Finding[] {
-  return [...diagnoseRejections(activities), ...diagnoseSlowWrites(activities), ...diagnoseThrottling(activities)]
+export function diagnoseRequests(
+  activities: readonly BrokerActivity[],
+  health: ClusterHealth | null = null,
+): readonly Finding[] {
+  return [
+    ...diagnoseRejections(activities),
+    ...diagnoseSlowWrites(activities, health),
+    ...diagnoseThrottling(activities),
+  ]
 }
 
 function diagnoseThrottling(activities: readonly BrokerActivity[]): readonly Finding[] {

@@ -11,8 +11,10 @@ import {
   sum,
   type Waits,
 } from '@millrace/base'
+import type { ClusterHealth } from '@millrace/client'
 import { brokerWarning, type Finding } from '../finding.ts'
 import { clientText, percentText, quotaCommand } from '../text.ts'
+import { CAUSES, demotionAdvice } from './health.ts'
 
 /**
  * The minimum period that an activity report must cover. Shorter reports are ignored, because broker startup would
@@ -49,7 +51,21 @@ interface SlowLink {
  * A follower with a slow disk or event loop also delays writes on its leaders. So each broker's disk and event loop are
  * checked first, and the network is blamed only for replication delays that remain unexplained.
  */
-export function diagnoseSlowWrites(activities: readonly BrokerActivity[]): readonly Finding[] {
+export function diagnoseSlowWrites(
+  activities: readonly BrokerActivity[],
+  health: ClusterHealth | null,
+): readonly Finding[] {
+  return findCauses(activities).flatMap((finding) => {
+    const id = Number(finding.subject?.name)
+    const { suspect = false, demotion = null } = health?.brokers.find((broker) => broker.id === id) ?? {}
+    // The controller has measured the cause, whereas a slow follower is only what remains unexplained here.
+    if (suspect || demotion !== null) return finding.kind === 'slow-follower' ? [] : finding
+    const isFault = finding.kind === 'slow-follower' || finding.fix === CAUSES.disk.check
+    return isFault ? { ...finding, fix: `${finding.fix}${demotionAdvice(id, health)}` } : finding
+  })
+}
+
+function findCauses(activities: readonly BrokerActivity[]): readonly Finding[] {
   const known = activities.filter(({ spanMs }) => spanMs >= MIN_SPAN_MS)
   // Ignore the measurements of a leader whose event loop stalls, because the stalls make all of its followers look
   // slow.
@@ -115,8 +131,11 @@ function likelyCause(
   const { slow: delayed, meanMs: delayMs } = phases.event_loop
   const delaysOwnWrites = delayed >= MIN_EVENTS && waiting.every(({ meanMs }) => 2 * delayMs >= meanMs)
   if (hasStalled || delaysOwnWrites || peakUtilization >= SATURATED) return busyEventLoop(activity, waiting)[0]
+  // A disk that stalls for seconds has only a few slow fsyncs, but they take up much of the time.
   const isSuspect = ({ count, slow, meanMs }: Waits): boolean =>
-    explains(meanMs) || slow >= Math.max(MIN_EVENTS, (MIN_SHARE / WAITS_PER_WRITE) * count)
+    (slow > 1 && count * meanMs >= MIN_SHARE * spanMs && explains((count * meanMs) / slow)) ||
+    explains(meanMs) ||
+    slow >= Math.max(MIN_EVENTS, (MIN_SHARE / WAITS_PER_WRITE) * count)
   // A leader starts timing its wait for a follower after its own fsync has finished. An equally slow follower disk
   // would add no wait, so blame that disk only if it is clearly slower than the leader's disk.
   const leaders = all.filter((other) => waiting.some(({ leader }) => leader === other.broker))
@@ -146,9 +165,7 @@ function slowDisk(activity: BrokerActivity, waiting: readonly SlowLink[]): Findi
   return brokerWarning('slow-disk', broker, {
     message: `${start}${heavy?.clause ?? ''}.${fsync}${waitingText(waiting)}`,
     brief: 'slow disk',
-    fix:
-      heavy?.fix ??
-      `Check the disk's health, its IOPS and throughput limits, and other programs that use it. To move the partitions away: millrace cluster drain ${broker}`,
+    fix: heavy?.fix ?? CAUSES.disk.check,
   })
 }
 
@@ -234,7 +251,7 @@ function slowReplication(broker: number, links: readonly SlowLink[], activity?: 
   return brokerWarning('slow-follower', broker, {
     message: `${start} ${suspects}`,
     brief: 'slow replication',
-    fix: `Check the latency, packet loss and bandwidth between broker ${broker} and the others. To move its partitions away: millrace cluster drain ${broker}`,
+    fix: `Check the latency, packet loss and bandwidth between broker ${broker} and the others.`,
   })
 }
 

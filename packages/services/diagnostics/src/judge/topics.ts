@@ -1,5 +1,5 @@
 import { commandText, pluralize, listText, ReplicaPlanner } from '@millrace/base'
-import type { BrokerDescription } from '@millrace/client'
+import type { BrokerDescription, ClusterHealth } from '@millrace/client'
 import type { Finding } from '../finding.ts'
 import type { PartitionState } from '../snapshot.ts'
 import { diagnoseUploads } from './uploads.ts'
@@ -9,14 +9,22 @@ export interface BrokerSet {
   readonly running: ReadonlySet<number>
   /** The number of brokers, including those that are down. */
   readonly count: number
+  /** The running brokers that are demoted. They have their own finding, which covers their out-of-sync replicas. */
+  readonly demoted?: ReadonlySet<number>
   /** The planner that checks rack placement, or undefined if no broker has a rack. */
   readonly planner?: ReplicaPlanner
 }
 
-export function toBrokerSet(brokers: readonly BrokerDescription[]): BrokerSet {
+export function toBrokerSet(brokers: readonly BrokerDescription[], health: ClusterHealth | null = null): BrokerSet {
   const running = brokers.filter(({ fenced }) => !fenced)
   const planner = brokers.some(({ rack }) => rack !== null) && { planner: new ReplicaPlanner(brokers, running) }
-  return { running: new Set(running.map(({ id }) => id)), count: brokers.length, ...planner }
+  const demoted = health?.brokers.filter(({ isRunning, demotion }) => isRunning && demotion?.stage === 'demoted')
+  return {
+    demoted: new Set(demoted?.map(({ id }) => id)),
+    running: new Set(running.map(({ id }) => id)),
+    count: brokers.length,
+    ...planner,
+  }
 }
 
 type PartitionFacts = Pick<PartitionState, 'partition' | 'leader' | 'replicas' | 'isr' | 'remote'>
@@ -80,11 +88,13 @@ function checkUnderMinIsr({ name, partitions, minInSync }: TopicFacts, { running
   }
 }
 
-function checkUnderReplicated({ name, partitions }: TopicFacts, { running }: BrokerSet): Finding | null {
-  const affected = partitions.filter(({ isr, replicas }) => isr.length < replicas.length)
+function checkUnderReplicated({ name, partitions }: TopicFacts, { running, demoted }: BrokerSet): Finding | null {
+  const behind = ({ isr, replicas }: PartitionFacts): number =>
+    isr.length >= replicas.length ? 0 : replicas.filter((id) => !isr.includes(id) && demoted?.has(id) !== true).length
+  const affected = partitions.filter((partition) => behind(partition) > 0)
   const [first] = affected
   if (first === undefined) return null
-  const count = affected.reduce((sum, { isr, replicas }) => sum + replicas.length - isr.length, 0)
+  const count = affected.reduce((sum, partition) => sum + behind(partition), 0)
   const down = stoppedBrokers(affected, running)
   return {
     kind: 'replicas-behind',

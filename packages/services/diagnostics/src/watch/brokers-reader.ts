@@ -1,5 +1,11 @@
 import { ErrorCode } from '@millrace/base'
-import { type BackupStatus, type BrokerDescription, type Feature, KafkaError } from '@millrace/client'
+import {
+  type BackupStatus,
+  type BrokerDescription,
+  type ClusterHealth,
+  type Feature,
+  KafkaError,
+} from '@millrace/client'
 import { parseBackupStatus } from '../judge/backups.ts'
 import { BrokerTracker, parseMinFreeBytes } from './broker-tracker.ts'
 import { queryBroker, PeriodicTask, type RefreshContext } from './refresh-context.ts'
@@ -21,6 +27,7 @@ export class BrokersReader {
   brokers: readonly BrokerDescription[] = []
   trackers: ReadonlyMap<number, BrokerTracker> = new Map()
   backup: BackupStatus | null = null
+  health: ClusterHealth | null = null
   features: readonly Feature[] = []
   /** Whether a broker has reported restore points. If none has, the requests for the backup status are skipped. */
   private hasBackups = false
@@ -44,6 +51,8 @@ export class BrokersReader {
     this.brokers = brokers
     this.trackers = new Map(brokers.map(({ id }) => [id, this.trackers.get(id) ?? new BrokerTracker()]))
     this.controller = await context.gaps.capture('The active controller', () => activeController(context, controllerId))
+    this.health =
+      this.controller === null ? null : await context.gaps.capture('Slow brokers', () => admin.health.describe(limits))
     await this.disks.runIfDue(world, () => this.readDisks(context))
     if (this.hasBackups) this.backup = await context.gaps.capture('Restore points', () => admin.backupStatus(limits))
     // During an upgrade, read the features on every refresh, so that the notice disappears as soon as the upgrade is

@@ -17,6 +17,7 @@ import type { TopicsReader } from './topics-reader.ts'
 import type { TopicTracker } from './topic-tracker.ts'
 import { diagnoseRequests } from '../judge/requests.ts'
 import { diagnoseUpgrade } from '../judge/upgrade.ts'
+import { diagnoseHealth } from '../judge/health.ts'
 
 export interface SnapshotSources {
   readonly cluster: BrokersReader
@@ -35,7 +36,7 @@ export async function takeSnapshot(
 ): Promise<ClusterSnapshot> {
   const { cluster, memory, reported, missing = [] } = known
   const takenMs = world.wallMs()
-  const brokerSet = toBrokerSet(cluster.brokers)
+  const brokerSet = toBrokerSet(cluster.brokers, cluster.health)
   const topics = await topicStates(known, brokerSet, slices)
   const brokers = await brokerStates(cluster, topics.values(), slices)
   const ofBrokers = brokers.flatMap((broker) => {
@@ -46,7 +47,8 @@ export async function takeSnapshot(
       return finding
     })
   })
-  ofBrokers.push(...diagnoseRequests([...cluster.trackers.values()].flatMap(({ activity }) => activity ?? [])))
+  const activities = [...cluster.trackers.values()].flatMap(({ activity }) => activity ?? [])
+  ofBrokers.push(...diagnoseHealth(cluster.health), ...diagnoseRequests(activities, cluster.health))
   const { states: groups, findings: ofGroups } = await groupStates(known, takenMs, slices)
   const risks = Array.from(topics.values(), ({ risk }) => risk).filter(
     (risk) => risk !== null && risk.kind !== 'disk-fills',
@@ -101,7 +103,7 @@ async function topicStates(
 }
 
 async function brokerStates(
-  { brokers, trackers }: BrokersReader,
+  { brokers, trackers, health }: BrokersReader,
   topics: Iterable<TopicState>,
   slices: Slices,
 ): Promise<readonly BrokerState[]> {
@@ -126,6 +128,7 @@ async function brokerStates(
       host,
       port,
       isRunning: !fenced,
+      demotion: health?.brokers.find((broker) => broker.id === id)?.demotion ?? undefined,
       ...(counts.get(id) as { leaders: number; replicas: number; replicasBehind: number }),
       directories,
       usedBytes,

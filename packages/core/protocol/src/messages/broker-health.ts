@@ -1,0 +1,69 @@
+// Millrace-specific APIs that Kafka does not have. Brokers advertise them in ApiVersions only to Millrace's client.
+import { array, bool, float64, int16, int32, message, nullableString, nullableStruct } from '@millrace/codec'
+import { string, struct, type TypeOf } from '@millrace/codec'
+import { api } from '../api.ts'
+
+const HEALTH = { key: 29_030, versions: [0, 0], flexible: 0 } as const
+const DEMOTE = { key: 29_031, versions: [0, 0], flexible: 0 } as const
+const LAG = { key: 29_032, versions: [0, 0], flexible: 0 } as const
+const ERROR = { errorCode: int16, errorMessage: nullableString }
+
+/** The demotions, and the active controller's judgement of each registered broker. */
+export const DescribeBrokerHealthResponse = message({
+  ...HEALTH,
+  name: 'DescribeBrokerHealthResponse',
+  fields: {
+    ...ERROR,
+    supportsDemotion: bool,
+    overloaded: bool,
+    brokers: array(
+      struct({
+        id: int32,
+        isRunning: bool,
+        demotion: nullableStruct({ stage: string, cause: string, sinceMs: float64, probationMs: float64 }),
+        suspect: bool,
+        cause: nullableString,
+        delayMs: float64,
+        peerDelayMs: float64,
+        witnesses: array(int32),
+        notDemotedBecause: nullableString,
+      }),
+    ),
+  },
+})
+export type DescribeBrokerHealthResponse = TypeOf<typeof DescribeBrokerHealthResponse>
+
+/** Asks the active controller which brokers are slow or demoted. */
+export const DescribeBrokerHealthApi = api(
+  message({ ...HEALTH, name: 'DescribeBrokerHealthRequest', fields: { timeoutMs: int32 } }),
+  DescribeBrokerHealthResponse,
+)
+
+/** Demotes brokers until further notice, or lifts their demotion. The request is safe to retry. */
+export const AlterDemotionRequest = message({
+  ...DEMOTE,
+  name: 'AlterDemotionRequest',
+  fields: { brokerIds: array(int32), demoted: bool },
+})
+export type AlterDemotionRequest = TypeOf<typeof AlterDemotionRequest>
+
+/** The response to {@link AlterDemotionRequest}, in the same version. */
+export const AlterDemotionResponse = message({ ...DEMOTE, name: 'AlterDemotionResponse', fields: ERROR })
+export type AlterDemotionResponse = TypeOf<typeof AlterDemotionResponse>
+
+/** The API of `millrace cluster demote` and `promote`. */
+export const AlterDemotionApi = api(AlterDemotionRequest, AlterDemotionResponse)
+
+/** For each demoted follower, the number of its replicas outside the ISR, and the largest lag among them. */
+export const DescribeDemotedLagResponse = message({
+  ...LAG,
+  name: 'DescribeDemotedLagResponse',
+  fields: { ...ERROR, followers: array(struct({ id: int32, replicas: int32, lagMs: float64 })) },
+})
+export type DescribeDemotedLagResponse = TypeOf<typeof DescribeDemotedLagResponse>
+
+/** Asks a broker how far the demoted followers of the partitions that it leads are behind. */
+export const DescribeDemotedLagApi = api(
+  message({ ...LAG, name: 'DescribeDemotedLagRequest', fields: {} }),
+  DescribeDemotedLagResponse,
+)

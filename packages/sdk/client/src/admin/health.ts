@@ -1,0 +1,153 @@
+import { argument, ErrorCode, MillraceError, sum } from '@millrace/base'
+import { AlterDemotionApi, DescribeBrokerHealthApi, DescribeDemotedLagApi } from '@millrace/protocol'
+import type { DescribeDemotedLagResponse } from '@millrace/protocol'
+import { checkResponse } from '../cluster/check-response.ts'
+import { KafkaError } from '../errors.ts'
+import { check } from '../options.ts'
+import { namedArguments, options as limits } from './arguments.ts'
+import type { AdminCall, AdminCalls, CallOptions } from './calls.ts'
+
+/** How long a leader may take to report the lag of its demoted followers. */
+const LAG_TIMEOUT_MS = 3_000
+
+/** What makes a broker slow: its disk, pauses of its process, or its network. */
+export type SlownessCause = 'disk' | 'pauses' | 'network' | 'unknown'
+
+/** The demotion of a broker, and what it costs. */
+export interface BrokerDemotion {
+  /** A `demoted` broker is outside the ISRs that can spare it. On `probation` it rejoins them, but does not lead yet. */
+  readonly stage: 'demoted' | 'probation'
+  /** Why the broker was demoted. A `manual` demotion lasts until the broker is promoted. */
+  readonly cause: SlownessCause | 'manual'
+  /** When the stage began, in milliseconds since the Unix epoch. */
+  readonly sinceMs: number
+  /** The length of the probation, which doubles with each relapse. */
+  readonly probationMs: number
+  /** The number of the broker's replicas outside the ISR, or null if a leader did not respond. */
+  readonly replicasOutOfSync: number | null
+  /** How far the slowest of those replicas is behind its leader, or null if a leader did not respond. */
+  readonly lagMs: number | null
+}
+
+/** The active controller's judgement of one broker. */
+export interface BrokerHealth {
+  readonly id: number
+  readonly isRunning: boolean
+  /** The broker's demotion, or null if it is treated like any other broker. */
+  readonly demotion: BrokerDemotion | null
+  /** Whether the broker is slow now, both in absolute terms and compared with its peers. */
+  readonly suspect: boolean
+  /** The cause of the delay, or null if the broker is not a suspect. */
+  readonly cause: SlownessCause | null
+  /** The average delay that the broker adds to a write. */
+  readonly delayMs: number
+  /** The median delay of the brokers on other machines. */
+  readonly peerDelayMs: number
+  /** The brokers that measured the delay. */
+  readonly witnesses: readonly number[]
+  /** Why the controller does not demote this suspect, or null. */
+  readonly notDemotedBecause: 'disabled' | 'exempt' | 'unfinalized' | 'overloaded' | 'limit' | 'backoff' | null
+}
+
+/** The result of `health.describe`. */
+export interface ClusterHealth {
+  /** Whether brokers can be demoted. It is false until the upgrade to Millrace 0.3 is finalized. */
+  readonly supportsDemotion: boolean
+  /** Whether several machines are slow, so that a demotion would not help. */
+  readonly overloaded: boolean
+  /** All registered brokers, in ID order. */
+  readonly brokers: readonly BrokerHealth[]
+}
+
+/** Finds slow brokers, and takes them out of the write path. Apache Kafka has no such requests. */
+export class HealthAdmin {
+  private readonly calls: AdminCalls
+
+  constructor(calls: AdminCalls) {
+    this.calls = calls
+  }
+
+  /**
+   * Describes which brokers are slow or demoted. Returns null on Apache Kafka and on Millrace before 0.3. The call
+   * needs the DESCRIBE permission on the cluster.
+   */
+  async describe(options: CallOptions = {}): Promise<ClusterHealth | null> {
+    check('admin.health.describe', DESCRIBE, { options })
+    try {
+      return await this.calls.run(options, (call) => call.retry('broker health', () => describeHealth(call)))
+    } catch (error) {
+      if (isUnsupported(error)) return null
+      throw error
+    }
+  }
+
+  /**
+   * Demotes brokers until they are promoted. They hand over their leaderships soon after the call returns, leave the
+   * ISRs that can spare them, and keep replicating. The call needs the ALTER permission on the cluster.
+   *
+   * @throws A `KafkaError` with the code POLICY_VIOLATION if more than one machine would be demoted, or INVALID_REQUEST
+   * if the upgrade is not finalized. A `MillraceError` with the code REQUEST_REFUSED if the cluster has no demotions.
+   */
+  async demote(brokers: readonly number[], options: CallOptions = {}): Promise<void> {
+    check('admin.health.demote', ALTER, { brokers, options })
+    await this.alter('demote', brokers, options)
+  }
+
+  /**
+   * Lifts the manual or automatic demotion of brokers, without probation. The controller may demote a broker again if
+   * it is still slow. The call needs the ALTER permission on the cluster, and ignores brokers that are not demoted.
+   */
+  async promote(brokers: readonly number[], options: CallOptions = {}): Promise<void> {
+    check('admin.health.promote', ALTER, { brokers, options })
+    await this.alter('promote', brokers, options)
+  }
+
+  private async alter(verb: 'demote' | 'promote', brokerIds: readonly number[], options: CallOptions): Promise<void> {
+    const what = `${verb} broker ${brokerIds.join(', ')}`
+    const request = { brokerIds, demoted: verb === 'demote' }
+    try {
+      await this.calls.run(options, (call) =>
+        call.retry(what, async () => checkResponse(await call.sendToAny(AlterDemotionApi, request), what)),
+      )
+    } catch (error) {
+      if (!isUnsupported(error)) throw error
+      throw new MillraceError('REQUEST_REFUSED', `Cannot ${what}: a node runs Apache Kafka, or Millrace before 0.3.`, {
+        fix: 'Upgrade all nodes and run "millrace cluster finalize". On Apache Kafka, stop the broker or reassign its partitions.',
+      })
+    }
+  }
+}
+
+async function describeHealth(call: AdminCall): Promise<ClusterHealth> {
+  // Any broker forwards the request, so it does not depend on one that this client cannot reach.
+  const response = await call.sendToAny(DescribeBrokerHealthApi, { timeoutMs: call.requestTimeoutMs })
+  checkResponse(response, 'broker health')
+  const { supportsDemotion, overloaded, brokers } = response
+  const leaders = brokers.filter(({ isRunning, demotion }) => isRunning && demotion === null).map(({ id }) => id)
+  const lags = brokers.some(({ demotion }) => demotion !== null) ? await readLags(call, leaders).catch(() => null) : []
+  const described = brokers.map((broker) => {
+    const own = lags?.filter(({ id }) => id === broker.id)
+    const replicasOutOfSync = own === undefined ? null : sum(own.map(({ replicas }) => replicas))
+    const lagMs = own === undefined ? null : Math.max(0, ...own.map((lag) => lag.lagMs))
+    return { ...broker, demotion: broker.demotion && { ...broker.demotion, replicasOutOfSync, lagMs } } as BrokerHealth
+  })
+  return { supportsDemotion, overloaded, brokers: described }
+}
+
+async function readLags(call: AdminCall, leaders: readonly number[]): Promise<DescribeDemotedLagResponse['followers']> {
+  const responses = await Promise.all(
+    leaders.map((id) => call.sendToBroker(id, DescribeDemotedLagApi, {}, LAG_TIMEOUT_MS)),
+  )
+  for (const response of responses) checkResponse(response, 'the lag of demoted brokers')
+  return responses.flatMap(({ followers }) => followers)
+}
+
+function isUnsupported(error: unknown): boolean {
+  return error instanceof KafkaError && error.code === ErrorCode.UNSUPPORTED_VERSION
+}
+
+const DESCRIBE = namedArguments({ options: limits })
+const ALTER = namedArguments({
+  brokers: argument.listOf(argument.integerAtLeast(0), 'a list of broker IDs'),
+  options: limits,
+})
