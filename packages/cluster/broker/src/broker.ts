@@ -30,6 +30,7 @@ import { PartitionLogger } from './partition-logger.ts'
 import { PeriodicTasks } from './periodic-tasks.ts'
 import { acceptRelay } from './relay/relay.ts'
 import { FullDirectories } from './replicas/full-directories.ts'
+import { Handovers } from './replicas/handovers.ts'
 import { ReplicaProducers } from './replicas/replica-producers.ts'
 import { ReplicaReads } from './replicas/replica-reads.ts'
 import { ReplicaSet } from './replicas/replica-set.ts'
@@ -121,6 +122,7 @@ class BrokerNode implements Broker, BrokerInspection {
   private readonly fullDirectories: FullDirectories
   private readonly streams: ReplicationStreams
   private readonly coordinators: Coordinators
+  private readonly handovers: Handovers
   private readonly replicaSet: ReplicaSet
   private readonly diskMoves: DiskMoves
   private readonly ignoredSettings: IgnoredSettings
@@ -170,6 +172,7 @@ class BrokerNode implements Broker, BrokerInspection {
     this.lags = new LagService({ world, config, membership, slots, groups, shareStates })
 
     // The replicas.
+    const handovers = (this.handovers = new Handovers(env, slots))
     const replicaDeps: ReplicaDeps = {
       world,
       brokerId: config.nodeId,
@@ -181,6 +184,7 @@ class BrokerNode implements Broker, BrokerInspection {
       fullDirectories: this.fullDirectories,
       streams,
       verifier,
+      handovers,
       ticks,
       pending,
       responses,
@@ -214,6 +218,7 @@ class BrokerNode implements Broker, BrokerInspection {
       backups: this.backups,
       coordinators: this.coordinators,
       lags: this.lags,
+      handovers,
       replicaSet,
       diskMoves: this.diskMoves,
     })
@@ -266,6 +271,7 @@ class BrokerNode implements Broker, BrokerInspection {
         replicaSet.epochLost()
         streams.restart()
       },
+      handoversRequested: (handovers) => this.handovers.requested(handovers),
       registrationFailed: (error) => lifecycle.registrationFailed(error),
       mayShutDown: () => lifecycle.mayShutDown(),
     }

@@ -10,6 +10,7 @@ import type { LagService } from './lag/lag-service.ts'
 import type { BrokerStatus } from './metrics.ts'
 import type { PeriodicTasks } from './periodic-tasks.ts'
 import type { FullDirectories } from './replicas/full-directories.ts'
+import type { Handovers } from './replicas/handovers.ts'
 import type { ReplicaSet } from './replicas/replica-set.ts'
 import type { ReplicationStreams } from './replication/replication-streams.ts'
 import type { Turn } from './turn.ts'
@@ -31,6 +32,7 @@ interface LifecycleDeps {
   readonly diskMoves: DiskMoves
   readonly fullDirectories: FullDirectories
   readonly membership: Membership
+  readonly handovers: Handovers
   readonly replicaSet: ReplicaSet
   readonly streams: ReplicationStreams
   readonly coordinators: Coordinators
@@ -154,7 +156,7 @@ export class Lifecycle {
     // Write the final directory generations first, so that the shutdown heartbeat reports them. The controller may
     // approve the shutdown immediately.
     disks.generations.end(() => {
-      if (this.phase === 'draining') membership.requestShutdown()
+      if (this.phase === 'draining') this.deps.handovers.leave(() => membership.requestShutdown())
     })
     this.drainTimer = world.timers.after(config.controlledShutdownTimeoutMs * 1000, () => this.drainTimedOut())
     this.watchForController(0)
@@ -191,6 +193,7 @@ export class Lifecycle {
     if (this.phase === 'stopped') return
     this.phase = 'stopped'
     const { turn, tasks, disks, membership, replicaSet, streams, coordinators, lags } = this.deps
+    this.deps.handovers.end()
     membership.stopServing()
     disks.directories.stop()
     tasks.end()

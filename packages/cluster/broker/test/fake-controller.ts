@@ -111,8 +111,12 @@ export class FakeController {
 
   /** Makes and commits a decision, and sends it to all brokers. */
   decide<K extends RequestKind>(request: RequestOf<K>): ResponseOf<K> {
-    const { records, response } = this.machine.handle(request, 0)
+    const { records, response, handovers = [] } = this.machine.handle(request, 0)
     this.commit(records)
+    for (const session of this.sessions.values()) {
+      const own = handovers.filter(({ leader }) => leader === session.brokerId)
+      if (own.length > 0) this.send(session, { kind: 'handOver', handovers: own })
+    }
     return response
   }
 

@@ -19,6 +19,7 @@ import { BrokerSessions } from './broker-sessions.ts'
 import { ClockReadings } from './clock-readings.ts'
 import type { BrokerSession } from './broker-session.ts'
 import type { CommittedMetadata } from './committed-metadata.ts'
+import { HandoverRequests } from './handover-requests.ts'
 import { LeaderBalance } from './leader-balance.ts'
 import { Liveness } from './liveness.ts'
 import type { LivenessConfig } from './liveness.ts'
@@ -74,6 +75,7 @@ export class ActiveController {
       machine,
       index: committed.index,
       rejected: deps.rejected,
+      handovers: new HandoverRequests({ world, committed, send: (id, frame) => this.sessions.send(id, frame) }),
       // Count a disconnected controller as an older release. Older releases cannot handle a change that is split across
       // several log entries, and enabling such splits cannot be undone.
       hasOlderNodes: () =>

@@ -85,8 +85,9 @@ export class Balancing {
   private electPreferred(): void {
     const { world, proposals, properties } = this.deps
     if (!parseBoolean(brokerConfigValue(properties, 'auto.leader.rebalance.enable'))) return
-    proposals.submit({ kind: 'balanceLeaders' }, (partitions) => {
-      if (partitions !== null && partitions > 0) world.log.info({ partitions }, 'preferred leaders were elected again')
+    proposals.submit({ kind: 'balanceLeaders' }, (moved, _, postponed = []) => {
+      const partitions = (moved ?? 0) - postponed.length
+      if (partitions > 0) world.log.info({ partitions }, 'preferred leaders were elected again')
     })
   }
 

@@ -1,7 +1,7 @@
 import { ErrorCode, errorName } from '@millrace/base'
 import type { PeerStream, World } from '@millrace/base'
 import { type ControllerMachine, findPeerEndpoint, type ResponseOf } from '@millrace/metadata'
-import { type BrokerFrame, type Hello, type Register } from '@millrace/rpc'
+import { type BrokerFrame, type ControllerFrame, type Hello, type Register } from '@millrace/rpc'
 import type { Admin } from './admin/admin.ts'
 import { outdatedNodes } from './admin/outdated-nodes.ts'
 import { BrokerSession, refusal } from './broker-session.ts'
@@ -57,6 +57,14 @@ export class BrokerSessions implements SessionHandler {
   pump(): void {
     for (const session of this.byBroker.values()) session.feed.pump()
     for (const session of this.byBroker.values()) if (session.leavingSince !== null) this.finishShutdown(session)
+  }
+
+  /** Sends a frame to a registered broker, after the metadata on which the frame is based. */
+  send(brokerId: number, frame: ControllerFrame): void {
+    const session = this.byBroker.get(brokerId)
+    if (session === undefined || session.brokerEpoch === null) return
+    session.feed.pump()
+    session.send(frame)
   }
 
   close(brokerId: number, reason: string): void {

@@ -68,9 +68,10 @@ export class LeaderBalance {
 
   private balance(which: { readonly brokers?: readonly number[] }, done: () => void): void {
     const { world, proposals } = this.deps
-    proposals.submit({ kind: 'balanceLeaders', ...which }, (moved) => {
+    proposals.submit({ kind: 'balanceLeaders', ...which }, (moved, _, postponed = []) => {
       if (moved === null || proposals.hasEnded) return
-      if (moved > 0) world.log.info({ partitions: moved }, 'preferred leaders were elected again')
+      const partitions = moved - postponed.length
+      if (partitions > 0) world.log.info({ partitions }, 'preferred leaders were elected again')
       done()
     })
   }

@@ -7,8 +7,11 @@ import type {
   MetadataRecord,
   SplitDecision,
   RequestKind,
+  Decision,
+  RequestedHandover,
 } from '@millrace/metadata'
 import { DecisionQueue, type TaskKind } from './decision-queue.ts'
+import type { HandoverRequests } from './handover-requests.ts'
 import type { Quorum } from './quorum/types.ts'
 
 /**
@@ -16,8 +19,10 @@ import type { Quorum } from './quorum/types.ts'
  *
  * If another controller takes over, the response is null. `index` is then {@link NOT_APPLIED} if the request had no
  * effect. Otherwise it is the index of the request's entry, which the next controller may still commit.
+ *
+ * If the decision requests handovers, the response waits for them too. `postponed` lists those that did not happen.
  */
-export type ResponseCallback<R> = (response: R | null, index: number) => void
+export type ResponseCallback<R> = (response: R | null, index: number, postponed?: readonly RequestedHandover[]) => void
 
 /** The `index` that accompanies a null response if nothing was written, so the request is safe to retry. */
 export const NOT_APPLIED = -1
@@ -42,6 +47,7 @@ export interface ProposalsDeps {
   readonly machine: ControllerMachine
   readonly index: number
   readonly rejected: Rejected
+  readonly handovers: HandoverRequests
   /** Whether any node may run a release that does not support splitting a decision across entries. */
   hasOlderNodes(): boolean
 }
@@ -96,6 +102,7 @@ export class Proposals {
   private readonly machine: ControllerMachine
   private readonly rejected: Rejected
   private readonly hasOlderNodes: () => boolean
+  private readonly handovers: HandoverRequests
   private readonly queue: DecisionQueue
   private replayed = 0
   private isDeciding = false
@@ -115,6 +122,7 @@ export class Proposals {
     this.quorum = deps.quorum
     this.machine = deps.machine
     this.rejected = deps.rejected
+    this.handovers = deps.handovers
     this.lastIndex = deps.index
     this.committedIndex = deps.index
     this.hasOlderNodes = () => deps.hasOlderNodes()
@@ -217,6 +225,7 @@ export class Proposals {
     // reports the index of its entry instead.
     for (const run of lost) run(false, NOT_APPLIED)
     this.queue.end()
+    this.handovers.end()
   }
 
   /**
@@ -247,7 +256,7 @@ export class Proposals {
     try {
       submitted.parts ??= this.machine.decide(submitted.request, { hasOlderNodes: this.hasOlderNodes() })
       const step = submitted.parts.next()
-      if (step.done === true) this.finish(submitted, step.value.records, step.value.response)
+      if (step.done === true) this.finish(submitted, step.value)
       else this.stageEarlierPart(submitted, step.value)
       return step.done !== true
     } finally {
@@ -264,8 +273,7 @@ export class Proposals {
 
   private finish<K extends RequestKind>(
     submitted: Submitted<K>,
-    records: readonly MetadataRecord[],
-    response: ResponseOf<K>,
+    { records, response, handovers = [] }: Decision<ResponseOf<K>>,
   ): void {
     const { request, callback } = submitted
     // A registration gets its own entry, proposed immediately, because the entry's index becomes the broker epoch.
@@ -276,7 +284,9 @@ export class Proposals {
     const earlier = submitted.written > (records.length > 0 ? 1 : 0) ? this.lastIndex : NOT_APPLIED
     this.undecided.push((committed, at) => {
       const index = Math.max(at, earlier)
-      return committed ? callback(response, index) : callback(null, changes ? index : NOT_APPLIED)
+      if (!committed) return callback(null, changes ? index : NOT_APPLIED)
+      if (handovers.length === 0) return callback(response, index)
+      this.handovers.run(handovers, (postponed, last) => callback(postponed && response, last, postponed ?? []))
     })
     if (alone) this.queueResponses({ isConfirmed: true })
     else this.scheduleFlush()

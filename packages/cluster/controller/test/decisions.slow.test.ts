@@ -239,6 +239,7 @@ describe('a forwarded request', () => {
           leaderEpoch: partition.leaderEpoch,
           partitionEpoch: partition.partitionEpoch,
           resignsTo: [],
+          successor: null,
           isr: [
             { brokerId: 2, brokerEpoch: two.epoch },
             { brokerId: 1, brokerEpoch: one.epoch },
@@ -492,7 +493,9 @@ describe('preferred leaders', () => {
     one.heartbeat()
     const { topicId, leaderEpoch, partitionEpoch } = cluster.partition('t')
     const isr = [one, two].map(({ id, epoch }) => ({ brokerId: id, brokerEpoch: epoch }))
-    const items = [{ topicId, partition: 0, requestId: 1, leaderEpoch, partitionEpoch, isr, resignsTo: [] }]
+    const items = [
+      { topicId, partition: 0, requestId: 1, leaderEpoch, partitionEpoch, isr, resignsTo: [], successor: null },
+    ]
     two.send({ kind: 'alterPartitions', brokerEpoch: two.epoch, items })
     cluster.time.pass(1000)
     expect(cluster.partition('t').leader).toBe(2)

@@ -251,6 +251,7 @@ describe('a broker that has caught up after a restart', () => {
       requestId: 1,
       isr,
       resignsTo: [],
+      successor: null,
     }))
     two.send({ kind: 'alterPartitions', brokerEpoch: two.epoch, items })
     cluster.time.pass(6000)

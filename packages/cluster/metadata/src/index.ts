@@ -19,6 +19,7 @@ export { decodeBatch, encodeBatch, encodeRecords, joinBatch, MetadataDecodeError
 export type { MetadataRecord, RecordValue } from './records/records.ts'
 export { wasRemoved } from './security/removed-users.ts'
 export type * from './requests.ts'
+export { dueSuccessors } from './partitions/handovers.ts'
 export {
   brokersWithout,
   describeLevelGap,

@@ -172,8 +172,8 @@ function* dispatch<K extends RequestKind>(
   request: RequestOf<K>,
 ): SplitDecision<ResponseOf<K>> {
   const decision = HANDLERS[request.kind](context, request)
-  const { records, response } = 'records' in decision ? decision : yield* partsToWrite(context.state, decision)
-  return { records: recordsToWrite(context.state, records), response }
+  const { records, ...rest } = 'records' in decision ? decision : yield* partsToWrite(context.state, decision)
+  return { records: recordsToWrite(context.state, records), ...rest }
 }
 
 function* partsToWrite<R>(image: ClusterImage, parts: SplitDecision<R>): SplitDecision<R> {

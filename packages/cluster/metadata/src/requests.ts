@@ -145,6 +145,15 @@ export interface IsrProposal extends ReplicaName {
    * can take over. `isr` then repeats the current ISR.
    */
   readonly resignsTo?: readonly number[]
+  /** The in-sync follower to which the leader hands over. `isr` repeats the current ISR here too. */
+  readonly successor?: number | null
+}
+
+/** A change of leader that the controller must ask the current leader to make. */
+export interface RequestedHandover extends ReplicaName {
+  readonly leader: number
+  readonly leaderEpoch: number
+  readonly successor: number
 }
 
 export interface IsrResponse extends ReplicaName {
@@ -401,4 +410,6 @@ export type ResponseOf<K extends RequestKind> = Requests[K]['response']
 export interface Decision<R> {
   readonly records: readonly MetadataRecord[]
   readonly response: R
+  /** The handovers to request once the records are committed. The response assumes that they succeed. */
+  readonly handovers?: readonly RequestedHandover[]
 }

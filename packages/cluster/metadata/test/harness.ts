@@ -1,7 +1,14 @@
 import { ErrorCode, randomUuid } from '@millrace/base'
 import type { Uuid } from '@millrace/base'
 import type { Properties } from '@millrace/settings'
-import { createControllerMachine, createImage, encodeBatch, NEWEST_LEVEL } from '../src/index.ts'
+import {
+  createControllerMachine,
+  createImage,
+  dueSuccessors,
+  encodeBatch,
+  NEWEST_LEVEL,
+  sparedReplicas,
+} from '../src/index.ts'
 import type {
   ResponseOf,
   RequestOf,
@@ -14,6 +21,7 @@ import type {
   PartitionImage,
   RequestKind,
   RegisterBroker,
+  RequestedHandover,
   TopicImage,
 } from '../src/index.ts'
 import { SeededRandom } from '../../runtime/src/random.ts'
@@ -27,6 +35,8 @@ export class Harness {
   index = 0
   records: readonly MetadataRecord[] = []
   changes: ImageChanges | null = null
+  /** Whether the leaders make every due handover at once, as if their followers had all records. */
+  leadersHandOver = true
   private readonly properties: Properties
 
   constructor(properties: Record<string, string> = {}) {
@@ -41,7 +51,7 @@ export class Harness {
   }
 
   ask<K extends RequestKind>(request: RequestOf<K>): ResponseOf<K> {
-    const { records, response } = this.machine.handle(request, 0)
+    const { records, response, handovers = [] } = this.machine.handle(request, 0)
     // In small clusters, also run the decision in parts, so that every test covers the split form too.
     if (
       records.length > 0 &&
@@ -50,7 +60,27 @@ export class Harness {
     )
       compareDivided(this.committed, this.properties, request, 1 + (this.index % 4))
     this.commit(records)
+    if (this.leadersHandOver) this.handOverAll(handovers)
     return response
+  }
+
+  private handOverAll(requested: readonly RequestedHandover[]): void {
+    const { image } = this
+    this.leadersHandOver = false
+    for (const { topicId, partition, successor } of requested)
+      this.handOver(image.partition(topicId, partition) as PartitionImage, successor)
+    for (const partition of Array.from(image.partitionsByCondition('reassigning'))) {
+      const [successor] = dueSuccessors(image, partition, sparedReplicas(image, partition)) ?? []
+      if (successor !== undefined) this.handOver(partition, successor)
+    }
+    this.leadersHandOver = true
+  }
+
+  /** Hands over on behalf of the leader, which has seen this state of the partition. */
+  handOver({ topicId, partition, leader, leaderEpoch, partitionEpoch, isr }: PartitionImage, successor: number): void {
+    const members = isr.map((brokerId) => ({ brokerId, brokerEpoch: this.epoch(brokerId) }))
+    const item = { topicId, partition, requestId: 1, leaderEpoch, partitionEpoch, isr: members, successor }
+    this.ask({ kind: 'alterPartitions', brokerId: leader, brokerEpoch: this.epoch(leader), items: [item] })
   }
 
   /** Commits these records directly, which lets tests write records that only an earlier release would produce. */

@@ -5,6 +5,8 @@ import type { AlterPartition, AlterResult } from './types.ts'
 const FIRST_RETRY_US = 100_000
 const MAX_RETRY_US = 5_000_000
 
+export type LeadershipOffer = Pick<AlterPartition, 'resignsTo' | 'successor'>
+
 interface PendingProposal {
   request: AlterPartition
   readonly isr: readonly number[]
@@ -58,14 +60,14 @@ export class InSyncSet {
     this.nextRequestId = nextRequestId
   }
 
-  propose(leaderEpoch: number, members: AlterPartition['isr'], resignsTo?: readonly number[]): AlterPartition {
+  propose(leaderEpoch: number, members: AlterPartition['isr'], offer?: LeadershipOffer): AlterPartition {
     const isr = members.map((member) => member.brokerId)
     const request: AlterPartition = {
       requestId: this.nextRequestId(),
       leaderEpoch,
       partitionEpoch: this.partitionEpoch,
       isr: members,
-      ...(resignsTo && { resignsTo }),
+      ...offer,
     }
     const joining = isr.filter((id) => !this.latest.includes(id))
     this.pending = { request, isr, joining, state: 'sent' }

@@ -1,13 +1,17 @@
+import { CatchUp } from './catch-up.ts'
 import { Followers } from './followers.ts'
-import { InSyncSet } from './in-sync-set.ts'
+import { Handover } from './handover.ts'
+import { InSyncSet, type LeadershipOffer } from './in-sync-set.ts'
 import { findDivergence } from './log-prefix.ts'
 import { LogEndHistory } from './log-end-history.ts'
 import type { ReplicaContext } from './replica-context.ts'
 import { Resignation } from './resignation.ts'
 import type { FollowerState } from './session.ts'
 import type {
+  AcksOnePolicy,
   AlterPartition,
   AlterResult,
+  EndangeredRecords,
   FollowerProgress,
   FollowerAck,
   PartitionInput,
@@ -33,11 +37,14 @@ export class Leader {
   readonly epochStart: number
   readonly isr: InSyncSet
   readonly followers: Followers
+  readonly handover: Handover
   private readonly replica: ReplicaContext
   private readonly electedUs: number
   private state: PartitionState
   private readonly logEnds: LogEndHistory
   private readonly resignation: Resignation
+  /** Set while the leader waits for a follower to reach the last acknowledged record. */
+  private catchUp: CatchUp | null = null
 
   constructor(replica: ReplicaContext, state: PartitionState) {
     this.replica = replica
@@ -47,6 +54,7 @@ export class Leader {
     this.epochStart = replica.log.endOffset
     this.isr = new InSyncSet(state.isr, state.partitionEpoch, replica.nextRequestId)
     this.followers = new Followers(replica)
+    this.handover = new Handover(replica, this.followers)
     this.resignation = new Resignation(replica)
     this.logEnds = new LogEndHistory(replica.lagTimeMaxUs)
     this.logEnds.record(replica.clock.nowUs, this.epochStart)
@@ -82,6 +90,34 @@ export class Leader {
     const follower = this.followers.get(id)
     if (follower === undefined || follower.durableEnd >= this.replica.log.endOffset) return 0
     return this.replica.clock.nowUs - Math.max(follower.caughtUpUs, follower.lastCaughtUpUs, this.electedUs)
+  }
+
+  get acksOnePolicy(): AcksOnePolicy {
+    if (this.isr.pending?.request.successor !== undefined) return this.handover.hasJustOffered ? 'hold' : 'commit'
+    if (this.catchUp?.isHolding === true) return 'hold'
+    return this.replica.isLeaving() ? 'commit' : 'acknowledge'
+  }
+
+  get needsTicks(): boolean {
+    return this.catchUp !== null || this.handover.isActive
+  }
+
+  get awaitsSuccessor(): boolean {
+    return this.handover.awaitsSuccessor(this.state)
+  }
+
+  get endangered(): EndangeredRecords | null {
+    return this.handover.endangered(this.state)
+  }
+
+  /** Whether too few replicas are in sync for the high watermark to advance. */
+  private get isBelowMinIsr(): boolean {
+    return this.isr.confirmed.length < this.state.minInsyncReplicas || this.state.elr.length > 0
+  }
+
+  handOver(successor: number): void {
+    this.handover.requested(successor)
+    this.reevaluate()
   }
 
   /** Handles metadata of the same leader epoch. */
@@ -187,6 +223,7 @@ export class Leader {
     if (input.durableEnd === log.endOffset) follower.caughtUpUs = this.replica.clock.nowUs
     if (follower.inSync) {
       this.advanceHighWatermark()
+      if (this.handover.isActive) this.maybeHandOver()
       return
     }
     this.updateCaughtUp(follower)
@@ -231,6 +268,7 @@ export class Leader {
       if (follower.connected) this.sendProgress(follower)
     }
     this.logEnds.record(clock.nowUs, log.endOffset)
+    this.handover.tick()
     this.sendAlterPartition(this.isr.retryUnconfirmed(clock.nowUs))
     this.reevaluate()
     if (mayShrink) this.maybeShrinkIsr()
@@ -273,6 +311,8 @@ export class Leader {
         this.mayJoinIsr(follower) && clock.nowUs - follower.caughtUpUs <= lagTimeMaxUs / JOINING_FRACTION
     this.advanceHighWatermark()
     this.maybeExpandIsr()
+    this.maybeHandOver()
+    this.resignation.observe({ enoughReplicas: this.enoughReplicas })
   }
 
   /**
@@ -282,8 +322,7 @@ export class Leader {
    */
   advanceHighWatermark(): void {
     if (this.replica.isHighWatermarkFrozen?.() === true) return
-    const { state, isr } = this
-    if (isr.confirmed.length < state.minInsyncReplicas || state.elr.length > 0) return
+    if (this.isBelowMinIsr) return
     const { log } = this.replica
     log.raiseHighWatermark(this.replicatedEnd())
   }
@@ -313,7 +352,10 @@ export class Leader {
    */
   private maybeExpandIsr(): void {
     if (!this.mayPropose()) return
-    const minEnd = Math.max(this.replica.log.highWatermark, this.epochStart)
+    // A high watermark that stands still says nothing about a follower, because acks=1 writes go on. And a follower
+    // that joins while the leader is leaving may be elected at any moment.
+    const needsAll = this.isBelowMinIsr || this.replica.isLeaving()
+    const minEnd = Math.max(this.replica.log.highWatermark, needsAll ? this.handover.acknowledgedEnd : this.epochStart)
     const isReady = (follower: FollowerState): boolean => follower.durableEnd >= minEnd && this.mayJoinIsr(follower)
     if (!this.followers.all.some(isReady)) return
     const ready = this.followers.all.filter(isReady)
@@ -324,6 +366,33 @@ export class Leader {
     this.propose([...this.isr.latest, ...joining.map((follower) => follower.brokerId)])
   }
 
+  /** Offers the leadership to a successor that is ready, or else helps the awaited followers to catch up. */
+  private maybeHandOver(): void {
+    const { handover, replica } = this
+    const candidates = handover.candidates(this.state)
+    if (candidates.length > 0) {
+      const successor = this.mayPropose() ? handover.offer(candidates) : null
+      if (successor !== null) this.propose(this.isr.latest, { successor })
+      const isUrgent = replica.isLeaving() || replica.brokers.get(replica.brokerId)?.avoidsLeadership === true
+      this.awaitCatchUp(
+        candidates.filter(({ connected }) => connected),
+        { isUrgent },
+      )
+    } else if (this.isBelowMinIsr)
+      this.awaitCatchUp(
+        this.followers.all.filter((follower) => this.mayJoinIsr(follower)),
+        { isUrgent: false },
+      )
+    else this.catchUp = null
+  }
+
+  private awaitCatchUp(awaited: readonly FollowerState[], options: { readonly isUrgent: boolean }): void {
+    const { acknowledgedEnd } = this.handover
+    if (awaited.length === 0 || !this.mayPropose()) this.catchUp = null
+    else this.catchUp ??= new CatchUp(this.replica.clock, acknowledgedEnd, options)
+    this.catchUp?.update(Math.max(...awaited.map(({ durableEnd }) => durableEnd)), acknowledgedEnd)
+  }
+
   private maybeShrinkIsr(): void {
     if (!this.mayPropose()) return
     const { clock, lagTimeMaxUs } = this.replica
@@ -332,7 +401,6 @@ export class Leader {
     if (!this.followers.all.some(lags)) return this.maybeRemoveSpared()
     const out = new Set(this.followers.all.filter(lags).map((follower) => follower.brokerId))
     this.propose(this.isr.latest.filter((id) => !out.has(id)))
-    if (this.isr.latest.length - out.size < this.minInsyncReplicas) this.resignation.prepare()
   }
 
   /**
@@ -352,21 +420,20 @@ export class Leader {
 
   private maybeResign(): void {
     if (!this.mayPropose()) return
-    if (this.enoughReplicas) return this.resignation.cancel()
     const successors = this.resignation.tick(this.followers.all, this.minInsyncReplicas)
-    if (successors !== null) this.propose(this.isr.latest, successors)
+    if (successors !== null) this.propose(this.isr.latest, { resignsTo: successors })
   }
 
   private mayPropose(): boolean {
     return this.isr.pending === null && this.isr.backoff.retryAtUs <= this.replica.clock.nowUs
   }
 
-  private propose(isr: readonly number[], resignsTo?: readonly number[]): void {
+  private propose(isr: readonly number[], offer?: LeadershipOffer): void {
     this.sendAlterPartition(
       this.isr.propose(
         this.epoch,
         isr.map((id) => ({ brokerId: id, brokerEpoch: this.brokerEpochOf(id) })),
-        resignsTo,
+        offer,
       ),
     )
     this.followers.updateMembership(this.isr)

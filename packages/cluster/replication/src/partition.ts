@@ -6,7 +6,9 @@ import { LocalLog } from './local-log.ts'
 import type { ReplicaContext } from './replica-context.ts'
 import { TickClock } from './tick-clock.ts'
 import type {
+  AcksOnePolicy,
   AppendHeader,
+  EndangeredRecords,
   EpochHistory,
   FollowerProgress,
   FollowerAck,
@@ -22,6 +24,7 @@ import type {
 } from './types.ts'
 
 const EMPTY: readonly never[] = Object.freeze([])
+const NEVER = (): boolean => false
 
 /**
  * Creates the state machine of one replica of a partition. It works with offsets and epochs, never with the records.
@@ -56,6 +59,7 @@ class Partition implements PartitionMachine, PartitionInspection, ReplicaContext
   readonly lagTimeMaxUs: number
   readonly random: PartitionConfig['random']
   readonly isHighWatermarkFrozen: PartitionConfig['isHighWatermarkFrozen']
+  readonly isLeaving: () => boolean
   readonly log: LocalLog
   readonly clock: TickClock
   readonly out = new Output()
@@ -77,6 +81,7 @@ class Partition implements PartitionMachine, PartitionInspection, ReplicaContext
     this.lagTimeMaxUs = config.lagTimeMaxUs
     this.random = config.random
     this.isHighWatermarkFrozen = config.isHighWatermarkFrozen
+    this.isLeaving = config.isLeaving ?? NEVER
     this.log = log
     this.clock = new TickClock(config.lagTimeMaxUs / 2)
     let requests = 0
@@ -169,6 +174,27 @@ class Partition implements PartitionMachine, PartitionInspection, ReplicaContext
     return this.leader?.minInsyncReplicas ?? 0
   }
 
+  get acksOnePolicy(): AcksOnePolicy {
+    return this.leader?.acksOnePolicy ?? 'commit'
+  }
+
+  get needsTicks(): boolean {
+    return this.leader?.needsTicks ?? false
+  }
+
+  get awaitsSuccessor(): boolean {
+    return this.leader?.awaitsSuccessor ?? false
+  }
+
+  get endangered(): EndangeredRecords | null {
+    return this.leader?.endangered ?? null
+  }
+
+  acknowledge(endOffset: number): void {
+    assert(this.acksOnePolicy === 'acknowledge', 'an uncommitted record was acknowledged during a handover')
+    this.leader?.handover.acknowledged(endOffset)
+  }
+
   mayWrite(from: number, append: Pick<AppendHeader, 'session' | 'baseOffset' | 'lastEpoch'>): boolean {
     return this.follower?.mayWrite(from, append) ?? false
   }
@@ -244,6 +270,12 @@ class Partition implements PartitionMachine, PartitionInspection, ReplicaContext
         return
       case 'released':
         this.leader?.advanceHighWatermark()
+        return
+      case 'handOver':
+        this.leader?.handOver(input.successor)
+        return
+      case 'leaving':
+        this.leader?.reevaluate()
         return
       case 'tick':
         this.tick(input.nowUs)

@@ -12,6 +12,7 @@ export interface ReplicaContext {
   readonly lagTimeMaxUs: number
   readonly random: Random
   readonly isHighWatermarkFrozen: (() => boolean) | undefined
+  readonly isLeaving: () => boolean
   readonly log: LocalLog
   readonly clock: TickClock
   readonly out: Output

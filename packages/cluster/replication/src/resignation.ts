@@ -17,16 +17,17 @@ const MAX_TICK_US = RECONNECT_US / 4
  * partitions between brokers. Without this offer, the partition would reject acks=all writes although enough healthy
  * replicas can reach each other.
  *
- * A leader makes one offer each time it shrinks the ISR below the minimum. Its successor starts alone in the ISR and so
- * has nothing to shrink, which keeps leadership from bouncing back and forth.
+ * A leader makes one offer each time its ISR falls below the minimum, whoever has shrunk it. Its successor starts alone
+ * in the ISR, which keeps leadership from bouncing back and forth.
  *
  * The offer is postponed while too few followers are alive to take over. It is cancelled if the leader accepts acks=0
  * or acks=1 records during that time, because resigning would lose them.
  */
 export class Resignation {
   private readonly replica: ReplicaContext
-  /** The log end offset when this leader shrank the ISR below the minimum, or null if no offer is pending. */
+  /** The log end offset when the ISR fell below the minimum, or null if no offer is pending. */
   private shrunkAt: number | null = null
+  private hadEnoughReplicas = false
   private waitedUs = 0
   private lastUs = 0
 
@@ -34,20 +35,21 @@ export class Resignation {
     this.replica = replica
   }
 
-  /** Prepares an offer. Called when this leader proposes an ISR below min.insync.replicas. */
-  prepare(): void {
-    this.shrunkAt = this.replica.log.endOffset
+  /** Prepares an offer when the ISR falls below min.insync.replicas, and cancels it when the ISR recovers. */
+  observe({ enoughReplicas }: { readonly enoughReplicas: boolean }): void {
+    if (enoughReplicas === this.hadEnoughReplicas) return
+    this.hadEnoughReplicas = enoughReplicas
+    this.shrunkAt = enoughReplicas ? null : this.replica.log.endOffset
     this.waitedUs = 0
     this.lastUs = this.replica.clock.nowUs
   }
 
-  cancel(): void {
+  private cancel(): void {
     this.shrunkAt = null
   }
 
   /**
-   * Returns the followers to offer leadership to, or null if no offer is due. Call it on each tick while the ISR is too
-   * small.
+   * Returns the followers to offer leadership to, or null if no offer is due. Call it on each tick.
    */
   tick(followers: readonly FollowerState[], minInsyncReplicas: number): readonly number[] | null {
     if (this.shrunkAt === null) return null

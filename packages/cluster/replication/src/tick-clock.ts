@@ -43,3 +43,32 @@ export class Backoff {
     this.retryAtUs = 0
   }
 }
+
+/**
+ * Measures a short time in ticks, and must be read at every tick. It counts from the first tick after its start,
+ * because the clock of a replica that was idle is seconds behind until then.
+ */
+export class Stopwatch {
+  private readonly clock: TickClock
+  private startUs: number
+  private hasTicked = false
+
+  constructor(clock: TickClock) {
+    this.clock = clock
+    this.startUs = clock.nowUs
+  }
+
+  restart(): void {
+    this.startUs = this.clock.nowUs
+    this.hasTicked = false
+  }
+
+  read(): number {
+    const { nowUs } = this.clock
+    if (!this.hasTicked && nowUs > this.startUs) {
+      this.hasTicked = true
+      this.startUs = nowUs
+    }
+    return nowUs - this.startUs
+  }
+}

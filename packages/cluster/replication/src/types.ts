@@ -37,6 +37,8 @@ export interface PartitionState {
   readonly uploaded?: { readonly endOffset: number; readonly lastEpoch: number } | null
   /** `min.insync.replicas`, already capped at the number of replicas. */
   readonly minInsyncReplicas: number
+  /** If set, the leader must hand over to one of these replicas. The best comes first. */
+  readonly successors?: readonly number[] | undefined
   /** The demoted replicas that the ISR can spare. They keep replicating, but the leader keeps them out of the ISR. */
   readonly spared?: readonly number[]
 }
@@ -62,6 +64,8 @@ export interface MissingRecords {
 export interface BrokerState {
   readonly epoch: number
   readonly eligible: boolean
+  /** Whether the broker is demoted or on probation, and so should not lead. */
+  readonly avoidsLeadership?: boolean
 }
 
 export interface ReplicaIdentity {
@@ -103,6 +107,27 @@ export interface PartitionConfig {
    * send the `released` input.
    */
   readonly isHighWatermarkFrozen?: () => boolean
+  /**
+   * Whether the broker is about to ask the controller to replace this leader, as at a shutdown. When this becomes true,
+   * the node must send the `leaving` input, and wait until `awaitsSuccessor` is false.
+   */
+  readonly isLeaving?: () => boolean
+}
+
+/**
+ * What a leader does with an acks=1 batch:
+ *
+ * - `acknowledge`: it writes the batch, responds at once, and calls `PartitionMachine.acknowledge`.
+ * - `hold`: it does not write the batch yet. If the leader changes, the producer can retry without a duplicate.
+ * - `commit`: it writes the batch, and responds once the batch is committed.
+ */
+export type AcksOnePolicy = 'acknowledge' | 'hold' | 'commit'
+
+/** Acknowledged records that are lost if one of `successors` is elected. */
+export interface EndangeredRecords {
+  readonly firstOffset: number
+  readonly lastOffset: number
+  readonly successors: readonly number[]
 }
 
 export interface AlterPartition {
@@ -115,6 +140,8 @@ export interface AlterPartition {
    * can take over. `isr` then repeats the current ISR.
    */
   readonly resignsTo?: readonly number[]
+  /** The in-sync follower to which the leader hands over. `isr` then repeats the current ISR. */
+  readonly successor?: number
 }
 
 export type AlterResult =
@@ -279,6 +306,10 @@ export type PartitionInput =
   | { readonly kind: 'probe' }
   /** `PartitionConfig.isHighWatermarkFrozen` is no longer true. */
   | { readonly kind: 'released' }
+  /** The controller asks the leader to hand over to this replica. */
+  | { readonly kind: 'handOver'; readonly successor: number }
+  /** `PartitionConfig.isLeaving` has become true. */
+  | { readonly kind: 'leaving' }
   | { readonly kind: 'tick'; readonly nowUs: number }
 
 /**
@@ -370,6 +401,13 @@ export interface PartitionView {
   readonly isr: readonly number[]
   /** Leader: whether the outcome of an ISR change is unknown. */
   readonly isrPending: boolean
+  readonly acksOnePolicy: AcksOnePolicy
+  /** Leader: a handover or catch-up is in progress, whose deadlines need every tick. */
+  readonly needsTicks: boolean
+  /** Leader: a running replica that the controller could elect lacks acknowledged records. */
+  readonly awaitsSuccessor: boolean
+  /** Leader: the records that could be lost if this leader stopped now, or null. */
+  readonly endangered: EndangeredRecords | null
   /**
    * On a leader, the accepted followers, to which the node sends records. The array is replaced when a follower is
    * added or removed. The fields of its elements, including `session`, change in place.
@@ -440,5 +478,7 @@ export interface PartitionMachine extends PartitionView {
    * next tick then need not send a Progress message.
    */
   offsetsSent(session: number): void
+  /** Call this on a leader when it acknowledges the records below `endOffset` with acks=1. */
+  acknowledge(endOffset: number): void
   readonly inspection: PartitionInspection
 }

@@ -209,6 +209,11 @@ export const AlterPartitionItem = proto('AlterPartitionItem', {
    * can take over. `isr` then repeats the current ISR, so an older controller that ignores this field changes nothing.
    */
   resignsTo: repeated(7, sint32),
+  /**
+   * The in-sync follower to which the leader hands over. It has every record that the leader has acknowledged. `isr`
+   * repeats the current ISR here too.
+   */
+  successor: optional(8, sint32),
 })
 export type AlterPartitionItem = TypeOf<typeof AlterPartitionItem>
 export const AlterPartitionAnswer = proto('AlterPartitionAnswer', {
@@ -412,6 +417,23 @@ export const ControllerFrame = frame('ControllerFrame', {
   tiersReply: [
     10,
     proto('TiersReply', { requestId: field(1, uint64), errors: repeated(2, sint32), index: field(3, sint64) }),
+  ],
+  /** Asks a leader to hand over partitions, for a preferred election. Since protocol 10. */
+  handOver: [
+    15,
+    proto('HandOver', {
+      handovers: repeated(
+        1,
+        /** A partition, its current leader and leader epoch, and the replica that should lead it. */
+        proto('RequestedHandover', {
+          topicId: field(1, string),
+          partition: field(2, uint32),
+          leader: field(3, sint32),
+          leaderEpoch: field(4, sint32),
+          successor: field(5, sint32),
+        }),
+      ),
+    }),
   ],
 })
 export type ControllerFrame = ReturnType<typeof ControllerFrame.decode>

@@ -55,7 +55,7 @@ export class IsrExpansions {
       brokerId,
       brokerEpoch: this.#image.brokers.get(brokerId)?.epoch ?? -1,
     }))
-    return { topicId, partition, requestId: 1, leaderEpoch, partitionEpoch, isr, resignsTo: [] }
+    return { topicId, partition, requestId: 1, leaderEpoch, partitionEpoch, isr, resignsTo: [], successor: null }
   }
 
   #joining({ replicas, isr }: PartitionImage): readonly number[] {

@@ -89,7 +89,7 @@ export class AlterPartitionRequests {
 }
 
 function toItem({ replica, alter }: Request): AlterPartitionItem {
-  const { requestId, leaderEpoch, partitionEpoch, isr, resignsTo = [] } = alter
+  const { requestId, leaderEpoch, partitionEpoch, isr, resignsTo = [], successor = null } = alter
   return {
     topicId: replica.topicId,
     partition: replica.partition,
@@ -98,6 +98,7 @@ function toItem({ replica, alter }: Request): AlterPartitionItem {
     partitionEpoch,
     isr,
     resignsTo,
+    successor,
   }
 }
 

@@ -1,4 +1,5 @@
 import type { MillraceError, Steps } from '@millrace/base'
+import type { RequestedHandover } from '@millrace/metadata'
 import type { MetadataDelta } from './metadata-delta.ts'
 
 /** The callbacks through which the broker reacts to the controller. */
@@ -15,6 +16,7 @@ export interface MembershipEvents {
    * incarnation.
    */
   epochLost(): void
+  handoversRequested(handovers: readonly RequestedHandover[]): void
   registrationFailed(error: MillraceError): void
   /** Called when the controller has moved all leaderships away from this broker. */
   mayShutDown(): void

@@ -341,6 +341,8 @@ export class Membership implements ControllerSessionHandler, ControllerLink {
         return this.loader.enqueue(frame)
       case 'alterReply':
         return this.alterRequests.replies(frame.items)
+      case 'handOver':
+        return this.events?.handoversRequested(frame.handovers)
       case 'forwardReply':
         return this.forwarder.reply(frame)
       case 'producerIds':

@@ -8,7 +8,13 @@ import type { PendingReplicas } from '../turn.ts'
 import type { ProducedBatches } from '../types.ts'
 import { admittedCount } from './admitted-batches.ts'
 import type { GuardedLog } from './guarded-log.ts'
-import { type AppendCallback, type AppendResponses, type OffsetAssignment, ProduceQueue } from './produce-queue.ts'
+import {
+  type AppendCallback,
+  type AppendResponses,
+  type OffsetAssignment,
+  ProduceQueue,
+  withUnknownOutcome,
+} from './produce-queue.ts'
 import type { LeaderReplica } from './replica-state.ts'
 
 /**
@@ -25,20 +31,9 @@ export interface LeaderAppendsDeps {
 }
 
 /**
- * Wraps an append callback to report NOT_LEADER_OR_FOLLOWER as REQUEST_TIMED_OUT. It is used for acks=1 batches that
- * wait for the high watermark. Such a batch may already be in the log, but clients take NOT_LEADER_OR_FOLLOWER to mean
- * that it was not written.
- */
-function withUnknownOutcome(callback: AppendCallback): AppendCallback {
-  const wrapped: AppendCallback = (error, ...result) =>
-    callback(error === ErrorCode.NOT_LEADER_OR_FOLLOWER ? ErrorCode.REQUEST_TIMED_OUT : error, ...result)
-  wrapped.progress = callback.progress
-  return wrapped
-}
-
-/**
  * Handles the batches produced to a leader. They are staged on arrival and written together at the end of the event
- * loop turn. They stay staged, and their requests wait, while the disk is overloaded or a truncation is pending.
+ * loop turn. They stay staged, and their requests wait, while the disk is overloaded, a truncation is pending, or a
+ * handover holds acks=1 writes.
  */
 export class LeaderAppends implements ProducedBatches {
   private readonly replica: LeaderReplica
@@ -49,6 +44,8 @@ export class LeaderAppends implements ProducedBatches {
   private waiting: { count: number; readonly done: () => void }[] = []
   /** The timeout for staged batches that are waiting for the disk. */
   private timer: Timer | null = null
+  /** Whether the staged batches wait for the state machine to stop holding acks=1 writes. */
+  private isHeld = false
 
   constructor(replica: LeaderReplica, deps: LeaderAppendsDeps, log: GuardedLog) {
     this.replica = replica
@@ -131,11 +128,12 @@ export class LeaderAppends implements ProducedBatches {
     const { baseOffset, lastOffset } = verdict
     const { highWatermark, enoughReplicas } = this.replica.machine
     const { logStart } = this.replica
-    // With acks=1, acknowledge the duplicate now, unless a process crash could still lose the original batch. In that
-    // case, wait for the high watermark as with acks=all.
-    if (acks === 1 && !this.log.mayLose(lastOffset + 1)) {
+    // With acks=1, acknowledge the duplicate now, unless a process crash or a handover could still lose the original
+    // batch. In that case, wait for the high watermark as with acks=all.
+    if (acks === 1 && this.replica.machine.acksOnePolicy === 'acknowledge' && !this.log.mayLose(lastOffset + 1)) {
       // Write out the original batch first. If it was sent with acks=all, it may still be only in memory.
       if (!this.log.preserve(lastOffset + 1)) return responses.fail(callback, ErrorCode.KAFKA_STORAGE_ERROR)
+      this.acknowledged(lastOffset + 1)
       return responses.succeed({ callback, baseOffset, logAppendTimeMs }, logStart)
     }
     queue.park({ callback, baseOffset, endOffset: lastOffset + 1, logAppendTimeMs })
@@ -146,6 +144,8 @@ export class LeaderAppends implements ProducedBatches {
   writeAdmitted(): void {
     const { queue } = this
     const { log } = this.replica
+    this.isHeld = this.replica.machine.acksOnePolicy === 'hold' && queue.hasAcksOne
+    if (this.isHeld) return
     for (let hasWritten = false; queue.stagedCount > 0 && !this.log.appendsBlocked; hasWritten = true) {
       // Write nothing while a truncation is pending, because a crash would lose records acknowledged with acks=1.
       const count = log.truncating ? 0 : admittedCount(log, queue.stagedBatches, queue.stagedBytes)
@@ -176,11 +176,23 @@ export class LeaderAppends implements ProducedBatches {
     deps.counters.leaderAppends++
     deps.counters.producedBatches += written.batches.length
     deps.counters.producedBytes += written.bytes
-    queue.written(assignment, this.replica.logStart)
+    const acknowledgedEnd = queue.written(assignment, this.replica.logStart, machine.acksOnePolicy)
+    if (acknowledgedEnd !== null) this.acknowledged(acknowledgedEnd)
     if (deps.flushMode === 'pagecache') queue.markStored(endOffset, deps.world.clock)
     if (queue.stagedCount > 0) replica.producers.keepStaged(queue.stagedBatches)
     this.drained(count)
     replica.appended(endOffset)
+  }
+
+  private acknowledged(endOffset: number): void {
+    this.replica.machine.acknowledge(endOffset)
+  }
+
+  /** Schedules the held batches if the hold has ended. Call it after every step of the state machine. */
+  releaseHeld(): void {
+    if (!this.isHeld || this.replica.machine.acksOnePolicy === 'hold') return
+    this.isHeld = false
+    this.resume()
   }
 
   awaitDrain(done: () => void): boolean {

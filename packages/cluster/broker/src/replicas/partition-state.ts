@@ -1,5 +1,6 @@
 import type { Uuid } from '@millrace/base'
 import {
+  avoidsLeadership,
   type BrokerImage,
   type ClusterImage,
   isElectedUncleanly,
@@ -13,7 +14,11 @@ import type { BrokerState, PartitionState } from '@millrace/replication'
 export function partitionState(
   image: PartitionImage,
   minInsyncReplicas: number,
-  { head = null, spared = [] }: { readonly head?: TierHead | null; readonly spared?: readonly number[] } = {},
+  {
+    head = null,
+    spared = [],
+    successors,
+  }: { readonly head?: TierHead | null } & Pick<PartitionState, 'spared' | 'successors'> = {},
 ): PartitionState {
   const {
     replicas,
@@ -45,6 +50,7 @@ export function partitionState(
     staleLeaderEpoch,
     uploaded: head,
     spared,
+    successors,
     minInsyncReplicas: neededInSync(image, minInsyncReplicas),
   }
 }
@@ -77,8 +83,9 @@ export class BrokerStates {
   }
 }
 
-function toBrokerState({ epoch, fenced, shuttingDown }: BrokerImage): BrokerState {
-  return { epoch, eligible: !fenced && !shuttingDown }
+function toBrokerState(broker: BrokerImage): BrokerState {
+  const { epoch, fenced, shuttingDown } = broker
+  return { epoch, eligible: !fenced && !shuttingDown, avoidsLeadership: avoidsLeadership(broker) }
 }
 
 /**

@@ -9,6 +9,7 @@ import {
   setLeaderEpoch,
   setLogAppendTime,
 } from '@millrace/records'
+import type { AcksOnePolicy } from '@millrace/replication'
 
 /** A produced batch that is waiting to be written at the end of the event loop turn. */
 interface StagedBatch {
@@ -84,6 +85,10 @@ export class ProduceQueue {
     return this.staged.map(({ batch }) => batch)
   }
 
+  get hasAcksOne(): boolean {
+    return this.staged.some(({ acks }) => acks === 1)
+  }
+
   get firstStagedBytes(): number {
     return this.staged[0]?.batch.length ?? 0
   }
@@ -136,26 +141,32 @@ export class ProduceQueue {
   }
 
   /**
-   * Called after the batches are written. Acknowledges acks=1 requests, and leaves acks=all requests waiting for the
-   * high watermark.
+   * Called after the batches are written. Acknowledges acks=1 requests if the policy allows it, and leaves the others
+   * waiting for the high watermark. Returns the end of the last acknowledged batch, or null if there is none.
    */
-  written(assignment: OffsetAssignment, logStart: number): void {
+  written(assignment: OffsetAssignment, logStart: number, policy: AcksOnePolicy = 'acknowledge'): number | null {
     const { logAppendTimeMs } = assignment
+    let acknowledgedEnd: number | null = null
+    const completeOrPark = (acks: 0 | 1 | -1, waiter: Waiter): void => {
+      if (acks === 0) return
+      if (acks === -1) this.waiters.push(waiter)
+      else if (policy !== 'acknowledge') this.waiters.push({ ...waiter, callback: withUnknownOutcome(waiter.callback) })
+      else {
+        this.responses.succeed(waiter, logStart)
+        acknowledgedEnd = waiter.endOffset
+      }
+    }
     let baseOffset = assignment.baseOffset
     this.storedEnd = Math.min(this.storedEnd, baseOffset)
     for (const { batch, acks, callback, retries } of this.staged.splice(0, assignment.count ?? Infinity)) {
       this.bytes -= batch.length
       const endOffset = nextOffset(batch, 0)
-      this.completeOrPark(acks, { callback, baseOffset, endOffset, logAppendTimeMs }, logStart)
+      completeOrPark(acks, { callback, baseOffset, endOffset, logAppendTimeMs })
       for (const retry of retries ?? [])
-        this.completeOrPark(retry.acks, { callback: retry.callback, baseOffset, endOffset, logAppendTimeMs }, logStart)
+        completeOrPark(retry.acks, { callback: retry.callback, baseOffset, endOffset, logAppendTimeMs })
       baseOffset = endOffset
     }
-  }
-
-  private completeOrPark(acks: 0 | 1 | -1, waiter: Waiter, logStart: number): void {
-    if (acks === -1) this.waiters.push(waiter)
-    else if (acks === 1) this.responses.succeed(waiter, logStart)
+    return acknowledgedEnd
   }
 
   /** Updates the waiters' metrics to show that the batches below `endOffset` are on the leader's disk. */
@@ -225,6 +236,18 @@ export class ProduceQueue {
       this.head = 0
     }
   }
+}
+
+/**
+ * Wraps an append callback to report NOT_LEADER_OR_FOLLOWER as REQUEST_TIMED_OUT. It is used for acks=1 batches that
+ * wait for the high watermark. Such a batch may already be in the log, but clients take NOT_LEADER_OR_FOLLOWER to mean
+ * that it was not written.
+ */
+export function withUnknownOutcome(callback: AppendCallback): AppendCallback {
+  const wrapped: AppendCallback = (error, ...result) =>
+    callback(error === ErrorCode.NOT_LEADER_OR_FOLLOWER ? ErrorCode.REQUEST_TIMED_OUT : error, ...result)
+  wrapped.progress = callback.progress
+  return wrapped
 }
 
 /** Whether two batches have the same producer, producer epoch and sequence numbers. */

@@ -1,5 +1,5 @@
 import type { Uuid } from '@millrace/base'
-import { minInsyncReplicas, type PartitionImage, sparedReplicas } from '@millrace/metadata'
+import { dueSuccessors, minInsyncReplicas, type PartitionImage, sparedReplicas } from '@millrace/metadata'
 import { createPartition } from '@millrace/replication'
 import { brokerConfigValue, storageLocation } from '@millrace/settings'
 import type { MetadataDelta } from '../controller-link/metadata-delta.ts'
@@ -50,6 +50,7 @@ export class ReplicaFactory {
         lagTimeMaxUs: config.replicaLagTimeMaxMs * 1000,
         random: deps.world.random,
         isHighWatermarkFrozen: (): boolean => replica.pin?.hold.isActive === true,
+        isLeaving: (): boolean => deps.handovers.isLeaving,
       },
     )
     const replica = new BrokerReplica({ deps, owner, image, directory, log, machine, settings })
@@ -72,7 +73,8 @@ export class ReplicaFactory {
     replica.deletedEnd = this.deps.membership.image.deletedEnd(image.topicId, image.partition)
     const minInsync = minInsyncReplicas(this.deps.membership.image, image.topic)
     const spared = sparedReplicas(this.deps.membership.image, image)
-    replica.update(image, partitionState(image, minInsync, { head, spared }), this.brokers.map)
+    const successors = dueSuccessors(this.deps.membership.image, image, spared)
+    replica.update(image, partitionState(image, minInsync, { head, spared, successors }), this.brokers.map)
   }
 
   settingsFor({ topicId, topic }: PartitionImage): TopicSettings {

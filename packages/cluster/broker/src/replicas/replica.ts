@@ -51,6 +51,7 @@ export interface ReplicaDeps extends LeaderAppendsDeps, FollowerAppendsDeps, Tra
   readonly membership: Membership
   readonly directories: LogDirectories
   readonly streams: { send(replica: BrokerReplica, message: PartitionMessage): void }
+  readonly handovers: { readonly isLeaving: boolean }
   readonly fullDirectories: { writeRefused(replica: BrokerReplica, error: IoError): void }
   /** Called when a replica's role, leader or leader epoch may have changed, or it has gone out of service. */
   roleChanged(replica: BrokerReplica): void
@@ -293,10 +294,14 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
 
   step(input: PartitionInput): void {
     if (this.endError !== ErrorCode.NONE) return
-    if (this.dueTicks === 0) this.deps.ticks.wake(this)
-    this.dueTicks = BUSY_TICKS
+    this.markBusy()
     this.produced.observe(input)
     this.applyOutput(this.machine.step(input))
+  }
+
+  private markBusy(): void {
+    if (this.dueTicks === 0) this.deps.ticks.wake(this)
+    this.dueTicks = BUSY_TICKS
   }
 
   /**
@@ -513,6 +518,8 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
     // Report the truncation to the state machine before it receives any other input.
     if (truncates) this.step({ kind: 'truncated', endOffset: log.endOffset, generation: log.generation })
     if (machine.highWatermark !== this.knownWatermark || machine.logStart !== this.knownLogStart) this.offsetsMoved()
+    if (machine.needsTicks) this.markBusy()
+    this.produced.releaseHeld()
     guardedLog.checkpointWatermark(machine.durableHighWatermark)
   }
 

@@ -28,7 +28,7 @@ interface Share {
 /**
  * Limits the bandwidth of replicas that are catching up, so that reassignments do not slow down other partitions
  * (KIP-73). It applies to a topic's throttled replicas if the broker has a throttle rate. In-sync followers are never
- * throttled.
+ * throttled, and neither are the followers of a partition below min.insync.replicas, whose writes wait for them.
  *
  * In Kafka, a follower limits its own fetches. Here leaders push batches, so the leader enforces both its own rate and
  * the follower's. Leaders that send to the same follower share its rate equally.
@@ -69,7 +69,7 @@ export class ReplicationThrottle {
   }
 
   private bucketsFor({ replica, brokerId: follower }: SendSession): readonly TokenBucket[] {
-    if (replica.machine.isr.includes(follower)) return NONE
+    if (replica.machine.isr.includes(follower) || !replica.machine.enoughReplicas) return NONE
     // A demoted replica is the reserve for the next failure, so it has to stay close behind.
     const isReserve = avoidsLeadership(this.deps.image.brokers.get(follower))
     if (isReserve && !replica.image.addingReplicas.includes(follower)) return NONE

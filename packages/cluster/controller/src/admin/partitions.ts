@@ -9,6 +9,11 @@ import type {
 } from '@millrace/protocol'
 import type { AdminHandler } from './handler.ts'
 
+const POSTPONED = {
+  error: ErrorCode.PREFERRED_LEADER_NOT_AVAILABLE,
+  message: 'the preferred leader did not catch up with the acknowledged records in time: try again later',
+}
+
 /**
  * Elects leaders: type 0 is a preferred election, and type 1 may elect any active replica. A null partition list means
  * all partitions, in which case the response lists only those that needed an election.
@@ -22,13 +27,15 @@ export const electLeaders: AdminHandler<ElectLeadersRequest, ElectLeadersRespons
   const partitions =
     topicPartitions?.flatMap(({ topic, partitions }) => partitions.map((partition) => ({ topic, partition }))) ?? null
   const election = electionType === 0 ? 'preferred' : 'unclean'
-  deps.proposals.submit({ kind: 'electLeaders', election, partitions }, (results, index) => {
+  deps.proposals.submit({ kind: 'electLeaders', election, partitions }, (results, index, postponed = []) => {
     if (results === null) return reply(null, index)
-    const elected = byTopic(results, ({ partition, error, message }) => ({
-      partitionId: partition,
-      errorCode: error,
-      errorMessage: message,
-    }))
+    const late = new Set(
+      postponed.map(({ topicId, partition }) => `${deps.image.topics.get(topicId)?.name}/${partition}`),
+    )
+    const elected = byTopic(results, (result) => {
+      const { error, message } = late.has(`${result.topic}/${result.partition}`) ? POSTPONED : result
+      return { partitionId: result.partition, errorCode: error, errorMessage: message }
+    })
     const replicaElectionResults = elected.map(([topic, partitionResult]) => ({ topic, partitionResult }))
     reply({ throttleTimeMs: 0, errorCode: ErrorCode.NONE, replicaElectionResults }, index)
   })

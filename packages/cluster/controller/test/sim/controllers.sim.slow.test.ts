@@ -143,7 +143,16 @@ class Simulation {
     const { topicId, leaderEpoch, partitionEpoch } = partition
     const isr = members.map((brokerId) => ({ brokerId, brokerEpoch: node.image.brokers.get(brokerId)?.epoch ?? -1 }))
     const items = [
-      { topicId, partition: partition.partition, requestId: 1, leaderEpoch, partitionEpoch, isr, resignsTo: [] },
+      {
+        topicId,
+        partition: partition.partition,
+        requestId: 1,
+        leaderEpoch,
+        partitionEpoch,
+        isr,
+        resignsTo: [],
+        successor: null,
+      },
     ]
     node.send({ kind: 'alterPartitions', brokerEpoch: node.epoch, items })
   }

@@ -51,6 +51,7 @@ class Step {
   private readonly request: Request
   private readonly settings: BalancerSettings
   private readonly watch: BrokerWatch
+  private readonly decider: PartitionDecider
   private readonly moves: Moves
   private readonly progress: { -readonly [K in keyof BalancerProgress]: BalancerProgress[K] }
 
@@ -62,7 +63,8 @@ class Step {
     const start = { seen: new Map(), calmSinceMs: nowMs, pass: null, restsUntilMs: nowMs, stuck: 0, isEven: false }
     this.progress = { ...(request.progress ?? start) }
     this.watch = new BrokerWatch({ state, settings: this.settings, seen: this.progress.seen, nowMs })
-    this.moves = new Moves({ state, decider: new PartitionDecider(state, file), watch: this.watch, wallMs })
+    this.decider = new PartitionDecider(state, file)
+    this.moves = new Moves({ state, decider: this.decider, watch: this.watch, wallMs })
   }
 
   decide(): Decision<ResponseOf<'balanceReplicas'>> {
@@ -79,6 +81,7 @@ class Step {
     return {
       records: [...stateRecords(state, next), ...moves.records, ...this.note()],
       response: { progress, changes: moves.changes, hasMore },
+      handovers: this.decider.handovers,
     }
   }
 

@@ -42,7 +42,8 @@ export function fastPathIsr(
 ): readonly number[] | null {
   const { replicas, directories } = partition
   if (partition.leader === -1 || partition.lastKnownElr.length > 0 || !isOrdinary(partition)) return null
-  for (const key in requested) if (key !== 'isr' && key !== 'election' && key !== 'untrusted') return null
+  for (const key in requested)
+    if (key !== 'isr' && key !== 'election' && key !== 'untrusted' && key !== 'successor') return null
   let isr = requested.isr ?? partition.isr
   for (let at = 0; at < replicas.length; at++) {
     const broker = replicas[at] as number

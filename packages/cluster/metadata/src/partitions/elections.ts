@@ -4,7 +4,7 @@ import type { MachineContext } from '../context.ts'
 import { hasSplitDecisions } from '../records/levels.ts'
 import { isFirstMention, succeeded } from '../outcome.ts'
 import type { SplitDecision } from '../split-decision.ts'
-import type { MetadataRecord, RecordValue } from '../records/records.ts'
+import type { MetadataRecord } from '../records/records.ts'
 import type { ResponseOf, RequestOf, ElectionResult, Outcome } from '../requests.ts'
 import { isActive, PartitionDecider } from './partition-decider.ts'
 import { avoidsLeadership } from './isr-floor.ts'
@@ -19,6 +19,7 @@ export function* electLeaders(
 ): SplitDecision<ResponseOf<'electLeaders'>> {
   const decider = new PartitionDecider(state, config.properties)
   const response: ElectionResult[] = []
+  const { handovers } = decider
   const seen = new Set<string>()
   const answer = ({ topic, partition }: Named, { outcome, record }: Elected): MetadataRecord | null => {
     response.push({ error: outcome.error, message: outcome.message, topic, partition })
@@ -31,7 +32,7 @@ export function* electLeaders(
     // partition is visited twice, because the first pass of a preferred election elects only preferred leaders.
     const open = yield* splitter.each(state.partitionsByCondition('leaderless'), elect)
     if (election === 'unclean') return { records: open, response }
-    return { records: yield* splitter.each(state.partitionsByCondition('displaced'), elect, open), response }
+    return { records: yield* splitter.each(state.partitionsByCondition('displaced'), elect, open), response, handovers }
   }
   const records = yield* splitter.each(partitions, (named) => {
     const { topic, partition } = named
@@ -43,7 +44,7 @@ export function* electLeaders(
     if (isFirstMention(seen, found)) return elect(found)
     return answer(named, rejected(ErrorCode.INVALID_REQUEST, 'the request names this partition twice'))
   })
-  return { records, response }
+  return { records, response, handovers }
 }
 
 type Named = Pick<PartitionImage, 'topic' | 'partition'>
@@ -56,8 +57,7 @@ interface Elected {
 function electOne(decider: PartitionDecider, partition: PartitionImage, election: 'preferred' | 'unclean'): Elected {
   const needed = election === 'preferred' ? partition.leader !== partition.replicas[0] : partition.leader === -1
   if (!needed) return rejected(ErrorCode.ELECTION_NOT_NEEDED, 'the partition needs no election')
-  const record = decider.change(partition, { election })
-  const leader = (record?.value as RecordValue<'partitionChange'> | undefined)?.leader ?? partition.leader
+  const { leader, record } = election === 'preferred' ? decider.electPreferred(partition) : electAny(decider, partition)
   if (election === 'preferred' && leader !== partition.replicas[0])
     return rejected(
       ErrorCode.PREFERRED_LEADER_NOT_AVAILABLE,
@@ -66,6 +66,14 @@ function electOne(decider: PartitionDecider, partition: PartitionImage, election
   if (leader === -1)
     return rejected(ErrorCode.ELIGIBLE_LEADERS_NOT_AVAILABLE, 'no broker with a replica of the partition is running')
   return { outcome: succeeded, record }
+}
+
+function electAny(
+  decider: PartitionDecider,
+  partition: PartitionImage,
+): ReturnType<PartitionDecider['electPreferred']> {
+  const record = decider.change(partition, { election: 'unclean' })
+  return { leader: record?.name === 'partitionChange' ? record.value.leader : partition.leader, record }
 }
 
 function rejected(error: ErrorCode, message: string): Elected {
@@ -84,15 +92,15 @@ export function* balanceLeaders(
   let moved = 0
   const elect = (partition: PartitionImage): MetadataRecord | null => {
     if (!partition.isr.includes(partition.replicas[0] as number)) return null
-    const record = decider.change(partition, { election: 'preferred' })
-    if (record !== null) moved++
+    const { leader, record } = decider.electPreferred(partition)
+    if (leader !== partition.leader) moved++
     return record
   }
   let records: MetadataRecord[] = []
   for (const broker of state.brokers.values())
     if (isActive(broker) && !avoidsLeadership(broker) && brokers?.includes(broker.id) !== false)
       records = yield* splitter.each(state.displacedFrom(broker.id), elect, records)
-  return { records, response: moved }
+  return { records, response: moved, handovers: decider.handovers }
 }
 
 /**

@@ -1,9 +1,12 @@
 import type { Uuid } from '@millrace/base'
 import { fastPathIsr, keepsWaiting } from './common-changes.ts'
+import { handsOver } from './handovers.ts'
 import { nextOutOfSync } from './out-of-sync.ts'
 import { type PartitionImage, UNASSIGNED } from '../image/image.ts'
 import { nextLineage, type LeaderChange } from './leader-lineage.ts'
 import {
+  beginReassignment,
+  isAbandoned,
   withAssignment,
   isReassigning,
   neededInSync,
@@ -28,7 +31,7 @@ import { avoidsLeadership, canSpare, fittestLeader, withoutSpared } from './isr-
  * committed, and any replica may lead.
  *
  * A reassignment completes in the same record that adds the last target replica to the ISR. That record removes the
- * outgoing replicas, and elects a new leader if the old leader is among them.
+ * outgoing replicas. If the leader is among them, the reassignment completes when the leader hands over.
  */
 
 interface NextState {
@@ -203,6 +206,14 @@ function applyChange(
   const next = requested.assignment === undefined ? partition : withAssignment(partition, requested.assignment)
   const outcome = decide(next, requested, context)
   const target = targetReplicas(next)
+  if (next.removingReplicas.includes(outcome.leader) && handsOver(context.broker(outcome.leader)))
+    return { next, outcome }
+  const abandoned = next.removingReplicas.find((broker) => isAbandoned(next, broker))
+  const isReplaced = outcome.leader !== abandoned && next.isr.includes(outcome.leader)
+  if (abandoned !== undefined && isReplaced && !mayBeBestReplica(next, abandoned, context)) {
+    const isr = outcome.isr.filter((broker) => broker !== abandoned)
+    return applyChange(next, { ...requested, isr, assignment: beginReassignment(next, target) }, context)
+  }
   // A running demoted replica is outside the ISR by design, so the reassignment does not wait for it.
   const isReady = (broker: number): boolean =>
     outcome.isr.includes(broker) ||
@@ -277,6 +288,7 @@ function leaderWithin(
   requested: RequestedChange,
   context: ElectionContext,
 ): number {
+  if (requested.successor !== undefined && isr.includes(requested.successor)) return requested.successor
   const preferred = partition.replicas[0] as number
   if (requested.election === 'preferred' && isr.includes(preferred) && !avoidsLeadership(context.broker(preferred)))
     return preferred

@@ -1,6 +1,8 @@
 import type { Uuid } from '@millrace/base'
 import type { Properties } from '@millrace/settings'
 import { DirectoryPlacement } from '../placement/directory-placement.ts'
+import type { RequestedHandover } from '../requests.ts'
+import { handsOver } from './handovers.ts'
 import { buildPartitionChange } from './partition-change.ts'
 import type { ElectionContext, RequestedChange } from './requested-change.ts'
 import { type BrokerImage, type ConfigResource, type PartitionImage } from '../image/image.ts'
@@ -23,6 +25,8 @@ export interface PendingChange {
 
 /** Computes the changes of many partitions. Brokers and settings are looked up once. */
 export class PartitionDecider {
+  /** The handovers that `electPreferred` has left to the leaders. */
+  readonly handovers: RequestedHandover[] = []
   private readonly state: ImageState
   private readonly properties: Properties
   private readonly directories: DirectoryPlacement
@@ -46,6 +50,22 @@ export class PartitionDecider {
     for (const [at, directory] of record.value.directories.entries())
       if (!partition.directories.includes(directory)) this.directories.count(replicas[at] as number, directory)
     return record
+  }
+
+  /**
+   * Runs a preferred election, and returns the leader that it chooses. If the current leader can hand over, the record
+   * does not replace it, and the change is added to `handovers` instead.
+   */
+  electPreferred(
+    partition: PartitionImage,
+    requested: RequestedChange = {},
+  ): { readonly leader: number; readonly record: MetadataRecord | null } {
+    const { topicId, leader, leaderEpoch } = partition
+    const record = this.change(partition, { ...requested, election: 'preferred' })
+    const successor = record?.name === 'partitionChange' ? record.value.leader : leader
+    if (successor === leader || !handsOver(this.broker(leader))) return { leader: successor, record }
+    this.handovers.push({ topicId, partition: partition.partition, leader, leaderEpoch, successor })
+    return { leader: successor, record: this.change(partition, requested) }
   }
 
   broker(id: number): BrokerImage | undefined {

@@ -45,12 +45,14 @@ export function* alterPartitions(
 
 /**
  * Returns the change that a leader's ISR proposal requests, or null if it changes nothing. A leader's offer to resign
- * is ignored if the partition epoch has changed since the offer was made.
+ * or hand over is ignored if the partition epoch has changed since the offer was made.
  */
 function requestedBy(item: IsrProposal, partition: PartitionImage): RequestedChange | null {
-  const { isr, resignsTo = [], partitionEpoch } = item
+  const { isr, resignsTo = [], successor = null, partitionEpoch } = item
   if (!equals(partition, item)) return { isr: isr.map((member) => member.brokerId) }
-  return resignsTo.length > 0 && partitionEpoch === partition.partitionEpoch ? { resignsTo } : null
+  if (partitionEpoch !== partition.partitionEpoch) return null
+  if (successor !== null) return { successor }
+  return resignsTo.length > 0 ? { resignsTo } : null
 }
 
 type IsrState = Pick<PartitionImage, 'isr' | 'leaderEpoch' | 'partitionEpoch'>

@@ -35,6 +35,8 @@ export interface RequestedChange {
    * leader.
    */
   readonly resignsTo?: readonly number[]
+  /** The replica to which the leader hands over. It is elected if it is in sync. */
+  readonly successor?: number
   /**
    * The election to run. `preferred` elects the first replica if it is in sync. `unclean` may elect any replica on an
    * active broker.

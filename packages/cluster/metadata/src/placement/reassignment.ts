@@ -39,6 +39,23 @@ export function beginReassignment(partition: PartitionImage, target: readonly nu
   return { replicas: [...target, ...removingReplicas], addingReplicas: without(target, origin), removingReplicas }
 }
 
+/**
+ * Keeps a leader that `assignment` would drop at once, so that it can hand over first. Such a leader was being added by
+ * a reassignment that is now cancelled or replaced.
+ */
+export function withAbandoned({ replicas, addingReplicas, removingReplicas }: Assignment, leader: number): Assignment {
+  return {
+    replicas: [...replicas, leader],
+    addingReplicas: [...addingReplicas, leader],
+    removingReplicas: [...removingReplicas, leader],
+  }
+}
+
+/** Whether a replica belongs neither to the original nor to the target replicas. It stays only while it leads. */
+export function isAbandoned({ addingReplicas, removingReplicas }: Assignment, broker: number): boolean {
+  return addingReplicas.includes(broker) && removingReplicas.includes(broker)
+}
+
 /** The assignment without a reassignment in progress. */
 export function stableAssignment(replicas: readonly number[]): Assignment {
   return { replicas, addingReplicas: [], removingReplicas: [] }

@@ -1,9 +1,10 @@
 import { ErrorCode } from '@millrace/base'
 import { type PartitionImage, UNASSIGNED } from '../image/image.ts'
 import { Rejected } from '../outcome.ts'
+import { handsOver } from '../partitions/handovers.ts'
 import { mayBeBestReplica } from '../partitions/partition-change.ts'
 import type { PartitionDecider } from '../partitions/partition-decider.ts'
-import { type Assignment, withAssignment, beginReassignment } from './reassignment.ts'
+import { type Assignment, withAbandoned, withAssignment, beginReassignment } from './reassignment.ts'
 import type { MetadataRecord, RecordValue } from '../records/records.ts'
 
 /**
@@ -18,7 +19,7 @@ export function reassignmentRecord(
   const assignment = beginReassignment(partition, to)
   try {
     const record = reassign(decider, partition, assignment)
-    return elects ? decider.change(partition, { assignment, election: 'preferred' }) : record
+    return elects ? decider.electPreferred(partition, { assignment }).record : record
   } catch (error) {
     if (error instanceof Rejected) return null
     throw error
@@ -39,7 +40,9 @@ export function reassign(
   const record = decider.change(partition, { assignment })
   const change = record?.value as RecordValue<'partitionChange'> | undefined
   if (change !== undefined) checkSuccessor(partition, change.leader)
-  return record
+  const { leader } = partition
+  if (assignment.replicas.includes(leader) || !handsOver(decider.broker(leader))) return record
+  return decider.change(partition, { assignment: withAbandoned(assignment, leader) })
 }
 
 /**

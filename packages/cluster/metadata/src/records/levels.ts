@@ -62,7 +62,7 @@ const TABLE = [
   {
     level: 10,
     version: '0.3',
-    features: { demotion: 'demoted brokers' },
+    features: { handover: 'handovers', demotion: 'demoted brokers' },
     records: ['brokerDemotion', 'brokerAwaitsRelief'],
   },
 ] as const satisfies readonly Level[]

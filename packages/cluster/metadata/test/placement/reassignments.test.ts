@@ -230,7 +230,7 @@ describe('a reassignment that replaces another', () => {
     cluster.heartbeat(1)
     cluster.propose('t', [2, 1])
     expect(cluster.reassign('t', null)).toBe(ErrorCode.NONE)
-    expect(cluster.partition('t')).toMatchObject({ replicas: [1], isr: [1], leader: 1, leaderEpoch: 2 })
+    expect(cluster.partition('t')).toMatchObject({ replicas: [1], isr: [1], leader: 1, leaderEpoch: 3 })
   })
 })
 
@@ -248,7 +248,7 @@ describe('a cancelled reassignment', () => {
       removingReplicas: [],
       isr: [2, 3],
       leader: 2,
-      leaderEpoch: 2,
+      leaderEpoch: 3,
     })
   })
 

@@ -32,12 +32,12 @@ export const REPLICATION_BUGS: readonly PlantedBug[] = [
   ]),
   bug('the watermark rises below min.insync.replicas', [
     'cluster/replication/src/leader.ts',
-    'if (isr.confirmed.length < state.minInsyncReplicas || state.elr.length > 0) return',
-    'if (isr.confirmed.length + state.elr.length < 0) return',
+    'if (this.isBelowMinIsr) return',
+    '',
   ]),
   bug('a follower joins before it has reached the start of the leader epoch', [
     'cluster/replication/src/leader.ts',
-    'const minEnd = Math.max(this.replica.log.highWatermark, this.epochStart)',
+    'const minEnd = Math.max(this.replica.log.highWatermark, needsAll ? this.handover.acknowledgedEnd : this.epochStart)',
     'const minEnd = 0',
   ]),
   rare(
