@@ -83,6 +83,8 @@ export class FakeBroker extends SimpleBroker {
   closed: string | null = null
   /** While true, messages are held in the connection, as on a slow network. */
   stalled = false
+  /** Whether this broker makes the handovers that the controller requests. */
+  handsOver = true
   private readonly cluster: Cluster
   private handler: PeerHandler | null = null
   private queue: Uint8Array[] = []
@@ -222,7 +224,18 @@ export class FakeBroker extends SimpleBroker {
       const frame = ControllerFrame.decode(bytes)
       this.frames.push(frame)
       this.follow(frame)
+      if (frame.kind === 'handOver' && this.handsOver) this.cluster.time.after(100, () => this.handOver(frame))
     }
+  }
+
+  private handOver({ handovers }: Received<'handOver'>): void {
+    const { image } = this.cluster.controller
+    const items = handovers.map((handover) => {
+      const { isr, partitionEpoch } = image.partition(handover.topicId, handover.partition) as PartitionImage
+      const members = isr.map((brokerId) => ({ brokerId, brokerEpoch: image.brokers.get(brokerId)?.epoch ?? -1 }))
+      return { ...handover, requestId: 1, partitionEpoch, isr: members, resignsTo: [] }
+    })
+    this.send({ kind: 'alterPartitions', brokerEpoch: this.epoch, items })
   }
 }
 

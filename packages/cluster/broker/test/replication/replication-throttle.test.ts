@@ -68,7 +68,7 @@ function throttle(rates: Record<string, Record<string, string>>, text = '*') {
   const clock = { nowUs: 1_000_000, monotonicUs: () => clock.nowUs, wallMs: () => 0 }
   const replica = {
     partition: 0,
-    machine: { isr: [1] },
+    machine: { isr: [1], enoughReplicas: true },
     settings: { throttledLeaders: list(text), throttledFollowers: list(text, 'follower') },
   }
   const session = { replica, brokerId: 3 } as unknown as SendSession

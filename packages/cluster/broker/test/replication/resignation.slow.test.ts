@@ -53,6 +53,16 @@ describe('a leader that reaches the controller but none of its followers', () =>
     expect(stateOf(cluster).leader).toBe(leader)
   })
 
+  it('hands over if the controller has shrunk the ISR', async () => {
+    const cluster = await started('fenced')
+    cluster.links('cut', 'b1', ['b2', 'b3'])
+    for (const id of [3, 2]) cluster.kill(id)
+    await cluster.pass(1_000)
+    for (const id of [3, 2]) cluster.start(id)
+    await cluster.pass(8_000)
+    await expectHandedOver(cluster)
+  })
+
   it('hands over only once if no broker reaches another', async () => {
     const cluster = await started('circles')
     cluster.links('cut', 'b1', ['b2', 'b3'])
