@@ -12,7 +12,7 @@ class Writes {
   /** The longest virtual time without an acknowledgement. */
   longestPauseMs = 0
   private pauseMs = 0
-  private readonly offsets: number[] = []
+  readonly offsets: number[] = []
 
   static async to(replicas: readonly number[], configs: Record<string, string> = {}): Promise<Writes> {
     const writes = new Writes()
@@ -51,13 +51,13 @@ class Writes {
   delay(ids: readonly number[], ms: number): void {
     for (const id of ids) this.cluster.network.addRoundTrip('b1', `b${id}`, 2_000 * ms)
   }
+}
 
-  /** A lost record shows as an offset that is acknowledged twice, or that lies beyond the leader's log. */
-  async expectNothingLost(): Promise<void> {
-    await this.run(500)
-    expect(this.offsets.length - new Set(this.offsets).size).toBe(0)
-    expect(this.cluster.named(this.state.leader, 't').log.endOffset).toBe(this.offsets.length)
-  }
+/** A lost record shows as an offset that is acknowledged twice, or that lies beyond the leader's log. */
+async function expectNothingLost(writes: Writes): Promise<void> {
+  await writes.run(500)
+  expect(writes.offsets.length - new Set(writes.offsets).size).toBe(0)
+  expect(writes.cluster.named(writes.state.leader, 't').log.endOffset).toBe(writes.offsets.length)
 }
 
 const CHANGES = {
@@ -79,7 +79,7 @@ describe.each(Object.entries(CHANGES))('a %s under acks=1 load', (name, change) 
     const writes = await Writes.to([1, 2, 3])
     await writes.run(200)
     change(writes)
-    await writes.expectNothingLost()
+    await expectNothingLost(writes)
     expect(writes.state.leader).toBe(2)
     expect(writes.longestPauseMs).toBeLessThanOrEqual(50)
   })
@@ -91,7 +91,7 @@ describe.each(Object.entries(CHANGES))('a %s under acks=1 load', (name, change) 
     change(writes)
     await writes.run(1_000)
     expect(writes.state.leader).not.toBe(1)
-    await writes.expectNothingLost()
+    await expectNothingLost(writes)
   })
 
   it('passes over a successor that receives nothing, without a long pause', async () => {
@@ -102,7 +102,7 @@ describe.each(Object.entries(CHANGES))('a %s under acks=1 load', (name, change) 
     await writes.run(2_000)
     expect(writes.state.leader).toBe(name === 'preferred election' ? 1 : 3)
     expect(writes.longestPauseMs).toBeLessThan(250)
-    await writes.expectNothingLost()
+    await expectNothingLost(writes)
   })
 
   it('repeats an offer that the controller has lost', async () => {
@@ -116,7 +116,7 @@ describe.each(Object.entries(CHANGES))('a %s under acks=1 load', (name, change) 
     controller.dropAll()
     await writes.run(1_000)
     expect(writes.state.leader).toBe(2)
-    await writes.expectNothingLost()
+    await expectNothingLost(writes)
   })
 })
 
@@ -129,7 +129,7 @@ it.each(['disk', 'link'])('a demoted leader whose %s takes 300 ms hands over wit
   CHANGES.demotion(writes)
   await writes.run(1_000)
   expect(writes.state.isr).toEqual([2, 3])
-  await writes.expectNothingLost()
+  await expectNothingLost(writes)
 })
 
 it('a cancelled reassignment keeps its new leader until it has handed over', async () => {
@@ -145,7 +145,7 @@ it('a cancelled reassignment keeps its new leader until it has handed over', asy
   expect(writes.state.leader).toBe(1)
   await writes.run(2_000)
   expect(writes.state).toMatchObject({ replicas: [2, 3], addingReplicas: [], removingReplicas: [] })
-  await writes.expectNothingLost()
+  await expectNothingLost(writes)
 })
 
 describe('an acks=1 backlog below min.insync.replicas', () => {
@@ -176,7 +176,7 @@ describe('an acks=1 backlog below min.insync.replicas', () => {
     await cluster.until(() => !cluster.broker(2).status().fenced)
     expect(writes.state.elr).toEqual([2])
     await cluster.stop(1)
-    await writes.expectNothingLost()
+    await expectNothingLost(writes)
   })
 
   it('is copied before a reassignment completes', async () => {
@@ -184,6 +184,6 @@ describe('an acks=1 backlog below min.insync.replicas', () => {
     writes.reassign([3, 4])
     await writes.run(3_000)
     expect(writes.state.replicas).toEqual([3, 4])
-    await writes.expectNothingLost()
+    await expectNothingLost(writes)
   })
 })
