@@ -5,7 +5,7 @@ import type { ReplicaSlots } from './replica-slots.ts'
 
 const CHECK_US = 10_000
 /** The share of `controlled.shutdown.timeout.ms` for the handovers. The controller needs the rest. */
-const TIMEOUT_SHARE = 2 / 3
+const TIMEOUT_SHARE = 1 / 2
 const ENDANGERED =
   'this leader stops before its possible successors have all records that were acknowledged with acks=1: these offsets are lost if one of them is elected; start this broker before any of them that is down'
 

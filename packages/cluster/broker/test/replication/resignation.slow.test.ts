@@ -58,6 +58,7 @@ describe('a leader that reaches the controller but none of its followers', () =>
     cluster.links('cut', 'b1', ['b2', 'b3'])
     for (const id of [3, 2]) cluster.kill(id)
     await cluster.pass(1_000)
+    expect(stateOf(cluster)).toMatchObject({ isr: [1], elr: [2] })
     for (const id of [3, 2]) cluster.start(id)
     await cluster.pass(8_000)
     await expectHandedOver(cluster)
