@@ -1,4 +1,4 @@
-// Exits with 1 unless all pods are ready. Arguments: HOST:PORT of each pod's HTTP endpoint.
+// Exits with 1 unless all pods are ready and report that they can stop. Arguments: HOST:PORT of each pod's HTTP endpoint.
 // Uses only Node, so that it works with the image of any release.
 import http from 'node:http'
 import https from 'node:https'
@@ -20,11 +20,16 @@ async function check(pod) {
   try {
     // Try HTTPS, then HTTP. The chart's values cannot tell us which one the running pods use, because this upgrade may
     // be enabling TLS.
-    const { ready, reasons } = await readiness(https, `https://${pod}/readyz`).catch(() =>
-      readiness(http, `http://${pod}/readyz`),
-    )
-    print(ready ? `${pod} is ready.` : `${pod} is not ready: ${reasons.map(({ message }) => message).join(' ')}`)
-    return ready ? 'ready' : 'unready'
+    const {
+      ready,
+      reasons,
+      stopBlockers = [],
+    } = await readiness(https, `https://${pod}/readyz`).catch(() => readiness(http, `http://${pod}/readyz`))
+    const obstacles = ready ? stopBlockers : reasons
+    const why = obstacles.map(({ message }) => message).join(' ')
+    const canStop = ready && obstacles.length === 0
+    print(canStop ? `${pod} is ready.` : `${pod} ${ready ? 'cannot stop' : 'is not ready'}: ${why}`)
+    return canStop ? 'ready' : 'unready'
   } catch (error) {
     print(`${pod} does not respond: ${error.message}`)
     return error.code === 'ENOTFOUND' ? 'absent' : 'unready'

@@ -1,6 +1,14 @@
 import type { Command } from 'commander'
 import { parseRate } from '../byte-sizes.ts'
-import { onlyOnce, unsigned, withCluster, withConfirmation } from './options.ts'
+import {
+  collect,
+  collectIntegers,
+  durationOption,
+  onlyOnce,
+  unsigned,
+  withCluster,
+  withConfirmation,
+} from './options.ts'
 
 export function addCluster(program: Command): void {
   const cluster = program
@@ -20,6 +28,7 @@ export function addCluster(program: Command): void {
     .option('--remove', 'then wait for the broker to stop, and unregister it')
     .action(async (id, options) => (await import('../commands/cluster/cluster-drain.ts')).drain(id, options))
   addDemotion(cluster)
+  addRestart(cluster)
   withCluster(cluster.command('features [name=level...]'))
     .description('show the feature levels of the cluster, or set them, as in share.version=2')
     .option('--downgrade', 'allow a lower level, if no metadata is lost')
@@ -43,6 +52,32 @@ function addDemotion(cluster: Command): void {
   withCluster(cluster.command('promote').argument('<id...>', 'broker ids', addId))
     .description('lift the demotion of a broker')
     .action(async (ids, options) => (await load()).promote(ids, options))
+}
+
+function addRestart(cluster: Command): void {
+  const timeouts = { min: '1s', max: '7d', fallback: '10m' }
+  const downtime = 'accept outages that a healthy cluster cannot avoid, such as that of a topic with one replica'
+  withCluster(cluster.command('can-stop').argument('[id...]', 'ids of the nodes that stop together', collectIntegers))
+    .description('check that nodes can stop without harm to partitions or the quorum; exit code 0 if they can')
+    .option('--rack <name>', 'check all brokers of this rack (repeatable)', collect)
+    .option('--wait', 'wait until they can stop')
+    .addOption(durationOption('--timeout', 'longest wait with --wait', timeouts))
+    .option('--allow-downtime', downtime)
+    .action(async (ids, options) =>
+      (await import('../commands/cluster/cluster-can-stop.ts')).reportCanStop(ids, options),
+    )
+  withCluster(cluster.command('restart').argument('[id...]', 'node ids (default: all)', collectIntegers))
+    .description('perform a rolling restart or upgrade; run it again to resume')
+    .option('--command <command>', 'shell command that restarts one node, with {id} or {host} in it')
+    .option('--compose <file>', 'build this Compose file and recreate its services n1, n2, … (repeatable)', collect)
+    .option('--to-version <version>', 'skip nodes that run this version, and fail if a node returns with another')
+    .addOption(durationOption('--timeout', 'limit for each command and each wait', timeouts))
+    .option('--allow-downtime', downtime)
+    .option('--no-resume', 'also restart the nodes that an interrupted run has restarted')
+    .option('--dry-run', 'show the order and the commands without running them')
+    .action(async (ids, options) =>
+      (await import('../commands/cluster/cluster-restart.ts')).restartCluster(ids, options),
+    )
 }
 
 function withMoves(command: Command): Command {

@@ -44,16 +44,22 @@ export class MachineHealth {
     const nodes = await Promise.all(
       this.nodes.map(async (child) => ({ node: child.node.id, ...(await child.readiness()) })),
     )
-    const collect = (kind: 'reasons' | 'warnings'): readonly object[] =>
+    const collect = (kind: 'reasons' | 'warnings' | 'stopBlockers'): readonly object[] =>
       nodes.flatMap((status) =>
-        status[kind].map(({ reason, message }) => ({
+        (status[kind] ?? []).map(({ reason, message }) => ({
           reason,
           node: status.node,
           message: `Node ${status.node}: ${message}`,
         })),
       )
     const ready = nodes.every((status) => status.ready)
-    return json(ready ? 200 : 503, { ready, reasons: collect('reasons'), warnings: collect('warnings') })
+    const stopBlockers = collect('stopBlockers')
+    return json(ready ? 200 : 503, {
+      ready,
+      reasons: collect('reasons'),
+      warnings: collect('warnings'),
+      ...(stopBlockers.length > 0 && { stopBlockers }),
+    })
   }
 
   private async metrics(): Promise<HttpResponse> {

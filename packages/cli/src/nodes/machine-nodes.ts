@@ -1,10 +1,17 @@
-import { type Address, formatAddress, MillraceError, propertyText, TYPICAL_NODE_BYTES } from '@millrace/base'
+import {
+  type Address,
+  formatAddress,
+  ID_DISTANCE,
+  MillraceError,
+  propertyText,
+  TYPICAL_NODE_BYTES,
+} from '@millrace/base'
 import { ownResources, type Resources } from '@millrace/runtime/cgroup'
 import { type NodeConfig, usesHttps } from '@millrace/server'
 import { CORDONED_LOG_DIRS, parseList } from '@millrace/settings'
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
-import { ID_DISTANCE, NODES_DIRECTORY } from './shared-disks.ts'
+import { NODES_DIRECTORY } from './shared-disks.ts'
 
 const PORT_STRIDE = 100
 const MAX_NODES = 64

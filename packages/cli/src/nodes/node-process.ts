@@ -13,12 +13,14 @@ const BACKOFF_MS = { first: 1_000, max: 30_000 }
 /** A process that has run for this long is considered healthy, and its restart backoff is reset. */
 const STEADY_MS = 60_000
 const REQUEST_TIMEOUT_MS = 4_000
+const STOP_WAIT_MS = 60_000
 const POLL_MS = 200
 
 /** The response of a node's `/readyz`. */
 interface NodeReadiness {
   readonly ready: boolean
   readonly reasons: readonly { readonly reason: string; readonly message: string }[]
+  readonly stopBlockers?: NodeReadiness['reasons']
   readonly warnings: readonly { readonly reason: string; readonly message: string }[]
 }
 
@@ -150,6 +152,17 @@ export class NodeProcess {
       await sleep(POLL_MS)
     }
     return false
+  }
+
+  /** Waits until the cluster can do without this node. Throws if it still cannot after a minute. */
+  async awaitCanStop(): Promise<void> {
+    const deadlineMs = performance.now() + STOP_WAIT_MS
+    for (;;) {
+      const [blocker] = (await this.readiness()).stopBlockers ?? []
+      if (blocker === undefined) return
+      if (performance.now() >= deadlineMs) throw new Error(`Node ${this.node.id} cannot stop. ${blocker.message}`)
+      await sleep(POLL_MS)
+    }
   }
 
   private async scheduleRestart(end: { code: number | null; signal: string | null }, uptimeMs: number): Promise<void> {

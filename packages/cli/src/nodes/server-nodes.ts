@@ -120,6 +120,7 @@ class Supervisor {
       for (const [at, node] of this.nodes.entries()) {
         // Check all nodes again, because another node may have failed in the meantime.
         if (!(await this.allReady())) return
+        await node.awaitCanStop()
         await node.stop()
         if (this.stopped) return
         node.node = settings[at] as MachineNode

@@ -1,9 +1,8 @@
 // How the nodes of one machine (`server --nodes`) share its disks.
+import { ID_DISTANCE } from '@millrace/base'
 import type { Client } from '@millrace/client'
 import { join } from 'node:path'
 
-/** The step between the IDs of nodes on one machine. The node IDs in properties files must be smaller than this. */
-export const ID_DISTANCE = 1_000
 /** The subdirectory of a log directory that holds the log directories of the additional nodes. */
 export const NODES_DIRECTORY = 'nodes'
 

@@ -7,6 +7,20 @@ export interface VoterHealth {
   readonly isHealthy: boolean
 }
 
+/** A voter counts for this long after it last had the whole log. Healthy voters respond several times a second. */
+const VOTER_EVIDENCE_MS = 3_000
+
+/**
+ * Judges a voter by what DescribeQuorum reports, at the active controller's time `nowMs`. The controller forgets a
+ * voter's log end when their connection breaks, and its catch-up time when its disk stalls.
+ */
+export function isHealthyVoter(
+  voter: { readonly logEnd: number; readonly lastCaughtUpMs: number },
+  nowMs: number,
+): boolean {
+  return voter.logEnd > 1 && voter.lastCaughtUpMs >= Math.max(0, nowMs - VOTER_EVIDENCE_MS)
+}
+
 /** The replication state of a partition. */
 export interface ReplicatedPartition {
   readonly topic: string
@@ -75,11 +89,20 @@ export function canStop(evidence: StopEvidence, nodes: readonly number[]): StopV
  * voters as they would be after it.
  */
 export function quorumShortfall(voters: readonly VoterHealth[], stopping: readonly number[] = []): Shortfall | null {
-  const needed = Math.floor(voters.length / 2) + 1
+  const needed = majorityOf(voters)
   const others = voters.filter(({ id }) => !stopping.includes(id))
   const remaining = others.filter(({ isHealthy }) => isHealthy).map(({ id }) => id)
   if (voters.length === 0 || remaining.length >= needed) return null
   return { needed, remaining, missing: others.filter(({ isHealthy }) => !isHealthy).map(({ id }) => id) }
+}
+
+/** How many healthy voters can stop; negative if the quorum has no healthy majority. */
+export function spareVoters(voters: readonly VoterHealth[]): number {
+  return voters.filter(({ isHealthy }) => isHealthy).length - majorityOf(voters)
+}
+
+function majorityOf(voters: readonly VoterHealth[]): number {
+  return Math.floor(voters.length / 2) + 1
 }
 
 function partitionShortfall(

@@ -161,6 +161,10 @@ describe.skipIf(spawnSync('helm', ['version']).error !== undefined)('the Helm ch
         passed: false,
         output: expect.stringContaining(`${pods[0]} does not respond`),
       })
+      // The other pods are ready, but report that the cluster needs them.
+      await expect
+        .poll(() => check(pods.slice(1)))
+        .toEqual({ passed: false, output: expect.stringContaining('cannot lose another voter') })
     })
 
     it('refuses while a pod is not ready, and says why', async () => {

@@ -18,6 +18,8 @@ export {
   toQuorumStatus,
   readQuorumStatus,
   quorumWithout,
+  removeVote,
+  voterHealth,
 } from './quorum.ts'
 export type { QuorumMember, QuorumStatus } from './quorum.ts'
 export { type PlannedOffset, planOffsets } from './offset-reset.ts'
@@ -40,3 +42,5 @@ export type {
 export { inferSchemaType } from './schema-type.ts'
 export { isPublicSetting } from './secret-settings.ts'
 export { describeTopicRisks } from './apply/resources/topic-risks.ts'
+export { checkStop, judgeStop, nodesText, type StopCheck, stopEffects } from './stop-check.ts'
+export { type ClusterNode, groupByMachine, readNodes, readStopEvidence } from './stop-evidence.ts'

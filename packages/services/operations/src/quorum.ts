@@ -1,6 +1,15 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { formatAddress, ErrorCode, MillraceError } from '@millrace/base'
+import {
+  formatAddress,
+  ErrorCode,
+  isHealthyVoter,
+  MillraceError,
+  quorumShortfall,
+  spareVoters,
+  type VoterHealth,
+} from '@millrace/base'
 import { type Admin, KafkaError, type QuorumDescription } from '@millrace/client'
+import { LONG_TIMEOUT } from './cluster-view.ts'
 
 /** The state of the controller quorum. */
 export interface QuorumStatus {
@@ -8,6 +17,8 @@ export interface QuorumStatus {
   readonly voters: readonly number[]
   /** The voters that have not fetched from the active controller recently. */
   readonly silent: readonly number[]
+  /** The other voters that cannot help to commit, because they are behind or their disk has stalled. */
+  readonly behind?: readonly number[]
 }
 
 /** A voter or an observer of the metadata quorum. */
@@ -36,11 +47,17 @@ const RETRY_MS = 1_000
  * a voter as silent, because a newly elected controller may not have heard from it yet.
  */
 export async function readQuorumStatus(admin: Admin): Promise<QuorumStatus | null> {
+  const quorum = await describeQuorum(admin)
+  const votes = quorum && toQuorumStatus(quorum)
+  if (voterHealth(votes).every(({ isHealthy }) => isHealthy)) return votes
+  await sleep(RETRY_MS)
+  return toQuorumStatus(await admin.quorum.describe())
+}
+
+/** Describes the quorum, or returns null if the cluster has none. */
+export async function describeQuorum(admin: Admin): Promise<QuorumDescription | null> {
   try {
-    const votes = toQuorumStatus(await admin.quorum.describe())
-    if (votes.silent.length === 0) return votes
-    await sleep(RETRY_MS)
-    return toQuorumStatus(await admin.quorum.describe())
+    return await admin.quorum.describe()
   } catch (error) {
     if (error instanceof KafkaError && error.code === ErrorCode.UNSUPPORTED_VERSION) return null
     throw error
@@ -73,13 +90,24 @@ export function isUnresponsive({ idleMs }: QuorumMember): boolean {
 export function toQuorumStatus(quorum: QuorumDescription): QuorumStatus {
   const voters = quorumMembers(quorum).filter(({ role }) => role !== 'observer')
   const ids = (members: readonly QuorumMember[]): readonly number[] => members.map(({ id }) => id)
-  return { activeId: quorum.leaderId, voters: ids(voters), silent: ids(voters.filter(isUnresponsive)) }
+  const silent = ids(voters.filter(isUnresponsive))
+  const nowMs = quorum.voters.find(({ id }) => id === quorum.leaderId)?.lastFetch ?? -1
+  const behind = quorum.voters
+    .filter(({ id }) => nowMs >= 0 && !silent.includes(id))
+    .filter((voter) => !isHealthyVoter({ logEnd: voter.logEndOffset, lastCaughtUpMs: voter.lastCaughtUp }, nowMs))
+    .map(({ id }) => id)
+  return { activeId: quorum.leaderId, voters: ids(voters), silent, behind }
 }
 
-/** How many more voters may fail; negative if too few respond. */
-export function toleratedFailures({ voters, silent }: QuorumStatus): number {
-  const needed = Math.floor(voters.length / 2) + 1
-  return voters.length - silent.length - needed
+/** Returns the voters as `canStop` takes them. */
+export function voterHealth(votes: QuorumStatus | null): readonly VoterHealth[] {
+  const { voters = [], silent = [], behind = [] } = votes ?? {}
+  return voters.map((id) => ({ id, isHealthy: !silent.includes(id) && !behind.includes(id) }))
+}
+
+/** How many more voters may fail; negative if too few are healthy. */
+export function toleratedFailures(votes: QuorumStatus): number {
+  return spareVoters(voterHealth(votes))
 }
 
 /** Describes how many voter failures the quorum tolerates, such as `1 more may fail` or `none may fail`. */
@@ -97,7 +125,7 @@ export function stopAdvice(
   id: number,
 ): { readonly mayStop: boolean; readonly warning: string | null } {
   if (votes?.voters.includes(id) !== true || votes.silent.includes(id)) return { mayStop: true, warning: null }
-  const mayStop = toleratedFailures(votes) > 0
+  const mayStop = quorumShortfall(voterHealth(votes), [id]) === null
   const warning = mayStop
     ? `Node ${id} is also a controller. If it will not come back, remove its vote before you stop it: millrace quorum remove-controller ${id}`
     : `Do not stop node ${id} yet: it is also a controller, and the cluster would lose its quorum.`
@@ -116,10 +144,32 @@ export function quorumWithout(votes: QuorumStatus | null, id: number): QuorumSta
       fix: 'Add another controller first: millrace quorum add-controller',
     })
   const rest = { ...votes, voters, silent }
-  if (toleratedFailures(rest) >= 0) return rest
+  const missing = quorumShortfall(voterHealth(rest))?.missing
+  if (missing === undefined) return rest
+  const [problem, remedy] = missing.length > silent.length ? ['keep up', 'Repair'] : ['respond', 'Start']
   throw new MillraceError(
     'REQUEST_REFUSED',
-    `Broker ${id} can't be removed: it is also a controller, and of the others (${voters.join(', ')}) too many do not respond: ${silent.join(', ')}.`,
-    { fix: `Start them first, or remove them if they are gone: millrace quorum remove-controller ${silent[0]}` },
+    `Broker ${id} can't be removed: it is also a controller, and of the others (${voters.join(', ')}) too many do not ${problem}: ${missing.join(', ')}.`,
+    { fix: `${remedy} them first, or remove them if they are gone: millrace quorum remove-controller ${missing[0]}` },
   )
+}
+
+/** RemoveRaftVoter needs a directory ID, even for a controller that has none in the metadata log. */
+const ANY_DIRECTORY = 'AAAAAAAAAAAAAAAAAAAAAQ'
+
+/**
+ * Removes a controller's vote, or the vote that it is about to regain after a disk replacement. Returns false if it has
+ * neither.
+ */
+export async function removeVote(admin: Admin, id: number): Promise<boolean> {
+  const { voters = [], nodes = [] } = (await describeQuorum(admin)) ?? {}
+  const voter = voters.find((member) => member.id === id)
+  if (voter === undefined && !nodes.some((node) => node.id === id)) return false
+  try {
+    await admin.quorum.removeVoter({ id, directoryId: voter?.directoryId ?? ANY_DIRECTORY }, LONG_TIMEOUT)
+    return true
+  } catch (error) {
+    if (voter === undefined && error instanceof KafkaError && error.code === ErrorCode.VOTER_NOT_FOUND) return false
+    throw error
+  }
 }

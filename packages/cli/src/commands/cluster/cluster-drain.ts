@@ -10,6 +10,7 @@ import {
   type Plan,
   quorumMembers,
   rejectHidden,
+  removeVote,
   toleranceText,
   stopAdvice,
   uncordon,
@@ -60,11 +61,11 @@ export async function drain(id: number, options: DrainOptions): Promise<void> {
     const plan = planDrainOrThrow(view, id)
     for (const warning of drainWarnings(view, plan)) note(warning)
     if (options.dryRun === true) return printPlan(plan, view, options.json)
-    const isVoter = options.remove === true && (await announceRemoval(client, id))
+    if (options.remove === true) await announceRemoval(client, id)
     // Remove the node from the quorum before the user stops it. The removal needs a majority of the voters, and without
     // this node there might not be one.
     const emptied = async (): Promise<boolean> => {
-      if (isVoter) await removeVoter(client, { id, options })
+      if (options.remove === true) await removeVoter(client, { id, options })
       return options.remove === true || mayStop(client, id)
     }
     const stop = await runMoves(client, options, (run) => moveAllReplicas(client, { run, id, options, emptied }))
@@ -111,19 +112,16 @@ async function mayStop({ admin }: Client, id: number): Promise<boolean> {
   return advice.mayStop
 }
 
-/** If the node is also a voting controller, explains the effect of removing it and returns true. */
-async function announceRemoval({ admin }: Client, id: number): Promise<boolean> {
+/** If the node is also a voting controller, explains the effect of removing it. */
+async function announceRemoval({ admin }: Client, id: number): Promise<void> {
   const rest = quorumWithout(await readQuorumStatus(admin), id)
-  if (rest === null) return false
+  if (rest === null) return
   const voting = rest.voters.length === 1 ? '1 controller votes' : `${rest.voters.length} controllers vote`
   note(`Node ${id} is also a controller and loses its vote. Then ${voting}, of which ${toleranceText(rest)}.`)
-  return true
 }
 
 async function removeVoter({ admin }: Client, { id, options }: Drain): Promise<void> {
-  const voter = (await admin.quorum.describe()).voters.find((candidate) => candidate.id === id)
-  if (voter === undefined) return
-  await admin.quorum.removeVoter({ id, directoryId: voter.directoryId }, LONG_TIMEOUT)
+  if (!(await removeVote(admin, id))) return
   if (options.json === true) printJson({ event: 'voteRemoved', broker: id })
   note(`Node ${id} is no longer a voter. To undo that: millrace quorum add-controller ${id}`)
 }

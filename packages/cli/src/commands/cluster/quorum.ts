@@ -1,7 +1,7 @@
 import { durationText, MillraceError } from '@millrace/base'
 import { parseList } from '@millrace/settings'
 import type { Admin } from '@millrace/client'
-import { quorumMembers } from '@millrace/operations'
+import { quorumMembers, removeVote } from '@millrace/operations'
 import { confirm, type ConfirmOptions } from '../../confirm.ts'
 import { type ClusterOptions, withClient } from '../../connect.ts'
 import { print, printJson, printTable } from '../../output.ts'
@@ -68,13 +68,14 @@ async function isOnlyBroker(admin: Admin, id: number): Promise<boolean> {
 /** Removes a controller from the voters, whether it runs or not. */
 export async function removeController(id: number, options: ClusterOptions & ConfirmOptions): Promise<void> {
   await withClient(options, async ({ admin }) => {
-    const { voters, observers } = await admin.quorum.describe()
+    const { voters, observers, nodes } = await admin.quorum.describe()
     const voter = voters.find((member) => member.id === id)
     const observer = observers.find((member) => member.id === id)
     // An earlier, interrupted command may already have removed the voter, which then keeps running as an observer.
     if (voter === undefined && observer !== undefined)
       return report(options, { id, directoryId: observer.directoryId, removed: false }, 'is not a voter')
-    if (voter === undefined)
+    // A controller that died while it was regaining its vote is listed only among the nodes.
+    if (voter === undefined && !nodes.some((node) => node.id === id))
       throw new MillraceError('REQUEST_REFUSED', `Controller ${id} is not a voter.`, {
         fix: `The voters are ${voters.map((member) => member.id).join(', ')}.`,
       })
@@ -83,7 +84,7 @@ export async function removeController(id: number, options: ClusterOptions & Con
       `The cluster will depend on a majority of the remaining voters: ${others.join(', ') || 'none'}.`,
     ]
     if (!(await confirm(options, { question: `Remove controller ${id}?`, effects }))) return
-    await admin.quorum.removeVoter({ id, directoryId: voter.directoryId })
-    report(options, { id, directoryId: voter.directoryId, removed: true }, 'is no longer a voter')
+    const removed = await removeVote(admin, id)
+    report(options, { id, directoryId: voter?.directoryId ?? null, removed }, 'is no longer a voter')
   })
 }

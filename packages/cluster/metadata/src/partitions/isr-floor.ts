@@ -1,10 +1,9 @@
 // Decides which ISRs can do without a demoted broker. The controller and the partition leaders both use this rule.
+import { machineKey } from '@millrace/base'
 import type { BrokerImage, ClusterImage, PartitionImage } from '../image/image.ts'
 import { minInsyncReplicas } from '../configs/settings.ts'
 import { isReassigning, targetReplicas } from '../placement/reassignment.ts'
 
-/** The IDs of the nodes that `millrace start --nodes` runs on one machine differ by multiples of this number. */
-const ID_DISTANCE = 1000
 const NONE: readonly number[] = []
 
 /** What the ISR floor depends on, besides the partition. */
@@ -14,12 +13,9 @@ export interface FloorContext {
   readonly minIsr: number
 }
 
-/**
- * Identifies a broker's machine. The nodes of `--nodes` share a rack and a host, and their IDs differ by thousands. Any
- * other broker counts as a machine of its own.
- */
+/** Identifies a broker's machine. The nodes of `--nodes` count as one. */
 export function machineOf({ id, rack, endpoints }: Pick<BrokerImage, 'id' | 'rack' | 'endpoints'>): string {
-  return rack === null ? String(id) : `${id % ID_DISTANCE} ${rack} ${endpoints[0]?.host}`
+  return machineKey({ id, rack, host: endpoints[0]?.host ?? '' })
 }
 
 /** Whether a broker is demoted or on probation, and so leads only the partitions that no other broker can lead. */

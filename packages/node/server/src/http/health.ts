@@ -24,6 +24,7 @@ export interface HealthReason {
     | 'disk-offline'
     | 'disk-full'
     | 'disk-stalled'
+    | 'cannot-stop'
     | 'schema-registry'
     | 'console'
     | 'bucket'
@@ -42,6 +43,8 @@ export interface Readiness {
    * node would help.
    */
   readonly warnings: readonly HealthReason[]
+  /** Why a rolling restart must wait for other nodes to recover. Absent if it need not. */
+  readonly stopBlockers?: readonly HealthReason[]
 }
 
 const NO_CONTROLLER: HealthReason = {

@@ -19,6 +19,7 @@ import { groupDetail, groupRebalances, groupSummary, isoTime } from './group-vie
 import type { NodeCopies } from '@millrace/migration'
 import { addProcessMetrics } from './process-metrics.ts'
 import { addRequestMetrics } from './request-metrics.ts'
+import { partitionStopBlockers, quorumStopBlockers } from './stop-blockers.ts'
 import { addTrafficMetrics } from './traffic-metrics.ts'
 import { controllerWarnings, type Health, type HealthReason, type Readiness } from './health.ts'
 
@@ -68,14 +69,24 @@ export async function route(roles: Roles, health: Health, path: string): Promise
   return path === '/migration' ? json(200, roles.services.migration ?? {}) : groupsResponse(broker, path)
 }
 
-function checkReadiness({ broker, controller, services }: Roles, health: Health): Readiness {
+function checkReadiness({ nodeId, broker, controller, services }: Roles, health: Health): Readiness {
   const readiness =
     broker === null
       ? health.controllerReadiness((controller as Controller).status, (controller as Controller).image)
       : health.readiness(broker.status(), broker.context.image)
   const ofController = controller === null ? [] : controllerWarnings(controller.status)
   const serviceProblems = broker === null ? [] : services.problems
-  return { ...readiness, warnings: [...readiness.warnings, ...ofController, ...serviceProblems] }
+  // While all disks are full, no replica can catch up, and an upgrade may be the repair.
+  const isWritable = readiness.ready && broker?.status().directories.some(({ state }) => state !== 'full') === true
+  const stopBlockers = [
+    ...(broker === null || !isWritable ? [] : partitionStopBlockers(nodeId, broker.context.image)),
+    ...(controller === null ? [] : quorumStopBlockers(nodeId, controller.status)),
+  ]
+  return {
+    ...readiness,
+    warnings: [...readiness.warnings, ...ofController, ...serviceProblems],
+    ...(stopBlockers.length > 0 && { stopBlockers }),
+  }
 }
 
 const CERTIFICATE_END = gauge(

@@ -131,7 +131,9 @@ export const ADMIN = {
   reassignments: namedArguments({ topic: optional(text), options }),
   electLeaders: namedArguments({ election: oneOf('preferred', 'unclean'), partitions: optional(partitions), options }),
   listTopics: namedArguments({
-    options: optional(objectOf<TopicListOptions>(OPTIONS, { ...limits, authorizedOperations: optional(flag) })),
+    options: optional(
+      objectOf<TopicListOptions>(OPTIONS, { ...limits, broker: optional(whole), authorizedOperations: optional(flag) }),
+    ),
   }),
   topicPages: namedArguments({ options }),
   describeTopic: namedArguments({ topic: topicRef, options }),

@@ -25,15 +25,19 @@ const AUTHORIZED: ReadonlySet<number> = new Set([
 
 export async function listTopics(call: AdminCall, options: TopicListOptions): Promise<readonly TopicListing[]> {
   const { cluster, retryPolicy } = call
-  if (options.authorizedOperations !== true) return cluster.allTopics(retryPolicy)
+  const { authorizedOperations = false, broker } = options
+  if (!authorizedOperations && broker === undefined) return cluster.allTopics(retryPolicy)
   const request = (version: number): MetadataRequest => ({
     ...metadataRequest([]),
     topics: null,
-    includeTopicAuthorizedOperations: version >= REPORTS_OPERATIONS,
+    includeTopicAuthorizedOperations: authorizedOperations && version >= REPORTS_OPERATIONS,
   })
-  const { topics } = await call.retry('list of topics', () => call.sendToAny(MetadataApi, request))
+  const { topics } = await call.retry('list of topics', () =>
+    broker === undefined ? call.sendToAny(MetadataApi, request) : call.sendToBroker(broker, MetadataApi, request),
+  )
   const operations = new Map(topics.map((topic) => [topic.name, decodeOperations(topic.topicAuthorizedOperations)]))
   const listed = await inTurns(cluster.world, listedTopics(topics, cluster.world.now()))
+  if (!authorizedOperations) return listed
   return listed.map((topic) => ({ ...topic, authorizedOperations: operations.get(topic.name) ?? null }))
 }
 

@@ -106,6 +106,8 @@ function toCreatableTopic({ name, partitions, replicationFactor, assignments, co
 export interface TopicListOptions extends CallOptions {
   /** Also reports what this client may do with each topic. Default: false. */
   readonly authorizedOperations?: boolean
+  /** The broker to ask, since brokers learn of changes at different times. Default: any broker. */
+  readonly broker?: number
 }
 
 /** The first Metadata version that can look up topics by ID alone. */

@@ -23,13 +23,20 @@ export async function checkControllers(admin: Admin): Promise<readonly CheckResu
 }
 
 export function diagnoseQuorum(votes: QuorumStatus): readonly CheckResult[] {
-  const { activeId, voters, silent } = votes
+  const { activeId, voters, silent, behind = [] } = votes
   const found = silent.map((id): CheckResult => ({
     check: 'controllers',
     severity: 'problem',
     message: `Controller ${id} is a voter, but does not respond. Of the ${voters.length} voters ${toleranceText(votes)}.`,
     fix: `Start it, and check its log. If it is permanently lost, start a replacement with the same node.id, or remove it: millrace quorum remove-controller ${id}`,
   }))
+  for (const id of behind)
+    found.push({
+      check: 'controllers',
+      severity: 'problem',
+      message: `Controller ${id} is a voter, but does not keep up with the metadata log. Of the ${voters.length} voters ${toleranceText(votes)}.`,
+      fix: 'Check that it is running, and that the disk of its metadata log is neither hung nor full.',
+    })
   if (voters.length % 2 === 0)
     found.push({
       check: 'controllers',

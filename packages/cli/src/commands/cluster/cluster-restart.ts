@@ -1,0 +1,161 @@
+import { setTimeout as sleep } from 'node:timers/promises'
+import { durationText, MillraceError, pluralize } from '@millrace/base'
+import type { Client } from '@millrace/client'
+import { judgeStop, nodesText, readNodes, readStopEvidence, type StopCheck, stopEffects } from '@millrace/operations'
+import { type ClusterOptions, withClient } from '../../connect.ts'
+import { displayName, note, print, printJson } from '../../output.ts'
+import { type MachineState, readMachine, runsVersion } from '../../restart/machine-state.ts'
+import { awaitStop, type Machine, refusalAdvice, selectMachines } from '../../restart/machines.ts'
+import {
+  checkDistinct,
+  commandFor,
+  type CommandOptions,
+  restartCommands,
+  type RestartCommands,
+  runCommand,
+} from '../../restart/restart-command.ts'
+import { RestartMarker } from '../../restart/restart-marker.ts'
+import { rollingRestart } from '../../restart/rolling-restart.ts'
+import { WaitingLine } from '../../waiting-line.ts'
+
+interface RestartOptions extends ClusterOptions, CommandOptions {
+  readonly toVersion?: string
+  /** The limit for each command and each wait, in milliseconds. */
+  readonly timeout: number
+  readonly allowDowntime?: boolean
+  readonly resume: boolean
+  readonly dryRun?: boolean
+}
+
+const POLL_MS = 500
+
+/** Restarts these nodes, by default all, one machine at a time. */
+export async function restartCluster(ids: readonly number[], options: RestartOptions): Promise<void> {
+  const commands = restartCommands(options)
+  await withClient(options, (client) => new ClusterRestart(client, commands, options).run(ids), {
+    outlivesReader: true,
+  })
+}
+
+class ClusterRestart {
+  private readonly client: Client
+  private readonly commands: RestartCommands
+  private readonly options: RestartOptions
+  private begun = 0
+
+  constructor(client: Client, commands: RestartCommands, options: RestartOptions) {
+    this.client = client
+    this.commands = commands
+    this.options = options
+  }
+
+  async run(ids: readonly number[]): Promise<void> {
+    const { admin } = this.client
+    const { dryRun = false, resume, toVersion: version = null, timeout } = this.options
+    const { prepare, template } = this.commands
+    const { clusterId, nodes } = await readNodes(admin)
+    const machines = selectMachines(nodes, ids.length > 0 ? ids : nodes.map(({ id }) => id))
+    checkDistinct(template, machines)
+    await this.rejectDowntime(machines)
+    const states = new Map<Machine, MachineState>()
+    for (const machine of machines) states.set(machine, await readMachine(admin, machine))
+    const marker = new RestartMarker([clusterId, template, ids])
+    const sinceMs = resume ? marker.read() : null
+    if (sinceMs !== null && version === null)
+      note(`Resuming the restart that began ${durationText(Date.now() - sinceMs)} ago. To start over, add --no-resume.`)
+    if (!dryRun && prepare !== null) await runCommand(prepare, timeout)
+    if (!dryRun && sinceMs === null) marker.write()
+    const steps = {
+      activeController: async () => (await readNodes(admin)).quorum?.activeId ?? null,
+      restart: async (machine: Machine, left: number) => (dryRun ? this.plan(machine) : this.restart(machine, left)),
+    }
+    const skipped = (await rollingRestart(states, { sinceMs, version }, steps)).flatMap((machine) => machine.ids)
+    const reason = version === null ? 'already restarted' : `already on version ${version}`
+    if (skipped.length > 0)
+      this.report({ event: 'skipped', nodes: skipped }, `Skipped ${nodesText(skipped)}: ${reason}.`)
+    if (dryRun) return
+    marker.remove()
+    const restarted = machines.flatMap((machine) => machine.ids).filter((id) => !skipped.includes(id))
+    this.report({ event: 'done', nodes: restarted }, `Restarted ${pluralize(restarted.length, 'node')}.`)
+  }
+
+  /** Throws before any machine has stopped if one of them could never stop without an outage. */
+  private async rejectDowntime(machines: readonly Machine[]): Promise<void> {
+    const evidence = await readStopEvidence(
+      this.client.admin,
+      machines.flatMap(({ ids }) => ids),
+    )
+    for (const { ids } of machines) {
+      const check = judgeStop(evidence, ids, this.options)
+      if (check.isPermanent) throw this.refusal(check)
+    }
+  }
+
+  private plan(machine: Machine): null {
+    const command = commandFor(this.commands.template, machine)
+    this.report(
+      { event: 'planned', nodes: machine.ids, command },
+      `Would restart ${nodesText(machine.ids)}: ${command}`,
+    )
+    return null
+  }
+
+  private async restart(machine: Machine, left: number): Promise<MachineState> {
+    const { ids: nodes } = machine
+    const { timeout, toVersion } = this.options
+    const check = await awaitStop(this.client, nodes, this.options)
+    if (!check.canStop) throw this.refusal(check)
+    for (const effect of stopEffects(check)) note(displayName(effect))
+    const command = commandFor(this.commands.template, machine)
+    const step = `[${this.begun + 1}/${this.begun + left}]`
+    this.begun++
+    this.report({ event: 'restarting', nodes, command }, `${step} Restarting ${nodesText(nodes)}: ${command}`)
+    const beganMs = Date.now()
+    await runCommand(command, timeout)
+    const state = await this.awaitReturn(machine, beganMs)
+    const { version } = state
+    if (toVersion !== undefined && !runsVersion(state, toVersion))
+      throw this.failure(machine, `it runs version ${version}, not ${toVersion}`)
+    const durationMs = Date.now() - beganMs
+    const text = `${step} Back in sync after ${durationText(durationMs)}, on version ${version}.`
+    this.report({ event: 'restarted', nodes, version, durationMs }, text)
+    return state
+  }
+
+  /** Waits until all processes of the machine are younger than `beganMs` and in service. */
+  private async awaitReturn(machine: Machine, beganMs: number): Promise<MachineState> {
+    const { timeout } = this.options
+    const deadlineMs = performance.now() + timeout
+    const line = new WaitingLine(`Waiting for ${nodesText(machine.ids)}`)
+    try {
+      for (;;) {
+        const state = await readMachine(this.client.admin, machine)
+        if (state.problem === null && state.startedMs >= beganMs) return state
+        line.state = displayName(state.problem ?? 'its old process is still running')
+        if (performance.now() >= deadlineMs)
+          throw this.failure(machine, `after ${durationText(timeout)}, ${line.state}`)
+        await sleep(POLL_MS)
+      }
+    } finally {
+      line.end()
+    }
+  }
+
+  private refusal(check: StopCheck): MillraceError {
+    if (this.options.json === true) printJson({ event: 'refused', ...check })
+    const lines = [`Cannot stop ${nodesText(check.nodes)}.`, ...stopEffects(check).map((effect) => displayName(effect))]
+    return new MillraceError('REQUEST_REFUSED', lines.join('\n  '), { fix: refusalAdvice(check) })
+  }
+
+  private failure({ ids: nodes }: Machine, problem: string): MillraceError {
+    if (this.options.json === true) printJson({ event: 'failed', nodes, problem })
+    return new MillraceError('REQUEST_REFUSED', `The restart of ${nodesText(nodes)} failed: ${problem}.`, {
+      fix: "No further node was stopped. Check the command and the node's log, and run the restart again to resume.",
+    })
+  }
+
+  private report(event: object, text: string): void {
+    if (this.options.json === true) printJson(event)
+    else print(`${displayName(text)}\n`)
+  }
+}

@@ -1,0 +1,62 @@
+// The operator's commands that restart a machine.
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { commandText, durationText, MillraceError } from '@millrace/base'
+import { UsageError } from '../failure.ts'
+import { displayName } from '../output.ts'
+import type { Machine } from './machines.ts'
+
+const STDERR = 2
+
+export interface RestartCommands {
+  /** The command that runs once, before any node stops. */
+  readonly prepare: string | null
+  /** The command that restarts one machine, with `{id}` or `{host}` in it. */
+  readonly template: string
+}
+
+export interface CommandOptions {
+  readonly command?: string
+  readonly compose?: readonly string[]
+}
+
+export function restartCommands({ command, compose }: CommandOptions): RestartCommands {
+  if (command !== undefined && compose === undefined) return { prepare: null, template: command }
+  if (command !== undefined || compose === undefined)
+    throw new UsageError(
+      'Give either --command or --compose.',
+      "For example: millrace cluster restart --command 'ssh {host} sudo systemctl restart millrace'",
+    )
+  const program = `docker compose ${compose.map((file) => `-f ${commandText(file)}`).join(' ')}`
+  return { prepare: `${program} build`, template: `${program} up -d --no-deps --no-build --force-recreate n{id}` }
+}
+
+export function commandFor(template: string, { id, host }: Machine): string {
+  // The host name comes from the cluster and goes to a shell.
+  if (template.includes('{host}') && !/^[\w:][\w.:-]*$/.test(host))
+    throw new UsageError(`Node ${id} advertises "${displayName(host)}", which is not a host name.`, 'Use {id} instead.')
+  return template.replaceAll('{id}', String(id)).replaceAll('{host}', host)
+}
+
+/** Throws if two machines would get the same command, which would restart both at once, or one of them twice. */
+export function checkDistinct(template: string, machines: readonly Machine[]): void {
+  if (new Set(machines.map((machine) => commandFor(template, machine))).size < machines.length)
+    throw new UsageError(
+      'The command is the same for several nodes, so it cannot restart them one at a time.',
+      'Put {id} in it, or {host} if each node has a host of its own.',
+    )
+}
+
+/** Runs a command in the shell. Its output goes to standard error, so that it does not mix with `--json`. */
+export async function runCommand(command: string, timeoutMs: number): Promise<void> {
+  const stdio = ['ignore', STDERR, STDERR] as const
+  const child = spawn(command, { shell: true, stdio: [...stdio], timeout: timeoutMs, killSignal: 'SIGKILL' })
+  const [code, signal] = (await once(child, 'exit')) as [number | null, string | null]
+  if (code === 0) return
+  const outcome = child.killed
+    ? `did not finish within ${durationText(timeoutMs)}`
+    : `failed with ${signal ?? `exit code ${code}`}`
+  throw new MillraceError('REQUEST_REFUSED', `The command "${command}" ${outcome}.`, {
+    fix: 'No further node was stopped. Resolve the problem, and run the restart again to resume.',
+  })
+}
