@@ -4,6 +4,7 @@
 # From the host: 127.0.0.1:9092, 9093, 9094, with --command-config deploy/secure/admin.properties. From other containers: n1:9092, n2:9092, n3:9092.
 # MILLRACE_PORT_1 to MILLRACE_PORT_3, and MILLRACE_HTTP_1 to 3, change the host ports. Update bootstrap.servers in admin.properties to match.
 # Without these variables MILLRACE_ADVERTISED_LISTENERS is empty, and the nodes advertise the listeners in their files.
+# To restart or upgrade without downtime: millrace cluster restart --compose deploy/compose.secure.yaml --command-config deploy/secure/admin.properties
 name: millrace-secure
 
 x-node: &node

@@ -4,6 +4,7 @@
 # Web console: http://127.0.0.1:8080, or the next free port up to 8089. MILLRACE_CONSOLE_PORT sets the port; `docker compose port n1 8080` shows it.
 # MILLRACE_PORT_1 to MILLRACE_PORT_3, and MILLRACE_HTTP_1 to 3, change the host ports.
 # monitoring.yaml adds Prometheus and Grafana.
+# To restart or upgrade without downtime: millrace cluster restart --compose deploy/compose.yaml
 name: millrace
 
 x-node: &node
