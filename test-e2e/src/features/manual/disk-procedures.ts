@@ -140,7 +140,7 @@ export const DISKS: readonly Procedure[] = [
 export const RESTARTS: readonly Procedure[] = [
   {
     name: 'restart one node after the other, as in an upgrade',
-    run: (site) => site.restartInTurn(),
+    run: (site) => site.rollingRestart(),
   },
   {
     name: 'change flush.mode, and change it back',

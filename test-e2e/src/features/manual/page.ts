@@ -11,6 +11,7 @@ export type Page =
   | 'disks'
   | 'backups'
   | 'restore'
+  | 'restart'
   | 'upgrade'
   | 'failures'
   | 'topics-and-groups'

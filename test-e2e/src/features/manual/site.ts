@@ -1,7 +1,7 @@
 // A "site" is a running cluster under load, on which the manual's procedures are tested.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { appendFileSync } from 'node:fs'
+import { appendFileSync, existsSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type Client, type ClientOptions, connectionOptions, createClient } from '@millrace/client'
@@ -103,7 +103,12 @@ export class Site {
       security === undefined
         ? { MILLRACE_BOOTSTRAP: cluster.bootstrap.join() }
         : { MILLRACE_COMMAND_CONFIG: ADMIN_CONFIG }
-    this.env = { ...process.env, PATH: pathWithMillrace(cluster.directory), ...variables }
+    this.env = {
+      ...process.env,
+      PATH: pathWithMillrace(cluster.directory),
+      XDG_STATE_HOME: cluster.directory,
+      ...variables,
+    }
   }
 
   static async open(options: SiteOptions): Promise<Site> {
@@ -157,11 +162,42 @@ export class Site {
     await this.node(id).kill('SIGTERM')
   }
 
-  /** Performs a rolling restart, waiting for full ISRs between nodes. Pass `program` to upgrade the nodes. */
-  async restartInTurn(program?: NodeProgram): Promise<void> {
-    for (const { id } of this.running()) {
+  /** Performs a rolling restart with `cluster restart`. Pass `program` to upgrade the nodes. */
+  async rollingRestart(program?: NodeProgram): Promise<void> {
+    const restart = async (id: number): Promise<void> => {
       await this.stop(id)
       await this.start(id, program)
+    }
+    await this.runRestart(
+      restart,
+      this.running()
+        .map(({ id }) => id)
+        .join(' '),
+    )
+  }
+
+  /**
+   * Runs the manual's `cluster restart` with further arguments, and returns its output. The nodes are children of this
+   * process, so the restart command creates a file, which is removed once `restart` has handled that node.
+   */
+  async runRestart(restart: (id: number) => Promise<void>, args = ''): Promise<string> {
+    const request = `'touch restart-{id}; while [ -e restart-{id} ]; do sleep 0.1; done' ${args}`
+    const changes = { "'ssh {host} sudo systemctl restart millrace'": request }
+    const output = this.run('restart', 'millrace cluster restart --command', changes)
+    const ended = Promise.allSettled([output])
+    while ((await Promise.race([ended, sleep(50)])) === undefined)
+      for (const { id } of this.cluster.nodes) {
+        const file = this.file(`restart-${id}`)
+        if (existsSync(file)) await restart(id).finally(() => rmSync(file))
+      }
+    return output
+  }
+
+  /** Performs a rolling restart by hand, which also works while the administrator cannot log in. */
+  async restartInTurn(): Promise<void> {
+    for (const { id } of this.running()) {
+      await this.stop(id)
+      await this.start(id)
       await this.whole()
     }
   }

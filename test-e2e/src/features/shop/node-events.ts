@@ -69,7 +69,7 @@ export const UPGRADE: ShopEvent = {
   beginsOnRelease: true,
   run: async ({ site }) => {
     expect(site.node(1).program).not.toBe(MILLRACE)
-    await site.restartInTurn(MILLRACE)
+    await site.rollingRestart(MILLRACE)
     for (const { program } of site.running()) expect(program).toBe(MILLRACE)
   },
 }

@@ -1,0 +1,137 @@
+// Upgrades the Compose clusters from the last release with `cluster restart`, while producers write to them.
+import { execFile, spawnSync } from 'node:child_process'
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { promisify } from 'node:util'
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
+import { VERSION } from '@millrace/base'
+import { type Client, connectionOptions, createClient } from '@millrace/client'
+import { freePorts } from '@millrace/testing'
+import { pathWithMillrace } from '../../src/harness/cluster/node-program.ts'
+import { LAST_RELEASE, releasedMain, releases } from '../../src/harness/cluster/released-program.ts'
+
+const root = join(import.meta.dirname, '../../..')
+const RELEASED_IMAGE = `millrace:${LAST_RELEASE}`
+/** The name of the Compose project and of its image, so that other tests keep their `millrace:local`. */
+const PROJECT = `millrace-upgrade-${process.pid}`
+const PARTITIONS = 6
+const SEND_INTERVAL_MS = 10
+const TIMEOUT_MS = 1_800_000
+
+const succeeds = (...args: string[]): boolean => spawnSync('docker', args, { stdio: 'ignore' }).status === 0
+
+async function shell(command: string, env = process.env): Promise<string> {
+  return (await promisify(execFile)('sh', ['-c', command], { cwd: root, env, maxBuffer: 1 << 26 })).stdout
+}
+
+/** Writes to each partition at a fixed rate, without waiting for earlier sends, until `signal` is aborted. */
+async function write(client: Client, acks: 1 | 'all', signal: AbortSignal) {
+  const topic = `acks-${acks}`
+  await using producer = client.producer({ acks })
+  const result = { topic, acknowledged: [] as string[], failures: [] as string[], longestMs: 0 }
+  const sends: Promise<unknown>[] = []
+  const send = async (partition: number, value: string): Promise<void> => {
+    const beganMs = performance.now()
+    await producer.send({ topic, partition, value })
+    result.longestMs = Math.max(result.longestMs, performance.now() - beganMs)
+    result.acknowledged.push(value)
+  }
+  for (; !signal.aborted; await sleep(SEND_INTERVAL_MS))
+    for (let partition = 0; partition < PARTITIONS; partition++)
+      sends.push(send(partition, String(sends.length)).catch((error: Error) => result.failures.push(error.message)))
+  await Promise.all(sends)
+  return result
+}
+
+/** Writes to each partition with acks=all, which also makes all earlier records visible to consumers. */
+async function settle(client: Client, topic: string): Promise<void> {
+  await using producer = client.producer()
+  for (let partition = 0; partition < PARTITIONS; partition++) await producer.send({ topic, partition, value: 'mark' })
+}
+
+async function readValues(client: Client, topic: string): Promise<ReadonlySet<string>> {
+  await settle(client, topic)
+  const assign = Array.from({ length: PARTITIONS }, (_, partition) => ({ topic, partition, from: 'earliest' as const }))
+  const values = new Set<string>()
+  for await (const { value } of client.consumer({ assign, until: 'end' }))
+    values.add(Buffer.from(value ?? []).toString())
+  return values
+}
+
+/** Starts a Compose cluster on the released image, for the duration of the test. */
+async function startReleased(file: string, directory: string) {
+  mkdirSync(directory)
+  const ports = await freePorts(7)
+  const bootstrap = ports.slice(0, 3).map((port) => `127.0.0.1:${port}`)
+  const names = ['PORT_1', 'PORT_2', 'PORT_3', 'HTTP_1', 'HTTP_2', 'HTTP_3', 'CONSOLE_PORT']
+  const config = file.includes('secure') ? join(directory, 'secure/admin.properties') : undefined
+  const env = {
+    ...process.env,
+    ...Object.fromEntries(names.map((name, at) => [`MILLRACE_${name}`, String(ports[at])])),
+    PATH: pathWithMillrace(directory),
+    COMPOSE_PROJECT_NAME: PROJECT,
+    XDG_STATE_HOME: directory,
+    MILLRACE_BOOTSTRAP: bootstrap.join(),
+    MILLRACE_SECURE: join(directory, 'secure'),
+    MILLRACE_COMMAND_CONFIG: config,
+  }
+  // The settings must be those of the release, which rejects newer ones.
+  if (config !== undefined)
+    await shell(
+      `${process.execPath} ${await releasedMain(LAST_RELEASE)} security init "$MILLRACE_SECURE" --containers`,
+      env,
+    )
+  const overlay = join(directory, 'image.json')
+  const service = { image: PROJECT }
+  writeFileSync(overlay, JSON.stringify({ services: { n1: service, n2: service, n3: service } }))
+  const compose = `docker compose -f deploy/${file} -f ${overlay}`
+  onTestFinished(async () => void (await shell(`${compose} down --volumes --timeout 0`, env)), TIMEOUT_MS)
+  // Build first, so that the upgrade finds its layers in the cache and does not compete with the nodes for the CPU.
+  await shell(`${compose} build && docker tag ${RELEASED_IMAGE} ${PROJECT} && ${compose} up -d --no-build --wait`, env)
+  return {
+    connection: { ...(config !== undefined && (await connectionOptions(config))), bootstrap },
+    upgrade: () =>
+      shell(`millrace cluster restart --compose deploy/${file} --compose ${overlay} --to-version ${VERSION}`, env),
+  }
+}
+
+describe.skipIf(!succeeds('info') || !releases.includes(LAST_RELEASE))('an upgrade under load', () => {
+  let directory: string
+
+  beforeAll(async () => {
+    directory = mkdtempSync(join(tmpdir(), 'millrace-upgrade-'))
+    if (!succeeds('image', 'inspect', RELEASED_IMAGE))
+      await shell(`git archive ${LAST_RELEASE} | docker build -f deploy/Dockerfile -t ${RELEASED_IMAGE} -`)
+  }, TIMEOUT_MS)
+
+  afterAll(() => {
+    succeeds('image', 'rm', '--no-prune', PROJECT)
+    rmSync(directory, { recursive: true, force: true })
+  })
+
+  it.for(['compose.yaml', 'compose.secure.yaml'])('of %s loses nothing', { timeout: TIMEOUT_MS }, async (file) => {
+    const { connection, upgrade } = await startReleased(file, join(directory, file))
+    await using client = createClient(connection)
+    for (const name of ['acks-1', 'acks-all']) {
+      await client.admin.createTopic({ name, partitions: PARTITIONS, replicationFactor: 3 })
+      await settle(client, name)
+    }
+    const stop = new AbortController()
+    const writing = Promise.all([write(client, 1, stop.signal), write(client, 'all', stop.signal)])
+    const output = await upgrade().finally(() => stop.abort())
+    process.stdout.write(output)
+    expect(output).toContain('Restarted 3 nodes.')
+    for (const { topic, acknowledged, failures, longestMs } of await writing) {
+      const stored = await readValues(client, topic)
+      const lost = acknowledged.filter((value) => !stored.has(value))
+      process.stdout.write(
+        `${file}, ${topic}: ${acknowledged.length} acknowledged, ${failures.length} failed, ${lost.length} lost, longest wait ${Math.round(longestMs)} ms\n`,
+      )
+      expect(acknowledged.length).toBeGreaterThan(0)
+      expect.soft({ failures, lost }).toEqual({ failures: [], lost: [] })
+    }
+    expect(await upgrade()).toContain('Restarted 0 nodes.')
+  })
+})
