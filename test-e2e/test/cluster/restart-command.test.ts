@@ -3,9 +3,16 @@ import { expect, it, onTestFinished } from 'vitest'
 import { Site } from '../../src/features/manual/site.ts'
 
 it('stops at a node that does not restart or return, and resumes there', async () => {
-  const settings = ({ id }: { id: number }): string[] => (id === 4 ? ['process.roles=broker'] : [])
-  const site = await Site.open({ nodes: 4, settings, cut: false })
+  const site = await Site.open({ later: 1, cut: false })
   onTestFinished(() => site.close())
+  // Clients cannot connect to a controller-only node, so a broker has to relay the command's requests.
+  site.set(4, 'process.roles', 'controller')
+  for (const key of ['listeners', 'advertised.listeners'])
+    site.set(4, key, `CONTROLLER://127.0.0.1:${site.node(4).peerPort}`)
+  site.node(4).start()
+  await expect
+    .poll(() => site.run('controllers', 'millrace quorum add-controller 4'), { timeout: 60_000, interval: 1_000 })
+    .toContain('a voter')
   await site.client.admin.createTopic({ name: 'orders', partitions: 4, replicationFactor: 3 })
   const { leaderId } = await site.client.admin.quorum.describe()
   const [first, second, third] = [1, 2, 3, 4].filter((id) => id !== leaderId)
@@ -13,7 +20,7 @@ it('stops at a node that does not restart or return, and resumes there', async (
   const restart = (broken?: number) => async (id: number) => {
     asked.push(id)
     if (site.node(id).running) await site.stop(id)
-    if (id !== broken) await site.start(id)
+    if (id !== broken) site.node(id).start()
   }
 
   await expect(site.runRestart(() => Promise.resolve(), '--timeout 5s')).rejects.toThrow('old process is still running')

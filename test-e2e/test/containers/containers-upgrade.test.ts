@@ -72,7 +72,7 @@ async function startReleased(file: string, directory: string) {
     ...Object.fromEntries(names.map((name, at) => [`MILLRACE_${name}`, String(ports[at])])),
     PATH: pathWithMillrace(directory),
     COMPOSE_PROJECT_NAME: PROJECT,
-    XDG_STATE_HOME: directory,
+    XDG_STATE_HOME: join(directory, 'state'),
     MILLRACE_BOOTSTRAP: bootstrap.join(),
     MILLRACE_SECURE: join(directory, 'secure'),
     MILLRACE_COMMAND_CONFIG: config,

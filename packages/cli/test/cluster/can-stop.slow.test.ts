@@ -64,6 +64,18 @@ it('does not count on a node that has just frozen', async () => {
   cluster.resume(frozen)
 })
 
+it('counts a demoted broker only while it replicates', async () => {
+  await using cluster = await createTestCluster({ nodes: 3 })
+  const { admin } = cluster.client
+  const canStop = canStopOn(cluster)
+  await createTopic(cluster, 'orders', [1, 2, 3])
+  await admin.health.demote([3])
+  await expect.poll(async () => (await admin.describeTopic('orders')).partitions[0]?.isr, POLL).toEqual([1, 2])
+  for (const id of ['1', '3']) expect((await canStop(id, '--wait', '--timeout', '30s')).code).toBe(0)
+  await cluster.stop(3)
+  expect(await canStop('1')).toMatchObject({ code: 1, stdout: expect.stringContaining('orders-0') })
+})
+
 it('refuses while ACLs hide a topic, without naming it', async () => {
   await using cluster = await createTestCluster({ nodes: 3, secured: true, users: { operator: 'secret' } })
   await createTopic(cluster, 'payroll', [1, 2, 3])

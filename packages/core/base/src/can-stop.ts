@@ -21,6 +21,9 @@ export function isHealthyVoter(
   return voter.logEnd > 1 && voter.lastCaughtUpMs >= Math.max(0, nowMs - VOTER_EVIDENCE_MS)
 }
 
+/** A demoted broker keeps up if none of its replicas is further behind than this. */
+export const MAX_STANDBY_LAG_MS = 10_000
+
 /** The replication state of a partition. */
 export interface ReplicatedPartition {
   readonly topic: string
@@ -38,7 +41,7 @@ export interface ReplicatedPartition {
 
 /** What {@link canStop} needs to know about a cluster. */
 export interface StopEvidence {
-  /** The brokers that are known to be running. A replica on any other broker does not count, even if it is in the ISR. */
+  /** The brokers known to be running. A replica on any other broker does not count, even if it is in the ISR. */
   readonly runningBrokers: ReadonlySet<number>
   /** Empty if the cluster has no controller quorum, as in Kafka with ZooKeeper. */
   readonly voters: readonly VoterHealth[]

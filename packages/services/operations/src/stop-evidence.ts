@@ -1,5 +1,12 @@
 // Reads the evidence for `canStop` from a cluster. It uses Kafka's requests, so it also works with older nodes.
-import { machineKey, partitionName, type ReplicatedPartition, type StopEvidence, toChunks } from '@millrace/base'
+import {
+  machineKey,
+  MAX_STANDBY_LAG_MS,
+  partitionName,
+  type ReplicatedPartition,
+  type StopEvidence,
+  toChunks,
+} from '@millrace/base'
 import type { Admin, ConfigEntry, LogDir, TopicMetadata } from '@millrace/client'
 import { succeededItems } from './cluster-view.ts'
 import { describeQuorum, type QuorumStatus, toQuorumStatus, voterHealth } from './quorum.ts'
@@ -59,7 +66,7 @@ export async function readStopEvidence(admin: Admin, stopping: readonly number[]
     .describe(active, BROKER_TIMEOUT)
     .catch((error: unknown) => succeededItems<readonly LogDir[]>(error).flat())
   const runningBrokers = new Set(logDirs.map(({ broker }) => broker))
-  // A broker that is cut off from the controller reports stale ISRs, so the views of two brokers must both allow the stop.
+  // A broker that is cut off from the controller reports stale ISRs, so we judge the views of two brokers.
   const sources = [...runningBrokers].sort((a, b) => Number(b === quorum?.activeId) - Number(a === quorum?.activeId))
   const topics = (await Promise.all(sources.slice(0, 2).map((broker) => admin.listTopics({ broker })))).flat()
   const visible = new Set(topics.map(({ name }) => name))
@@ -82,20 +89,33 @@ function unknownReplicas(id: number, logDirs: readonly LogDir[], visible: Readon
 }
 
 async function readPartitions(admin: Admin, topics: readonly TopicMetadata[]): Promise<readonly ReplicatedPartition[]> {
-  const [minimums, moves] = await Promise.all([readMinInSync(admin, topics), admin.reassignments()])
+  const [minimums, moves, standby] = await Promise.all([
+    readMinInSync(admin, topics),
+    admin.reassignments(),
+    readStandby(admin),
+  ])
   const adding = new Map(moves.map((move) => [partitionName(move), move.adding]))
   return topics.flatMap(({ name: topic, partitions }) =>
     partitions
       .filter(({ leader }) => leader >= 0)
-      .map(({ partition, replicas, isr }) => ({
+      .map(({ partition, replicas, isr, offlineReplicas }) => ({
         topic,
         partition,
         replicas,
         isr,
+        standby: standby.filter((id) => !offlineReplicas.includes(id)),
         adding: adding.get(partitionName({ topic, partition })) ?? [],
         minInSync: minimums.get(topic) as number,
       })),
   )
+}
+
+/** Returns the demoted brokers that keep up with their leaders. */
+async function readStandby(admin: Admin): Promise<readonly number[]> {
+  const { brokers = [] } = (await admin.health.describe()) ?? {}
+  return brokers
+    .filter(({ demotion }) => demotion?.stage === 'demoted' && (demotion.lagMs ?? Infinity) <= MAX_STANDBY_LAG_MS)
+    .map(({ id }) => id)
 }
 
 async function readMinInSync(admin: Admin, topics: readonly TopicMetadata[]): Promise<ReadonlyMap<string, number>> {

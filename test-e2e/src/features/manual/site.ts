@@ -106,7 +106,7 @@ export class Site {
     this.env = {
       ...process.env,
       PATH: pathWithMillrace(cluster.directory),
-      XDG_STATE_HOME: cluster.directory,
+      XDG_STATE_HOME: this.file('xdg-state'),
       ...variables,
     }
   }

@@ -84,7 +84,7 @@ export interface QuorumReplica {
   readonly logEnd: number
   /** The wall-clock time at which the leader last heard from this replica, or -1 if unknown. */
   readonly lastFetchMs: number
-  /** The wall-clock time at which the replica last had the whole log. It is -1 if unknown, or if its disk has stalled. */
+  /** The wall-clock time at which the replica last had the whole log; -1 if unknown or if its disk has stalled. */
   readonly lastCaughtUpMs: number
 }
 

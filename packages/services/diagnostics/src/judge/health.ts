@@ -1,9 +1,6 @@
-import { durationText, listText, pluralize } from '@millrace/base'
+import { durationText, listText, pluralize, MAX_STANDBY_LAG_MS } from '@millrace/base'
 import type { BrokerDemotion, BrokerHealth, ClusterHealth, SlownessCause } from '@millrace/client'
 import { brokerWarning, type Finding } from '../finding.ts'
-
-/** A demoted broker that is further behind does not keep up, as in the alert MillraceDemotedBrokerBehind. */
-const MAX_LAG_MS = 30_000
 
 /** How each cause is described, and what the operator should check. */
 export const CAUSES: Readonly<Record<SlownessCause, { readonly what: string; readonly check: string }>> = {
@@ -85,7 +82,7 @@ function costText({ replicasOutOfSync, lagMs }: BrokerDemotion): string {
   const partitions = replicasOutOfSync === null ? 'its partitions' : pluralize(replicasOutOfSync, 'partition')
   const cost = ` New records of ${partitions} have one guaranteed copy fewer, and a second failure can stop writes until it has caught up.`
   if (lagMs === null) return `${cost} Its lag is unknown, because a leader did not respond.`
-  return `${cost} ${lagMs > MAX_LAG_MS ? `It is ${durationText(lagMs)} behind, so stop no other broker.` : 'It keeps up.'}`
+  return `${cost} ${lagMs > MAX_STANDBY_LAG_MS ? `It is ${durationText(lagMs)} behind, so stop no other broker.` : 'It keeps up.'}`
 }
 
 function overloaded({ brokers }: ClusterHealth): Finding {
