@@ -179,6 +179,8 @@ export class DiskMoves implements LogDirMoves {
     if (isLogDirCordoned(membership.image, config.nodeId, target)) return `${target.path} is cordoned`
     if (!wanted.isAutomatic) return null
     if (!this.balancer.isEnabled) return 'automatic balancing was disabled'
+    if (balancerSettings(membership.image, config.properties).excludedTopics.has(slot.image.topic))
+      return 'its topic was added to auto.balance.excluded.topics'
     // Cancel an automatic move that cannot catch up. No operator is watching it, and it blocks compaction and further
     // balancing.
     return this.running.get(slot)?.isOutpaced === true

@@ -364,6 +364,15 @@ describe('the balancer', () => {
     expect([isMoving(), await settled()]).toEqual([false, [path]])
   })
 
+  it('cancels a move when its topic is excluded', async () => {
+    const { cluster, uncordon, futures, settled } = await uneven()
+    await uncordon()
+    await cluster.pass(3_000)
+    expect(futures()).toMatchObject([{ topic: 't' }])
+    cluster.controller.commit([configRecord({ kind: 'broker', name: '' }, 'auto.balance.excluded.topics', 't,u')])
+    expect(await settled()).toEqual(['/data'])
+  })
+
   it('begins no move during a rolling upgrade, where it would only stop compaction', async () => {
     const { cluster, uncordon, futures, settled } = await uneven()
     cluster.controller.assignsDirectories = false

@@ -1,22 +1,22 @@
 import {
   assembleBatch,
   baseOffset,
+  baseTimestamp,
   codec,
   compress,
   hasDeleteHorizon,
-  baseTimestamp,
   InvalidBatch,
   isControl,
   isGap,
   lastOffset,
   lastOffsetDelta,
   maxTimestamp,
-  repairCompacted,
-  readBatchOptions,
   producerId,
+  readBatchOptions,
   recordCount,
   RecordFilter,
   RecordReader,
+  repairCompacted,
 } from '@millrace/records'
 import type { BatchVisitor, BatchWork } from '../segment/record-reader.ts'
 import type { TombstoneClock } from '../types.ts'
@@ -245,7 +245,11 @@ export class RecordCleaner {
     const { clock, deleteRetentionMs, nowMs } = this.options
     const markedMs = horizonMs - deleteRetentionMs
     const errorMs = (clock?.correctTimestamp(markedMs) ?? markedMs) - markedMs
-    return horizonMs + errorMs <= nowMs
+    // The horizon may date from a shorter `delete.retention.ms`, so the tombstones must also have the current age. A
+    // timestamp beyond the horizon comes from a wrong clock, and says nothing about that age.
+    const writtenMs = maxTimestamp(this.batch, 0)
+    const dueMs = writtenMs < horizonMs ? Math.max(horizonMs, writtenMs + deleteRetentionMs) : horizonMs
+    return dueMs + errorMs <= nowMs
   }
 
   advance(records: number): boolean {

@@ -6,7 +6,7 @@ import { cancelledError, visitBatches, type BatchVisitor } from '../segment/reco
 import { Segment, totalBytes } from '../segment/segment.ts'
 import type { TombstoneClock } from '../types.ts'
 import { BatchCleaner, OffsetMapBuilder } from './batch-cleaner.ts'
-import { type CompactionPlan, groupSegmentsBySize } from './plan.ts'
+import { type CompactionPlan, groupSegmentsBySize, isRevoked } from './plan.ts'
 import { CompactedFile } from './compacted-file.ts'
 import { OffsetMap } from './offset-map.ts'
 import { abortSwap, swapIn } from './swap.ts'
@@ -23,7 +23,7 @@ export interface PassStats {
  * One compaction pass over a log. The pass first builds the offset map from the dirty part of the log. It then rewrites
  * the segments from the log start up to the last offset in the map, in groups. Each group is swapped in before the next
  * starts, so that a key's old records leave the disk before its tombstone does. The pass stops at once if the log is
- * truncated, closed or quarantined.
+ * truncated, closed or quarantined, or if its settings change so that it must keep more.
  *
  * If retention deletes some segments of the current group, the rest of the group is rewritten from scratch. Skipping
  * the group would be unsafe: its obsolete records would survive, while the pass removed the corresponding tombstones
@@ -36,6 +36,8 @@ export class CompactionPass {
   /** The transaction state, carried from one segment group to the next. */
   private transactions: CompactedTransactions
   private hasUnread = false
+  /** This stays set even if the settings change back, because the pass may have skipped a step meanwhile. */
+  private isRevoked = false
   private readonly generation: number
   private readonly nowMs: number
   private readonly clock: TombstoneClock | undefined
@@ -81,7 +83,8 @@ export class CompactionPass {
 
   private readonly alive = (): boolean => {
     const { log } = this.plan
-    return log.isUsable && !this.throttler.ended && log.generation === this.generation
+    this.isRevoked ||= isRevoked(this.plan)
+    return !this.isRevoked && log.isUsable && !this.throttler.ended && log.generation === this.generation
   }
 
   private buildOffsetMap(done: Done<void>): void {
@@ -229,7 +232,7 @@ export class CompactionPass {
       hasUnread: this.hasUnread,
       nowMs: this.nowMs,
       clock: this.clock,
-      deleteRetentionMs: log.config.deleteRetentionMs,
+      deleteRetentionMs: this.plan.config.deleteRetentionMs,
       purgeLimit: () => log.events.purgeLimit?.() ?? Infinity,
       keepsProducer: (producer, last) => {
         if (events.lastBatchOf === undefined) return true

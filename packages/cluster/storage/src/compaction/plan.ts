@@ -2,10 +2,13 @@ import { LIMITS, LONG_MAX, type Steps } from '@millrace/base'
 import { indexAt, type Segment, totalBytes } from '../segment/segment.ts'
 import { firstDirtyOffset, segmentEnd, isWithinMinLag } from '../log/dirty-part.ts'
 import type { SegmentedLog } from '../log/partition-log.ts'
+import type { LogConfig } from '../types.ts'
 
 /** The part of a log that can be compacted now. */
 export interface CompactionPlan {
   readonly log: SegmentedLog
+  /** The log's settings when the plan was made. */
+  readonly config: LogConfig
   /** The first offset that has not been compacted yet. */
   readonly dirtyFrom: number
   /** The segments that may be rewritten, starting with the log's first segment. */
@@ -49,6 +52,15 @@ export function compactionPlans(logs: Iterable<SegmentedLog>, nowMs: number): re
     .sort((a, b) => b.dirtyRatio - a.dirtyRatio)
 }
 
+/** Whether the log's current settings protect records that the plan could remove. */
+export function isRevoked({ log: { config }, config: planned }: CompactionPlan): boolean {
+  return (
+    !config.cleanupPolicy.includes('compact') ||
+    config.minCompactionLagMs > planned.minCompactionLagMs ||
+    config.deleteRetentionMs > planned.deleteRetentionMs
+  )
+}
+
 /** Plans the compaction of a log. Returns null if compaction is off for the log, or its dirty part is too small. */
 function planCompaction(log: SegmentedLog, nowMs: number): CompactionPlan | null {
   const { config } = log
@@ -63,7 +75,7 @@ function planCompaction(log: SegmentedLog, nowMs: number): CompactionPlan | null
   if (first === undefined) return null
   const dirtyRatio = totalBytes(dirty) / Math.max(1, totalBytes(segments))
   if (dirtyRatio <= config.minCleanableDirtyRatio && !isOverdue(log, first, nowMs)) return null
-  return { log, dirtyFrom, segments, end, dirtyRatio }
+  return { log, config, dirtyFrom, segments, end, dirtyRatio }
 }
 
 /**
