@@ -1,7 +1,5 @@
-import { type DiskCall, DiskWatchdog, type DiskWatchdogOptions, type World } from '@millrace/base'
+import { type DiskCall, DiskWatchdog, type DiskWatchdogOptions, HEALTH, type World } from '@millrace/base'
 
-/** The timeout must be short, because brokers give up on an unresponsive controller soon after. */
-const STALL_TIMEOUT_MS = 2000
 const SNAPSHOT_BYTES_PER_TIMEOUT = 8 * 1024 * 1024
 
 type Hooks = Required<Pick<DiskWatchdogOptions, 'isBlocked' | 'probe' | 'changed'>>
@@ -18,7 +16,7 @@ export function watchMetadataDisk(world: World, path: string, hooks: Hooks): Dis
     else world.log.info({ path }, 'the disk of the metadata log has recovered: this node can be the active controller')
     hooks.changed(stalled, file)
   }
-  return new DiskWatchdog({ world, path, timeoutMs: STALL_TIMEOUT_MS, ...hooks, changed })
+  return new DiskWatchdog({ world, path, timeoutMs: HEALTH.metadataDiskStallMs, ...hooks, changed })
 }
 
 /** Describes the write of a snapshot. It gets more time than a log write, because it needs several syncs. */

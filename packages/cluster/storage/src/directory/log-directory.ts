@@ -126,7 +126,7 @@ class FileLogDirectory implements LogDirectory, PartitionDirDeps, StartupDeps, S
     this.tails = new TailCache(options.tailCacheBytes ?? LIMITS.tailCacheBytes)
     const changed = (): void => this.availabilityChanged()
     this.space = new DiskSpace({ world, path: options.path, reserveBytes: options.reserveBytes, changed })
-    this.remover = new FileRemover(world, this.space)
+    this.remover = new FileRemover(Object.create(base, { disk: { value: this.disks.remover } }) as World, this.space)
     this.shortages = new ShortageReporter(world, options.path)
     this.observe = options.observe ?? null
     this.checkpoints = new DirectoryCheckpoints(world, options.path, () => this.dirs.logs())

@@ -6,7 +6,9 @@ import { ScheduledDisk } from './scheduled-disk.ts'
 import type { IoPolicy } from './scheduled-file.ts'
 
 /** One view of a log directory's disk for each kind of work, each with its own I/O scheduling policy. */
-export type DiskViews = Readonly<Record<'general' | 'journal' | 'segments' | 'compaction' | 'moves' | 'handover', Disk>>
+export type DiskViews = Readonly<
+  Record<'general' | 'journal' | 'segments' | 'compaction' | 'moves' | 'handover' | 'remover', Disk>
+>
 
 export interface DiskViewsOptions {
   readonly flushMode: FlushMode
@@ -17,6 +19,7 @@ export interface DiskViewsOptions {
 export function diskViews(disk: Disk, io: IoScheduler, { flushMode, failed }: DiskViewsOptions): DiskViews {
   const general: IoPolicy = {
     names: 'metadata',
+    removals: 'checkpoint',
     reads: 'read',
     writes: 'copy',
     // Syncs that clients wait for use the `metadata` I/O class, which is exempt from the limit on bytes in flight.
@@ -26,6 +29,7 @@ export function diskViews(disk: Disk, io: IoScheduler, { flushMode, failed }: Di
   const view = (policy: Partial<IoPolicy>): Disk => new ScheduledDisk(disk, io, { ...general, ...policy })
   return {
     general: view({}),
+    remover: view({ removals: 'removal' }),
     journal: view({ names: 'commit', writes: 'commit' }),
     segments: view(flushMode === 'fsync' ? { writeback: { ioClass: 'writeback', failed } } : {}),
     compaction: view({

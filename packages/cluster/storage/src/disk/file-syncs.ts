@@ -77,6 +77,8 @@ export class FileSyncs {
   sync(ioClass: IoClass, done: Done<void>): void {
     this.#cancelWriteback()
     this.#requests.push({ ioClass, done })
+    // A client must not wait for a background sync of this file that is still queued. Its own sync serves both.
+    if (this.#call?.isBackground === true && !BACKGROUND.has(ioClass)) this.#cancelQueued()
     this.#proceed()
   }
 
@@ -104,14 +106,19 @@ export class FileSyncs {
   #cancelWriteback(): void {
     this.#timer?.cancel()
     this.#timer = null
-    if (this.#call === null || this.#isRunning || this.#requests.length > 0) return
+    if (this.#requests.length === 0) this.#cancelQueued()
+  }
+
+  #cancelQueued(): void {
+    if (this.#call === null || this.#isRunning) return
     this.#io.cancel(this.#call)
     this.#call = null
   }
 
   #proceed(): void {
     if (this.#call !== null) return
-    const ioClass = this.#requests[0]?.ioClass ?? this.#dueWriteback()
+    const urgent = this.#requests.find((request) => !BACKGROUND.has(request.ioClass))
+    const ioClass = (urgent ?? this.#requests[0])?.ioClass ?? this.#dueWriteback()
     if (ioClass === undefined) return
     // A sync of the `append` class needs no extended timeout. The segment was synced when it was opened, so no dirty
     // bytes remain from an earlier process.

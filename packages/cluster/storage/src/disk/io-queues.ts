@@ -15,7 +15,7 @@ const CLASSES = {
   read: { weight: 4, threads: 6 },
   /** Early syncs of segments whose records are already in the journal. */
   writeback: { weight: 4, threads: 4 },
-  /** The syncs of checkpoints and of full segments, and the removal of files. */
+  /** The syncs of checkpoints and of full segments, and the removal of single files that a job waits for. */
   checkpoint: { weight: 2, threads: 3 },
   /** Reads for followers and uploads, disk moves, and the cache of tiered storage. */
   copy: { weight: 2, threads: 4 },
@@ -26,6 +26,8 @@ const CLASSES = {
   metadata: { weight: 0, threads: 6 },
   /** Calls that close files. No caller waits for them, so they can pile up on a slow disk. */
   close: { weight: 0, threads: 6 },
+  /** The removal of deleted segments and partitions. One such call can take seconds, so no other work shares its queue. */
+  removal: { weight: 0, threads: 3 },
 } as const
 
 export type IoClass = keyof typeof CLASSES

@@ -47,7 +47,7 @@ export class ScheduledDisk implements Disk {
 
   remove(path: string, done: Done<void>): void {
     const run = (ended: Done<void>): void => this.#disk.remove(path, ended)
-    this.#view.io.run({ ioClass: 'checkpoint', isBackground: true, path, bytes: NO_BYTES, run, done })
+    this.#view.io.run({ ioClass: this.#view.policy.removals, isBackground: true, path, bytes: NO_BYTES, run, done })
   }
 
   syncDir(path: string, done: Done<void>): void {

@@ -14,6 +14,7 @@ export const NO_BYTES = (): number => 0
 export interface IoPolicy {
   /** The I/O class of file name and directory operations. */
   readonly names: IoClass
+  readonly removals: IoClass
   readonly reads: IoClass
   /** The class of synchronous writes. */
   readonly writes: IoClass

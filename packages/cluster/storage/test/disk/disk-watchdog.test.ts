@@ -162,3 +162,18 @@ describe('a directory', () => {
     expect(openDirectory(new SimWorld(2, world.disk)).found).toMatchObject({ clean: false, damaged: [] })
   })
 })
+
+it('a probe shows the delay of an idle disk long before it counts as stalled', () => {
+  const { world, directory } = watched()
+  const { delay } = directory
+  const { commits, waitedUs } = delay
+  world.disk.hangs = (operation) => operation === 'write'
+  directory.probe()
+  world.run(2 * SECOND)
+  directory.probe()
+  expect([delay.oldestPendingUs, delay.waitedUs - waitedUs].map((us) => Math.round(us / SECOND))).toEqual([2, 2])
+  expect(delay.stalled).toBe(false)
+  world.disk.resume()
+  world.run(SECOND)
+  expect([delay.oldestPendingUs, delay.commits - commits]).toEqual([0, 1])
+})

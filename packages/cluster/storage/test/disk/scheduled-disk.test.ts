@@ -155,3 +155,22 @@ it('a checkpoint spreads its syncs until the next journal file is half full', ()
   expect(new Set(syncedAt.slice(0, 20)).size).toBeGreaterThan(15)
   expect(syncedAt[19]! - syncedAt[0]!).toBeLessThanOrEqual(20)
 })
+
+it('large appends and checkpoints do not wait for the slow removal of deleted partitions', () => {
+  const { world, directory, logs, bulk, commitUs } = settled({ stallTimeoutMs: 9000 }, 12)
+  const remove = world.disk.remove.bind(world.disk)
+  let removals = 0
+  world.disk.remove = (path, done) => {
+    if (!path.endsWith('-delete')) return remove(path, done)
+    removals++
+    world.timers.after(30 * SECOND, () => remove(path, done))
+  }
+  for (const log of logs.slice(1)) directory.delete(log)
+  world.until(() => removals > 3)
+  for (let round = 0; round < 10; round++) {
+    ;(directory as unknown as LogDeps).journal?.checkpoint(() => undefined)
+    expect(commitUs(bulk, 4000)).toBeLessThan(SECOND / 2)
+    world.run(SECOND / 2)
+  }
+  expect(bulk.recoveryPoint).toBeGreaterThan(0)
+})
