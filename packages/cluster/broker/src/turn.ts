@@ -1,4 +1,4 @@
-import type { Timers } from '@millrace/base'
+import { LIMITS, type Timers } from '@millrace/base'
 import { AppendResponses } from './replicas/produce-queue.ts'
 
 /**
@@ -39,60 +39,64 @@ export class Turn {
   }
 }
 
-/** The batches that a leader or follower has queued in memory, but not yet written to its log. */
-interface StagedAppends {
+/** A leader, follower or mirror that has batches for its log. */
+interface Writer {
+  /** Writes what the log admits now, and calls `PendingReplicas.delay` if batches remain. */
   writeAdmitted(): void
-}
-
-interface DelayedAppends {
-  resume(): void
 }
 
 interface ChangedReplica {
   notify(): void
 }
 
-/** The replicas that have something to do at the end of this turn. */
+/**
+ * The replicas that have something to do at the end of this turn.
+ *
+ * All writers that a disk refuses wait in one queue, whatever their role. A writer keeps its place until it has written,
+ * and new writers go behind it. So each waits for at most one write of every other.
+ */
 export class PendingReplicas {
   private readonly schedule: () => void
-  private produced: StagedAppends[] = []
-  private replicated: StagedAppends[] = []
-  private readonly delayed = new Set<DelayedAppends>()
-  /** The delayed replicas that have written some of their batches since the last `resume`. */
-  private readonly served = new Set<DelayedAppends>()
+  private writers: Writer[] = []
+  /** The writers that wait for a disk, in the order of their turns. */
+  private readonly delayed = new Set<Writer>()
+  /** The writers that have written only some of their batches in this turn. They go to the back of `delayed`. */
+  private readonly served: Writer[] = []
+  private isResumed = false
+  private reservedBytes = 0
   private changed = new Set<ChangedReplica>()
 
   constructor(schedule: () => void) {
     this.schedule = schedule
   }
 
-  /** Schedules a write of the batches that clients have produced to a leader. */
-  addProduced(appends: StagedAppends): void {
-    this.produced.push(appends)
+  /** Schedules a write of the batches that a replica has received. */
+  addWriter(writer: Writer): void {
+    this.writers.push(writer)
     this.schedule()
   }
 
   /** Delays a replica's batches until `resume`, because its disk is overloaded. */
-  delay(appends: DelayedAppends, hasWritten: boolean): void {
-    if (hasWritten) this.served.add(appends)
-    else this.delayed.add(appends)
+  delay(writer: Writer, hasWritten: boolean): void {
+    if (hasWritten) this.served.push(writer)
+    else this.delayed.add(writer)
+  }
+
+  /** Gives the delayed writers their turns, because a disk has caught up. */
+  resume(): void {
+    if (this.delayed.size + this.served.length === 0) return
+    this.isResumed = true
+    this.schedule()
   }
 
   /**
-   * Resumes delayed writes once a disk has caught up. Replicas that wrote recently go last, so that they cannot starve
-   * the others.
+   * Reserves room for a writer that will use its turn later. The disk does not see such bytes yet, so they are limited
+   * here. Returns false if the writer must keep waiting.
    */
-  resume(): void {
-    const waiting = new Set([...this.delayed, ...this.served])
-    this.delayed.clear()
-    this.served.clear()
-    for (const appends of waiting) appends.resume()
-  }
-
-  /** Schedules a write of the batches that a follower has received. */
-  addReplicated(appends: StagedAppends): void {
-    this.replicated.push(appends)
-    this.schedule()
+  reserve(bytes: number): boolean {
+    if (this.reservedBytes >= LIMITS.journalBacklogBytes / 8) return false
+    this.reservedBytes += bytes
+    return true
   }
 
   /** Schedules a notification for a replica whose high watermark, log start or leadership has changed. */
@@ -103,12 +107,18 @@ export class PendingReplicas {
 
   /** Writes as many of this turn's batches as their logs accept. */
   write(): void {
-    const { replicated, produced } = this
-    if (replicated.length + produced.length === 0) return
-    this.replicated = []
-    this.produced = []
-    for (const appends of replicated) appends.writeAdmitted()
-    for (const appends of produced) appends.writeAdmitted()
+    const { delayed, isResumed } = this
+    if (this.writers.length === 0 && !isResumed) return
+    const writers = isResumed ? [...delayed, ...this.writers] : this.writers
+    if (isResumed) delayed.clear()
+    this.writers = []
+    this.isResumed = false
+    this.reservedBytes = 0
+    for (const writer of writers) writer.writeAdmitted()
+    for (const writer of this.served.splice(0)) {
+      delayed.delete(writer)
+      delayed.add(writer)
+    }
   }
 
   /** Notifies the watchers of the replicas that changed. */

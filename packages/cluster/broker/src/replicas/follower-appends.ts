@@ -97,7 +97,7 @@ export class FollowerAppends {
     }
     const isFirst = this.staged === null
     const problem = this.checkAndStage(from, message)
-    if (isFirst && problem === null) this.deps.pending.addReplicated(this)
+    if (isFirst && problem === null) this.deps.pending.addWriter(this)
     return problem
   }
 
@@ -231,7 +231,7 @@ export class FollowerAppends {
 
   /** Schedules the staged batches once the log accepts writes again. */
   resume(): void {
-    if (this.staged !== null) this.deps.pending.addReplicated(this)
+    if (this.staged !== null) this.deps.pending.addWriter(this)
   }
 }
 

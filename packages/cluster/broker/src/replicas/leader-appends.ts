@@ -91,7 +91,7 @@ export class LeaderAppends implements ProducedBatches {
     const verdict = replica.producers.check(batch, origin)
     if (verdict.outcome !== 'accepted') return this.respondWithoutWrite(verdict, batch, acks, callback)
     queue.stage(batch, acks, acks === requestedAcks ? callback : withUnknownOutcome(callback))
-    if (queue.stagedCount === 1) deps.pending.addProduced(this)
+    if (queue.stagedCount === 1) deps.pending.addWriter(this)
   }
 
   /**
@@ -274,6 +274,6 @@ export class LeaderAppends implements ProducedBatches {
 
   /** Schedules the staged batches once the log accepts writes again. */
   resume(): void {
-    if (this.queue.stagedCount > 0) this.deps.pending.addProduced(this)
+    if (this.queue.stagedCount > 0) this.deps.pending.addWriter(this)
   }
 }

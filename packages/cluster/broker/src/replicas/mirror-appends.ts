@@ -4,6 +4,7 @@ import type { MirrorSource } from '@millrace/settings'
 import type { ProducerView } from '@millrace/transactions'
 import { type TopicClosure } from '@millrace/metadata'
 import type { BrokerCounters } from '../metrics.ts'
+import type { PendingReplicas } from '../turn.ts'
 import type { CopiedLog, LoadedLog } from '../types.ts'
 import { checkReplicatedBatches } from './batch-check.ts'
 import type { GuardedLog } from './guarded-log.ts'
@@ -12,16 +13,23 @@ import type { LeaderReplica } from './replica-state.ts'
 interface MirrorAppendsDeps {
   readonly world: World
   readonly counters: BrokerCounters
+  readonly pending: PendingReplicas
 }
 
 /**
  * Appends the batches that a leader mirrors from another cluster or loads from a restore point. They keep their
  * offsets, and are replicated as usual.
+ *
+ * The caller keeps batches that the disk refuses, and retries. Other writers would use up all room between two retries,
+ * so this class waits in their queue, and saves its turn for the next retry.
  */
 export class MirrorAppends implements CopiedLog, LoadedLog {
   private readonly replica: LeaderReplica
   private readonly deps: MirrorAppendsDeps
   private readonly log: GuardedLog
+  /** The size of the refused append that waits for its turn, or 0. */
+  private waitingBytes = 0
+  private hasTurn = false
 
   constructor(replica: LeaderReplica, deps: MirrorAppendsDeps, log: GuardedLog) {
     this.replica = replica
@@ -118,8 +126,17 @@ export class MirrorAppends implements CopiedLog, LoadedLog {
     return this.write(batches.map(withoutDeleteHorizon))
   }
 
+  writeAdmitted(): void {
+    const { waitingBytes: bytes, replica, deps } = this
+    if (bytes === 0 || this.hasTurn || replica.leaderError() !== ErrorCode.NONE) return
+    this.hasTurn = replica.log.admit(bytes, bytes) >= bytes && deps.pending.reserve(bytes)
+    if (!this.hasTurn) deps.pending.delay(this, false)
+  }
+
   private write(batches: readonly Uint8Array[]): ErrorCode {
     const { replica, deps, log } = this
+    this.waitingBytes = 0
+    this.hasTurn = false
     if (!log.tryAppend(batches, deps.world.clock.wallMs())) return ErrorCode.KAFKA_STORAGE_ERROR
     deps.counters.leaderAppends++
     replica.appended(replica.log.endOffset)
@@ -133,8 +150,11 @@ export class MirrorAppends implements CopiedLog, LoadedLog {
     if (!isAllowed) return ErrorCode.POLICY_VIOLATION
     if (replica.unwritable || replica.directory.unwritableReason !== null) return ErrorCode.KAFKA_STORAGE_ERROR
     const bytes = batches.reduce((sum, batch) => sum + batch.length, 0)
-    const isBusy = this.log.appendsBlocked || replica.log.truncating || replica.log.admit(bytes, bytes) < bytes
-    return isBusy ? ErrorCode.REQUEST_TIMED_OUT : ErrorCode.NONE
+    if (this.log.appendsBlocked || replica.log.truncating) return ErrorCode.REQUEST_TIMED_OUT
+    if (this.hasTurn || replica.log.admit(bytes, bytes) >= bytes) return ErrorCode.NONE
+    this.waitingBytes = bytes
+    this.deps.pending.delay(this, false)
+    return ErrorCode.REQUEST_TIMED_OUT
   }
 }
 

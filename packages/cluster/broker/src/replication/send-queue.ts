@@ -8,6 +8,11 @@ import type { SendSession } from './send-session.ts'
 /** Catch-up traffic may use at most half of the flow control window, so that in-sync replicas do not fall behind. */
 const catchUpWindowBytes = (): number => LIMITS.replicationWindowBytes / 2
 /**
+ * Catch-up traffic may always have this much in flight. If the follower's disk is the bottleneck, new batches would
+ * otherwise take all the room that an acknowledgment frees.
+ */
+const catchUpFloorBytes = (): number => LIMITS.replicationWindowBytes / 4
+/**
  * How many bytes one partition may send before the next partition gets its turn. A frame with at most this many bytes
  * of new batches also counts as small for `LINGER_US`.
  */
@@ -203,6 +208,7 @@ export class SendQueue {
 
   private mayCatchUp(session: SendSession): boolean {
     if (session.slice === null && this.countReads(session) >= maxReads()) return false
+    if (this.catchUpInFlight < catchUpFloorBytes()) return true
     return (
       fits(session, this.inFlight, LIMITS.replicationWindowBytes) &&
       fits(session, this.catchUpInFlight, catchUpWindowBytes())

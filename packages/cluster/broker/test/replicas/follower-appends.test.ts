@@ -37,7 +37,7 @@ function follower() {
   }
   const counters = { followerAppends: 0, followerBytes: 0 }
   let pending = 0
-  const deps = { counters, world: { clock: { wallMs: () => 0 } }, pending: { addReplicated: () => pending++ } }
+  const deps = { counters, world: { clock: { wallMs: () => 0 } }, pending: { addWriter: () => pending++ } }
   const guardedLog = {
     appendsBlocked: false,
     adoptCompaction: () => {},

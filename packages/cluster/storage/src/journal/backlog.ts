@@ -5,6 +5,8 @@ import type { PendingEntry } from './group.ts'
 const ENTRY_BYTES = 256
 /** A backlog that lasts this long is logged, because the disk may hang. */
 const LOGGED_AFTER_US = 5_000_000
+/** The room for quiet logs while the backlog is too large. */
+const reserveBytes = (): number => LIMITS.journalBacklogBytes / 4
 
 /**
  * Tracks the size of the journal's unwritten entries. These entries are held in memory, so callers should apply
@@ -14,6 +16,11 @@ const LOGGED_AFTER_US = 5_000_000
 export class JournalBacklog {
   isTooLarge = false
   private bytes = 0
+  /**
+   * The bytes that logs may still add while the backlog is too large. It grows by only half of what is written, so that
+   * many small appends cannot keep the backlog full and starve the writers that wait for it to drain.
+   */
+  private credit = 0
   private timer: Timer | null = null
   private logged = false
   private readonly world: World
@@ -29,8 +36,10 @@ export class JournalBacklog {
 
   add(bytes: number): void {
     this.bytes += bytes + ENTRY_BYTES
+    this.credit -= bytes + ENTRY_BYTES
     if (this.isTooLarge || this.bytes <= LIMITS.journalBacklogBytes) return
     this.isTooLarge = true
+    this.credit = reserveBytes()
     this.timer = this.world.timers.after(LOGGED_AFTER_US, () => this.log())
   }
 
@@ -40,18 +49,18 @@ export class JournalBacklog {
    */
   room(queuedBytes: number, partitionCount: number): number {
     if (!this.isTooLarge) return Infinity
-    const reserve = LIMITS.journalBacklogBytes / 4
+    const reserve = reserveBytes()
     const share = Math.min(reserve / (partitionCount + 1), LIMITS.largeAppendBytes)
-    return Math.min(share - queuedBytes, LIMITS.journalBacklogBytes + reserve - this.bytes)
+    return Math.min(share - queuedBytes, LIMITS.journalBacklogBytes + reserve - this.bytes, this.credit)
   }
 
   /** Subtracts bytes that the journal need not write, because they were synced directly in their segment. */
   skipped(bytes: number): void {
-    this.bytes -= bytes
+    this.remove(bytes)
   }
 
   written(entries: readonly { readonly bytes: number }[]): void {
-    for (const { bytes } of entries) this.bytes -= bytes + ENTRY_BYTES
+    for (const { bytes } of entries) this.remove(bytes + ENTRY_BYTES)
     if (!this.isTooLarge || this.bytes > LIMITS.journalBacklogBytes / 2) return
     this.isTooLarge = false
     this.end()
@@ -63,6 +72,11 @@ export class JournalBacklog {
 
   end(): void {
     this.timer?.cancel()
+  }
+
+  private remove(bytes: number): void {
+    this.bytes -= bytes
+    this.credit += bytes / 2
   }
 
   private log(): void {
