@@ -5,7 +5,7 @@ import { hasKcat } from '../../harness/cluster/clients/writers.ts'
 import { exitWith, program } from '../../harness/program.ts'
 import { SickCluster, type NodeFault, SICKNESSES } from './sick-cluster.ts'
 
-const USAGE = `npm run e2e -- sick-node [--only TEXT] [--seconds 30] [--json]
+const USAGE = `npm run e2e -- hung-node [--only TEXT] [--seconds 30] [--json]
 
 One node stays broken while kcat writes to all partitions and reads them in a group. Prints the longest time from a producer to the consumer.
 

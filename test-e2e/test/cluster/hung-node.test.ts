@@ -1,9 +1,9 @@
-// Keeps one of three real nodes faulty until kcat has written and read every partition. `npm run e2e -- sick-node`
+// Keeps one of three real nodes faulty until kcat has written and read every partition. `npm run e2e -- hung-node`
 // measures how long that takes.
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { whyNoNamespaces } from '@millrace/chaos'
 import { hasKcat } from '../../src/harness/cluster/clients/writers.ts'
-import { SickCluster } from '../../src/faults/sick-node/sick-cluster.ts'
+import { SickCluster } from '../../src/faults/hung-node/sick-cluster.ts'
 
 const missing = whyNoNamespaces() ?? (hasKcat() ? null : 'kcat is not installed')
 const why = missing === null ? '' : ` (skipped: ${missing}; npm run setup -- programs installs programs)`
