@@ -48,7 +48,7 @@ export class ChaosLine {
     if (this.maxLateMs < BUSY_MS) return
     const seconds = (this.maxLateMs / 1_000).toFixed(1)
     this.stderr.write(
-      `This machine was overloaded: the harness stalled for up to ${seconds} s. That may have caused violations of the timing invariants: no-progress, not-whole and unreadable.\n`,
+      `This machine was overloaded: the harness stalled for up to ${seconds} s. That may have caused violations of the timing invariants: no-progress, slow-recovery, not-whole and unreadable.\n`,
     )
   }
 

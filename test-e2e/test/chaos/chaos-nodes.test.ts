@@ -20,7 +20,12 @@ describe.skipIf(missing !== null)(`nodes in namespaces${why}`, () => {
   let environment: Environment
 
   beforeAll(async () => {
-    environment = await createEnvironment({ kind: 'namespaces', nodes: 3, program: [process.execPath, PROBE] })
+    environment = await createEnvironment({
+      kind: 'namespaces',
+      nodes: 3,
+      program: [process.execPath, PROBE],
+      hasSlowDevices: true,
+    })
     await Promise.all(environment.nodes.map((node) => node.start()))
   })
 
@@ -75,6 +80,28 @@ describe.skipIf(missing !== null)(`nodes in namespaces${why}`, () => {
     await expect.poll(() => ask(1, `/round-trip?to=${hostOf(2)}`), { timeout: 60_000 }).toBeLessThan(160)
   })
 
+  it('a slow link delays packets to its node', async () => {
+    await environment.links({ delayMs: 80, delayTo: 2 })
+    expect(await ask(1, `/round-trip?to=${hostOf(2)}`)).toBeGreaterThanOrEqual(80)
+    await environment.links({})
+  })
+
+  it('an unplugged node neither accepts nor refuses clients', async () => {
+    await environment.links({ unplugged: [3] })
+    await expect(ask(3, '/time')).rejects.toMatchObject({ name: 'TimeoutError' })
+    expect(await arrived(1, 2)).toBe(20)
+    await environment.links({})
+  })
+
+  it.skipIf(!existsSync('/dev/fuse'))('a sync waits until the delay of the disk is lifted', async () => {
+    await environment.nodes[1]?.delayDisk(60_000)
+    const written = ask(2, '/write?name=late&sync=true')
+    expect(await Promise.race([written, sleep(500, 'waiting')])).toBe('waiting')
+    await environment.nodes[1]?.delayDisk(0)
+    await written
+    expect(await ask(2, '/read?name=late')).toBe('late')
+  })
+
   it('after a power cut only synced writes are there', async () => {
     const node = environment.nodes[0]
     await ask(1, '/write?name=synced&sync=true')
@@ -113,7 +140,7 @@ function leftBy(pid: number | undefined): readonly string[] {
 }
 
 describe.skipIf(missing !== null)(`a harness that ends without closing its namespaces${why}`, () => {
-  const options = { kind: 'namespaces', nodes: 1, program: [process.execPath, PROBE] } as const
+  const options = { kind: 'namespaces', nodes: 1, program: [process.execPath, PROBE], hasSlowDevices: true } as const
 
   /** Runs a harness with one node in a process of its own. */
   async function harness(): Promise<ChildProcess> {

@@ -1,7 +1,7 @@
 import { type Command, Option } from 'commander'
 import { parseSize } from '../byte-sizes.ts'
 import { addChaosService } from './chaos-service.ts'
-import { alias, collect, onlyOnce, positive, unsigned, withCluster } from './options.ts'
+import { alias, collect, durationOption, onlyOnce, positive, unsigned, withCluster } from './options.ts'
 
 export function addServer(program: Command): void {
   program
@@ -235,7 +235,24 @@ export function addChaos(program: Command): void {
     .option('-m, --minutes <number>', 'duration of fault injection, in minutes', positive, 10)
     .option('--seed <number>', 'random seed, to replay the faults of an earlier run (default: random)', unsigned)
     .option('-n, --nodes <count>', 'number of nodes (default: 3)', unsigned)
-    .option('--faults <kinds>', 'fault types to inject, such as kill,pause (default: all that are available)')
+    .option(
+      '--faults <kinds>',
+      'fault types to inject, such as kill,pause, or the groups sick and all (default: all but those of a sick node)',
+    )
+    .addOption(
+      durationOption('--latency-goal', 'a write that takes longer counts as slow', {
+        min: '1ms',
+        max: '1min',
+        fallback: '250ms',
+      }),
+    )
+    .addOption(
+      durationOption('--max-recovery', 'fail the run if writes stay slow for longer (default: no limit)', {
+        min: '0s',
+        max: '1h',
+        fallback: '10s',
+      }).default(undefined),
+    )
     .addOption(
       new Option('--in <where>', 'where to run the nodes (default: where the most faults work)').choices([
         'containers',

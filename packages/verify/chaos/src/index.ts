@@ -5,10 +5,31 @@ export { whyNoNamespaces } from './nodes/namespaces.ts'
 export { historyLines } from './page/history-lines.ts'
 export { renderPage } from './page/render-page.ts'
 export { renderServicePage } from './page/service-page.ts'
+export {
+  CALM_US,
+  isSlow,
+  LATENCY_GOAL_MS,
+  lengthMs,
+  timeToRecoverMs,
+  unexplainedPeriods,
+  type Write,
+} from './run/availability.ts'
+export { FaultRunner } from './run/fault-runner.ts'
+export { Health } from './run/health.ts'
 export { ownCluster, type OwnClusterOptions } from './run/own-cluster.ts'
 export { type ReportFiles, writeReport } from './run/report-files.ts'
 export { type ChaosOptions, type ChaosProgress, runChaos } from './run/run.ts'
 export type { Mix, PlannedFault } from './run/schedule.ts'
 export { type FaultSummary, summarizeFaults } from './run/summary.ts'
-export { FAULTS } from './types.ts'
-export type { ChaosNode, ChaosReport, Environment, FaultKind, FaultRecord, Link, Workload } from './types.ts'
+export { FAULTS, SICK_FAULTS } from './types.ts'
+export type {
+  Availability,
+  ChaosNode,
+  ChaosReport,
+  Environment,
+  FaultKind,
+  FaultRecord,
+  Link,
+  Period,
+  Workload,
+} from './types.ts'

@@ -1,7 +1,10 @@
 import type { ConnectionOptions } from '@millrace/client'
 import type { Ledger, Operation, Violation } from '@millrace/history-checker'
 
-/** The kinds of faults. `docs/reference/chaos.md` describes each. */
+/**
+ * The kinds of faults that a run injects by default. `docs/reference/chaos.md` describes each. A change to this list
+ * would change the schedule of every seed.
+ */
 export const FAULTS = [
   'kill',
   'pause',
@@ -19,7 +22,16 @@ export const FAULTS = [
   'rolling-restart',
   'clock-jump',
 ] as const
-export type FaultKind = (typeof FAULTS)[number]
+/** The faults that make one node slow or unreliable without ending its process. */
+export const SICK_FAULTS = [
+  'slow-disk',
+  'stalling-disk',
+  'repeated-pauses',
+  'slow-node-link',
+  'flapping-link',
+  'vanished-node',
+] as const
+export type FaultKind = (typeof FAULTS | typeof SICK_FAULTS)[number]
 
 /** A link between two nodes, in one direction. */
 export interface Link {
@@ -47,6 +59,8 @@ export interface ChaosNode {
   fillDisk(full: boolean): Promise<void>
   /** Makes the disk of the running node hang, or respond again. Stopping the node also ends the hang. */
   hangDisk(hangs: boolean): Promise<void>
+  /** Sets the extra time that each disk operation takes, including those in flight. */
+  delayDisk(delayMs: number): Promise<void>
   /** Deletes all files of a stopped node. */
   wipe(): Promise<void>
   /** Flips bits in files of a stopped node. Returns what was damaged. */
@@ -66,12 +80,16 @@ export interface Environment {
   /** Why this environment cannot inject a kind of fault; null if it can. */
   whyUnsupported(kind: FaultKind): string | null
   /**
-   * Replaces the current network faults between nodes: cuts, delay and loss. Unlisted links are restored. Clients can
-   * always reach every node.
+   * Replaces the current network faults between nodes: cuts, delay and loss. Unlisted links are restored. Only
+   * `unplugged` and `delayTo` also affect clients.
    */
   links(state: {
     readonly cut?: readonly Link[]
+    /** The nodes that lose all packets, in both directions. */
+    readonly unplugged?: readonly number[]
     readonly delayMs?: number
+    /** The node whose incoming packets are delayed. By default, all packets between nodes are. */
+    readonly delayTo?: number
     /** The packet loss, in percent. */
     readonly loss?: number
   }): Promise<void>
@@ -100,17 +118,33 @@ export interface Workload {
   close(): Promise<void>
 }
 
+/** A part of a run, in microseconds since its start. */
+export interface Period {
+  readonly startedUs: number
+  readonly endedUs: number
+}
+
+/** The latency of the acks=all writes of a run. */
+export interface Availability {
+  /** A write is slow if it fails, or takes longer than this. */
+  readonly latencyGoalMs: number
+  /** For each second, the median and the highest latency of the writes in flight, or null if there were none. */
+  readonly medianMs: readonly (number | null)[]
+  readonly maxMs: readonly (number | null)[]
+  readonly slowPeriods: readonly Period[]
+}
+
 /** A fault that was active during a run. */
-export interface FaultRecord {
+export interface FaultRecord extends Period {
   readonly kind: FaultKind
   /** A description of the affected nodes, links or files. */
   readonly detail: string
-  readonly startedUs: number
-  readonly endedUs: number
   /** Whether a majority of the nodes were up and connected, so that clients must make progress. */
   readonly majority: boolean
   /** The number of operations that succeeded during the fault. */
   readonly succeeded: number
+  /** The longest slow period during the fault. It is added when the run has ended. */
+  readonly recoveryMs?: number
 }
 
 export interface FaultSchedule {
@@ -132,6 +166,8 @@ export interface ChaosReport {
   readonly faults: readonly FaultRecord[]
   /** The inputs of the fault schedule other than the seed. Absent in reports of earlier versions. */
   readonly schedule?: FaultSchedule
+  /** Absent in reports of earlier versions. */
+  readonly availability?: Availability
   /** Kinds of faults that this environment cannot inject, with the reason. */
   readonly skipped: readonly { readonly kind: FaultKind; readonly reason: string }[]
   readonly history: readonly Operation[]

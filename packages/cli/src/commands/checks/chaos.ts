@@ -1,17 +1,21 @@
 import { createWriteStream, mkdirSync } from 'node:fs'
 import { join, resolve } from 'node:path'
-import { durationText, nearestName, VERSION } from '@millrace/base'
+import { durationText, nearestName, stopwatchText, VERSION } from '@millrace/base'
 import {
+  type Availability,
   type ChaosOptions,
   type ChaosReport,
   createEnvironment,
   type Environment,
   type FaultKind,
   FAULTS,
+  lengthMs,
   ownCluster,
   type ReportFiles,
   runChaos,
+  SICK_FAULTS,
   summarizeFaults,
+  unexplainedPeriods,
   writeReport,
 } from '@millrace/chaos'
 import { ChaosLine } from '../../chaos-line.ts'
@@ -27,6 +31,8 @@ export interface ChaosCommandOptions {
   readonly seed?: number
   readonly nodes?: number
   readonly faults?: string
+  readonly latencyGoal?: number
+  readonly maxRecovery?: number
   readonly in?: 'containers' | 'namespaces' | 'processes'
   readonly out?: string
   readonly bootstrap?: string
@@ -36,6 +42,13 @@ export interface ChaosCommandOptions {
 }
 
 const NODES = 3
+const ALL_FAULTS: readonly FaultKind[] = [...FAULTS, ...SICK_FAULTS]
+const GROUPS = new Map<string, readonly FaultKind[]>([
+  ['sick', [...SICK_FAULTS, 'cut-partly']],
+  ['all', ALL_FAULTS],
+])
+const CHART_COLUMNS = 60
+const CHART_BARS = '▁▂▃▄▅▆▇█'
 const OWN_FAULTS = 'Inject faults into your cluster now, and heal them before this run ends. Ctrl-C stops it early.\n'
 
 /** Runs a chaos test on a new cluster, or on the user's existing cluster. Exits with 1 if a guarantee was violated. */
@@ -59,6 +72,8 @@ export async function chaos(given: ChaosCommandOptions): Promise<void> {
     printError(`seed ${seed}, ${environment.name}, files in ${directory}\n`)
     const isWatched = environment.nodes.length === 0
     if (isWatched) printError(OWN_FAULTS)
+    else if (options.faults === undefined)
+      printError('The faults of a sick node run only with --faults sick or --faults all.\n')
     const running = { environment, kinds: isWatched ? [] : kinds, directory, signal: stopping.signal }
     const report = await run({ ...options, seed }, running)
     keep = report.violations.length > 0
@@ -76,7 +91,7 @@ interface RunContext extends Pick<ChaosOptions, 'environment' | 'kinds' | 'signa
 }
 
 async function run(
-  { minutes, seed, bootstrap }: ChaosCommandOptions & { readonly seed: number },
+  { minutes, seed, bootstrap, latencyGoal, maxRecovery }: ChaosCommandOptions & { readonly seed: number },
   { directory, ...running }: RunContext,
 ): Promise<ChaosReport> {
   const line = new ChaosLine()
@@ -86,6 +101,8 @@ async function run(
       ...running,
       minutes,
       seed,
+      latencyGoalMs: latencyGoal,
+      maxRecoveryMs: maxRecovery,
       version: VERSION,
       onProgress: line.show,
       clients: {
@@ -106,7 +123,11 @@ async function run(
 
 async function environmentOf(options: ChaosCommandOptions, directory: string): Promise<Environment> {
   const { bootstrap, containers, nodes = NODES, in: kind } = options
-  if (bootstrap === undefined) return createEnvironment({ nodes, directory, ...(kind !== undefined && { kind }) })
+  const hasSlowDevices = parseFaultKinds(options.faults).some(
+    (name) => name === 'slow-disk' || name === 'stalling-disk',
+  )
+  if (bootstrap === undefined)
+    return createEnvironment({ nodes, directory, hasSlowDevices, ...(kind !== undefined && { kind }) })
   const connection = await connectionSettings(options)
   // Check that the cluster is reachable. Skip this with --containers, because we start any stopped containers later.
   if (containers === undefined)
@@ -132,17 +153,20 @@ function checkCombination({ nodes = NODES, bootstrap, containers, faults, in: ki
 
 function parseFaultKinds(faults: string | undefined): readonly FaultKind[] {
   if (faults === undefined) return FAULTS
-  const names = splitList(faults)
-  const unknown = names.find((name) => !FAULTS.some((kind) => kind === name))
-  if (unknown === undefined && names.length > 0) return FAULTS.filter((kind) => names.includes(kind))
-  const nearest = unknown === undefined ? null : nearestName(unknown, FAULTS)
+  const names = splitList(faults).flatMap((name): readonly string[] => GROUPS.get(name) ?? [name])
+  const unknown = names.find((name) => !ALL_FAULTS.some((kind) => kind === name))
+  if (unknown === undefined && names.length > 0) return ALL_FAULTS.filter((kind) => names.includes(kind))
+  const nearest = unknown === undefined ? null : nearestName(unknown, [...ALL_FAULTS, ...GROUPS.keys()])
   const hint = nearest === null ? '' : `Did you mean ${nearest}? `
-  throw new UsageError(`--faults: "${unknown ?? ''}" is unknown.`, `${hint}The faults are ${FAULTS.join(', ')}.`)
+  throw new UsageError(
+    `--faults: "${unknown ?? ''}" is unknown.`,
+    `${hint}The faults are ${ALL_FAULTS.join(', ')}. The groups are sick and all.`,
+  )
 }
 
-/** Rejects explicitly requested faults that this environment does not support. */
+/** Rejects explicitly requested faults that this environment does not support. Those of a group are skipped. */
 function checkPossible(environment: Environment, { faults }: ChaosCommandOptions): void {
-  for (const kind of faults === undefined ? [] : parseFaultKinds(faults)) {
+  for (const kind of ALL_FAULTS.filter((name) => splitList(faults).includes(name))) {
     const reason = environment.whyUnsupported(kind)
     if (reason !== null)
       throw new UsageError(
@@ -160,20 +184,37 @@ function splitList(text = ''): readonly string[] {
 }
 
 function printReport(report: ChaosReport, files: ReportFiles): void {
-  const rows = summarizeFaults(report).map(({ kind, times, seconds, operations, longestStopMs }) => [
+  const rows = summarizeFaults(report).map(({ kind, times, seconds, operations, longestStopMs, recoveryMs }) => [
     kind,
     times,
     durationText(seconds * 1_000),
     operations,
     durationText(longestStopMs),
+    durationText(recoveryMs),
   ])
-  if (rows.length > 0) printTable(['FAULT', 'TIMES', 'ACTIVE', 'OPERATIONS', 'LONGEST TIME WITHOUT A WRITE'], rows)
+  if (rows.length > 0)
+    printTable(['FAULT', 'TIMES', 'ACTIVE', 'OPERATIONS', 'LONGEST TIME WITHOUT A WRITE', 'TIME TO RECOVER'], rows)
   for (const [reason, skipped] of Map.groupBy(report.skipped, (fault) => fault.reason))
     print(`skipped: ${skipped.map(({ kind }) => kind).join(', ')}, because ${reason}\n`)
-  const { violations } = report
+  const { violations, availability } = report
+  if (availability !== undefined) printAvailability(availability, report)
   print(`\nviolations  ${violations.length === 0 ? 'none' : violations.length}\n`)
   for (const { message } of violations) print(`\n${message}\n`)
   print(`\nreport      ${files.page}\n`)
+}
+
+/** Draws the slowest writes over time on a logarithmic scale, and lists the slow periods that have no known fault. */
+function printAvailability(availability: Availability, { faults }: ChaosReport): void {
+  const { maxMs } = availability
+  const step = Math.max(1, Math.ceil(maxMs.length / CHART_COLUMNS))
+  const bars = Array.from({ length: Math.ceil(maxMs.length / step) }, (_, column) => {
+    const ms = Math.max(...maxMs.slice(column * step, (column + 1) * step).map((latency) => latency ?? 0))
+    return ms === 0 ? ' ' : (CHART_BARS[Math.max(0, Math.round(2 * Math.log10(ms / 3)))] ?? '█')
+  })
+  print(`\nlatency     ${bars.join('')}\n`)
+  print(`            the slowest write of every ${step} s: ▂ 10 ms, ▄ 100 ms, ▆ 1 s, █ 10 s\n`)
+  for (const period of unexplainedPeriods(availability, faults))
+    print(`slow writes from ${stopwatchText(period.startedUs / 1_000)}, for ${durationText(lengthMs(period))}\n`)
 }
 
 function toJson(report: ChaosReport, files: ReportFiles): object {

@@ -2,6 +2,7 @@ import { assert } from '@millrace/base'
 import { closeSync, existsSync, ftruncateSync, openSync, readdirSync, readFileSync, rmSync, statfsSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { SerialQueue, run, tryRunSync } from '../nodes/commands.ts'
+import { mountSlowDevice, SLOW_DEVICE } from './slow-device.ts'
 import { Throttle, whyNoThrottle } from './throttle.ts'
 
 /** The size of the disk image. It is a sparse file, so only written blocks take space. */
@@ -17,6 +18,8 @@ fcntl.ioctl(os.open(sys.argv[1], os.O_RDONLY), 0x8004587D, struct.pack('I', 2))`
 
 /** An ext4 file system in a file, mounted for one node. Needs root on Linux. */
 export class ImageDisk {
+  /** Sets the delay of the block device. Null unless the disk was created with `canBeSlow`. */
+  delay: ((delayMs: number) => void) | null = null
   private readonly image: string
   private readonly directory: string
   /** Serializes changes, because faults may begin and end concurrently. */
@@ -31,11 +34,12 @@ export class ImageDisk {
     this.directory = directory
   }
 
-  async create(): Promise<void> {
+  async create({ canBeSlow = false } = {}): Promise<void> {
     const file = openSync(this.image, 'wx')
     ftruncateSync(file, DISK_BYTES)
     closeSync(file)
     await run(['mkfs.ext4', '-q', '-F', '-m', '0', '-E', 'lazy_journal_init=1', this.image])
+    if (canBeSlow) this.delay = await mountSlowDevice(this.image)
     await this.mount()
   }
 
@@ -99,27 +103,36 @@ export class ImageDisk {
   }
 
   private async mount(): Promise<void> {
-    await run(['mount', '-o', 'loop,discard,noinit_itable', this.image, this.directory])
+    const options = `loop,noinit_itable,${this.delay === null ? 'discard' : 'nodiscard'}`
+    await run(['mount', '-o', options, this.image, this.directory])
     this.mounted = true
+    if (this.delay === null) return
+    // Without direct I/O, a loop device serves one request at a time, and the delays would add up.
+    const device = await run(['findmnt', '--noheadings', '--output', 'SOURCE', this.directory])
+    await run(['losetup', '--direct-io=on', device.trim()])
   }
 }
 
 /** Unmounts the disk images whose file name satisfies `chosen`. With `remove`, also deletes them. */
 export function unmountImages(chosen: (name: string) => boolean, { remove }: { readonly remove: boolean }): void {
+  const images: string[] = []
   for (const device of readdirSync('/sys/block')) {
     const image = findBackingFile(device)
     if (image === null || !chosen(basename(image))) continue
     // Unfreeze the file system before unmounting it, or the processes that use it would block forever.
-    for (const directory of findMountPoints(device)) tryRunSync(['fsfreeze', '--unfreeze', directory])
+    for (const directory of findMountPoints(`/dev/${device}`)) tryRunSync(['fsfreeze', '--unfreeze', directory])
     // Unmount lazily, because a process that was just killed may still have files open.
     tryRunSync(['umount', '--lazy', `/dev/${device}`])
-    if (remove) rmSync(image, { force: true })
+    images.push(image)
   }
+  for (const image of findMountPoints(SLOW_DEVICE))
+    if (chosen(basename(image))) tryRunSync(['umount', '--lazy', '--no-canonicalize', image])
+  if (remove) for (const image of images) rmSync(image, { force: true })
 }
 
-function findMountPoints(device: string): readonly string[] {
+function findMountPoints(source: string): readonly string[] {
   const mounts = readFileSync('/proc/self/mounts', 'utf8').split('\n')
-  const points = mounts.filter((line) => line.startsWith(`/dev/${device} `)).map((line) => line.split(' ')[1] ?? '')
+  const points = mounts.filter((line) => line.startsWith(`${source} `)).map((line) => line.split(' ')[1] ?? '')
   return points.map((point) => point.replaceAll('\\040', ' '))
 }
 

@@ -15,6 +15,8 @@ const HOST = 253
 const ROUTER = 254
 /** The routing table for packets between nodes. While it is empty, the main table applies. */
 const BETWEEN_NODES = '100'
+/** The routing table for all packets, including those of clients. */
+const FROM_ANYWHERE = '101'
 
 /**
  * A Python script that delays packets through a TUN device named `late`, because not every kernel has `netem`. Closing
@@ -79,16 +81,25 @@ export class Network {
     return this.changes.run(() => this.apply(state))
   }
 
-  private async apply({ cut = [], delayMs = 0, loss = 0 }: LinkState): Promise<void> {
+  private async apply({ cut = [], unplugged = [], delayMs = 0, delayTo, loss = 0 }: LinkState): Promise<void> {
     const drop = ({ from, to }: Link): string => `-A FORWARD -s ${this.address(from)} -d ${this.address(to)} -j DROP`
     const lossy = `-A FORWARD -i node+ ! -o host -m statistic --mode random --probability ${loss / 100} -j DROP`
-    const rules = ['*filter', ':FORWARD ACCEPT', ...cut.map(drop), ...(loss > 0 ? [lossy] : []), 'COMMIT', '']
+    const silent = unplugged.flatMap((id) => [`-A FORWARD -i node${id} -j DROP`, `-A FORWARD -o node${id} -j DROP`])
+    const rules = [
+      '*filter',
+      ':FORWARD ACCEPT',
+      ...cut.map(drop),
+      ...silent,
+      ...(loss > 0 ? [lossy] : []),
+      'COMMIT',
+      '',
+    ]
     // Replaces all rules in one step.
     await run([...enter(`${this.name}-router`), 'iptables-restore'], rules.join('\n'))
-    await this.setDelay(delayMs)
+    await this.setDelay(delayMs, delayTo)
   }
 
-  private async setDelay(delayMs: number): Promise<void> {
+  private async setDelay(delayMs: number, to: number | undefined): Promise<void> {
     if (this.delay !== null && this.delay.exitCode === null && this.delay.signalCode === null) {
       const gone = once(this.delay, 'exit')
       this.delay.kill('SIGKILL')
@@ -106,7 +117,9 @@ export class Network {
       throw new MillraceError('IO_FAILED', 'Packets cannot be delayed: the helper process has exited.')
     await this.configure('router', [
       'link set late up txqueuelen 10000',
-      `route add default dev late table ${BETWEEN_NODES}`,
+      to === undefined
+        ? `route add default dev late table ${BETWEEN_NODES}`
+        : `route add ${this.address(to)} dev late table ${FROM_ANYWHERE}`,
     ])
   }
 
@@ -122,6 +135,7 @@ export class Network {
       'link set host up',
       'rule add pref 10 iif late lookup main',
       `rule add pref 11 from ${nodes} to ${nodes} lookup ${BETWEEN_NODES}`,
+      `rule add pref 12 lookup ${FROM_ANYWHERE}`,
     ])
     await run([...enter(`${this.name}-router`), 'sh', '-c', 'echo 1 > /proc/sys/net/ipv4/ip_forward'])
     const host = [

@@ -8,6 +8,7 @@ import { hostname } from 'node:os'
 import { join } from 'node:path'
 import type { Link } from '../types.ts'
 import { NodeClock } from '../faults/clock.ts'
+import { SlowSyncs } from '../faults/slow-syncs.ts'
 import { run, tryRunSync } from './commands.ts'
 import {
   type ClusterSettings,
@@ -15,6 +16,7 @@ import {
   type LinkState,
   type Machines,
   type NodeSettings,
+  withoutDelays,
   withoutDrops,
 } from './machines.ts'
 import { ProcessNode } from './process-node.ts'
@@ -29,7 +31,7 @@ const LABEL = `millrace.chaos=${hostname()}`
 const IN_VOLUME = 'the files are in a volume of the container engine'
 const NO_DELAY = 'packets between containers cannot be delayed'
 const IMPOSSIBLE: Machines['impossible'] = {
-  'slow-links': NO_DELAY,
+  ...withoutDelays(NO_DELAY),
   'full-disk': IN_VOLUME,
   'hanging-disk': IN_VOLUME,
   'power-cut': IN_VOLUME,
@@ -65,7 +67,7 @@ class ContainerNode extends ProcessNode {
       `NODE_OPTIONS=${this.nodeOptions()}`,
     ]
     await docker('create', ...options, ...attachArgs, this.image)
-    for (const file of ['server.properties', ...NodeClock.FILES]) await this.copy(file)
+    for (const file of ['server.properties', ...NodeClock.FILES, ...SlowSyncs.FILES]) await this.copy(file)
   }
 
   override async wipe(): Promise<void> {
@@ -80,6 +82,11 @@ class ContainerNode extends ProcessNode {
   override async shiftClock(byMs: number): Promise<void> {
     await super.shiftClock(byMs)
     await this.copy(NodeClock.FILES[1])
+  }
+
+  override async delayDisk(delayMs: number): Promise<void> {
+    await super.delayDisk(delayMs)
+    await this.copy(SlowSyncs.FILES[1])
   }
 
   protected override command(): readonly string[] {
@@ -183,7 +190,7 @@ function isHere(pid: number, container: string): boolean {
  */
 async function setLinks(
   owners: readonly NetworkOwner[],
-  { cut = [], delayMs = 0, loss = 0 }: LinkState,
+  { cut = [], unplugged = [], delayMs = 0, loss = 0 }: LinkState,
 ): Promise<void> {
   if (delayMs > 0) throw new MillraceError('CONFIG_INVALID', `The network cannot be changed: ${NO_DELAY}.`)
   for (const [at, { pid }] of owners.entries()) {
@@ -191,6 +198,8 @@ async function setLinks(
     const lose = ({ address }: NetworkOwner): string =>
       `-A INPUT -s ${address} -m statistic --mode random --probability ${loss / 100} -j DROP`
     const rules = [...cut.filter(({ to }) => to === at + 1).map(drop), ...(loss > 0 ? owners.map(lose) : [])]
+    if (unplugged.includes(at + 1)) rules.push('-A INPUT ! -i lo -j DROP')
+    for (const from of unplugged) if (from !== at + 1) rules.push(drop({ from, to: at + 1 }))
     const text = ['*filter', ':INPUT ACCEPT', ...rules, 'COMMIT', ''].join('\n')
     await run(['nsenter', `--net=/proc/${pid}/ns/net`, 'iptables-restore'], text)
   }

@@ -19,6 +19,11 @@ export interface EnvironmentOptions {
   readonly nodes: number
   /** Where the nodes keep their files, in subdirectories `n1`, `n2` and so on. Default: a new temporary directory. */
   readonly directory?: string
+  /**
+   * Whether `delayDisk` slows the block device, where that is possible. This makes all disk I/O cost more CPU time.
+   * Otherwise it delays the syncs inside the node's process.
+   */
+  readonly hasSlowDevices?: boolean
   /** The container image. Default `millrace:local`. */
   readonly image?: string
   /** Lines for server.properties of every node. */
@@ -41,6 +46,7 @@ export async function createEnvironment(options: EnvironmentOptions): Promise<En
     program: options.program ?? [process.execPath, process.argv[1] as string],
     nodeOptions: options.nodeOptions ?? [],
     overrides: options.overrides ?? [],
+    hasSlowDevices: options.hasSlowDevices ?? false,
   }
   const removeFiles = (): void => {
     const isOwn = options.directory === undefined

@@ -11,6 +11,8 @@ export interface NodeSettings {
   readonly nodeOptions: readonly string[]
   /** Lines for server.properties. */
   readonly overrides: readonly string[]
+  /** Whether nodes with their own disks get block devices that can be slowed. */
+  readonly hasSlowDevices?: boolean
   /** The path under which a node sees its own directory, if that differs from the path on the host. */
   readonly seenDirectory?: string
 }
@@ -45,13 +47,20 @@ export function withoutDrops(reason: string): Machines['impossible'] {
     'cut-partly': reason,
     'cut-ring': reason,
     'lossy-links': reason,
+    'flapping-link': reason,
+    'vanished-node': reason,
   }
+}
+
+/** Marks every fault that needs to delay packets as unsupported, with this reason. */
+export function withoutDelays(reason: string): Machines['impossible'] {
+  return { 'slow-links': reason, 'slow-node-link': reason }
 }
 
 /** Implements `links` for machines that do not support network faults. */
 export function fixedLinks(reason: string): Machines['links'] {
-  return async ({ cut = [], delayMs = 0, loss = 0 }) => {
-    if (cut.length > 0 || delayMs > 0 || loss > 0)
+  return async ({ cut = [], unplugged = [], delayMs = 0, loss = 0 }) => {
+    if (cut.length > 0 || unplugged.length > 0 || delayMs > 0 || loss > 0)
       throw new MillraceError('CONFIG_INVALID', `The network cannot be changed: ${reason}.`)
   }
 }

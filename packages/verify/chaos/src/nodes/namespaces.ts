@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import type { FaultKind } from '../types.ts'
 import { tryRunSync } from './commands.ts'
 import { ImageDisk, unmountImages } from '../faults/disk.ts'
-import type { ClusterSettings, Machines, NodeSettings } from './machines.ts'
+import { type ClusterSettings, type Machines, type NodeSettings, withoutDelays } from './machines.ts'
 import { Network, removeNamespaces } from '../faults/network.ts'
 import { removeThrottles } from '../faults/throttle.ts'
 import { ProcessNode } from './process-node.ts'
@@ -38,6 +38,11 @@ class NamespaceNode extends ProcessNode {
 
   override hangDisk(hangs: boolean): Promise<void> {
     return hangs && this.running ? this.disk.hang(this.pid) : this.disk.resume()
+  }
+
+  override async delayDisk(delayMs: number): Promise<void> {
+    if (this.disk.delay === null) await super.delayDisk(delayMs)
+    else this.disk.delay(delayMs)
   }
 
   protected override async signal(signal: NodeJS.Signals): Promise<void> {
@@ -80,7 +85,8 @@ export async function createNamespaces(count: number, settings: NodeSettings): P
     const network = await Network.create(run, count)
     const addresses = Array.from({ length: count }, (_, at) => addressOf(network, at + 1))
     const nodes = addresses.map((_, at) => new NamespaceNode(at + 1, { ...settings, addresses }, network))
-    for (const { disk } of nodes) await disk.create()
+    const canBeSlow = settings.hasSlowDevices === true && existsSync('/dev/fuse') && hasPython()
+    for (const { disk } of nodes) await disk.create({ canBeSlow })
     return { nodes, addresses, impossible: impossible(), links: (state) => network.links(state), remove }
   } catch (error) {
     remove()
@@ -93,7 +99,10 @@ function addressOf(network: Network, id: number): NodeAddress {
 }
 
 function impossible(): Partial<Record<FaultKind, string>> {
-  if (!tryRunSync(['python3', '--version']))
-    return { 'power-cut': 'it needs python3', 'slow-links': 'it needs python3' }
-  return existsSync('/dev/net/tun') ? {} : { 'slow-links': 'it needs /dev/net/tun' }
+  if (!hasPython()) return { 'power-cut': 'it needs python3', ...withoutDelays('it needs python3') }
+  return existsSync('/dev/net/tun') ? {} : withoutDelays('it needs /dev/net/tun')
+}
+
+function hasPython(): boolean {
+  return tryRunSync(['python3', '--version'])
 }

@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import type { ChaosNode } from '../types.ts'
 import { NodeClock } from '../faults/clock.ts'
 import { damageFiles } from '../faults/damage.ts'
+import { SlowSyncs } from '../faults/slow-syncs.ts'
 import { isListening, KillableProcess } from './killable-process.ts'
 import type { ClusterSettings } from './machines.ts'
 import { nodeFiles, type NodeAddress, type NodeFiles, formatProperties } from './properties.ts'
@@ -20,6 +21,7 @@ export class ProcessNode extends KillableProcess implements ChaosNode {
   protected readonly address: NodeAddress
   private readonly settings: ClusterSettings
   private readonly clock: NodeClock
+  private readonly syncs: SlowSyncs
 
   constructor(id: number, settings: ClusterSettings) {
     super()
@@ -30,6 +32,7 @@ export class ProcessNode extends KillableProcess implements ChaosNode {
     mkdirSync(this.files.disk, { recursive: true })
     writeFileSync(this.files.properties, formatProperties(id, settings, this.files.data))
     this.clock = new NodeClock(this.files.directory, settings.seenDirectory)
+    this.syncs = new SlowSyncs(this.files.directory, settings.seenDirectory)
   }
 
   async start(): Promise<void> {
@@ -68,6 +71,10 @@ export class ProcessNode extends KillableProcess implements ChaosNode {
     return Promise.reject(impossible('it has no disk of its own'))
   }
 
+  async delayDisk(delayMs: number): Promise<void> {
+    this.syncs.set(delayMs)
+  }
+
   async wipe(): Promise<void> {
     assert(!this.running, `node ${this.id} is running, so its files cannot be deleted`)
     for (const name of readdirSync(this.files.disk))
@@ -94,7 +101,7 @@ export class ProcessNode extends KillableProcess implements ChaosNode {
   }
 
   protected nodeOptions(): string {
-    return [...this.settings.nodeOptions, this.clock.option].join(' ')
+    return [...this.settings.nodeOptions, this.clock.option, this.syncs.option].join(' ')
   }
 
   protected override async signal(signal: NodeJS.Signals): Promise<void> {

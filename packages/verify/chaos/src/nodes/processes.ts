@@ -1,19 +1,20 @@
 import { currentSystem } from '@millrace/runtime'
 import { freePorts } from '@millrace/testing'
-import { fixedLinks, type Machines, type NodeSettings, withoutDrops } from './machines.ts'
+import { fixedLinks, type Machines, type NodeSettings, withoutDelays, withoutDrops } from './machines.ts'
 import { ProcessNode } from './process-node.ts'
 import type { NodeAddress } from './properties.ts'
 
 const LINKS =
   'the nodes are processes on 127.0.0.1, so network faults cannot be injected; root on Linux can use namespaces'
 const DISK = 'the nodes share the disk of this machine; root on Linux can use namespaces'
+const PAUSE = 'Windows cannot pause a process'
 const IMPOSSIBLE: Machines['impossible'] = {
   ...withoutDrops(LINKS),
-  'slow-links': LINKS,
+  ...withoutDelays(LINKS),
   'full-disk': DISK,
   'hanging-disk': DISK,
   'power-cut': DISK,
-  ...(currentSystem().hasSignals ? {} : { pause: 'Windows cannot pause a process' }),
+  ...(currentSystem().hasSignals ? {} : { pause: PAUSE, 'repeated-pauses': PAUSE }),
 }
 
 /** Creates nodes as plain local processes with separate ports, without starting them. Works on every platform. */

@@ -1,5 +1,5 @@
 import type { Operation, OperationKind } from '@millrace/history-checker'
-import type { ChaosReport } from '../types.ts'
+import type { Availability, ChaosReport } from '../types.ts'
 import { type Bar, buildBars } from './fault-bars.ts'
 import { type Excerpt, buildExcerpt } from './excerpt.ts'
 
@@ -23,6 +23,7 @@ export interface PageData extends Excerpt {
   readonly bars: readonly Bar[]
   /** The intervals in which no write succeeded. */
   readonly gaps: readonly Gap[]
+  readonly availability?: Availability | undefined
 }
 
 export interface Gap {
@@ -71,6 +72,7 @@ export function buildPageData(report: ChaosReport): PageData {
     unknown,
     bars: buildBars(report.faults),
     gaps: findGaps(report.history),
+    availability: report.availability,
     ...buildExcerpt(report),
   }
 }

@@ -1,5 +1,6 @@
-import type { ChaosReport, FaultRecord } from '../types.ts'
-import { pluralize, countText, html, Markup, scriptData, stopwatchText } from '@millrace/base'
+import { lengthMs, unexplainedPeriods } from '../run/availability.ts'
+import type { ChaosReport, FaultRecord, Period } from '../types.ts'
+import { pluralize, countText, durationText, html, Markup, scriptData, stopwatchText } from '@millrace/base'
 import { Operations } from './operations.ts'
 import { type PageData, buildPageData } from './page-data.ts'
 import { STYLE } from './style.ts'
@@ -107,15 +108,16 @@ function renderTimeline({ succeeded }: PageData): Markup {
     html`<span class="key" style="--dot: var(--${color})">${name}</span>`
   return html`<section id="run">
     <div class="head">
-      <h2>Operations per second</h2>
+      <h2>Latency and operations per second</h2>
       ${succeeded.map(({ kind }, at) => key(`kind-${at}`, kind))} ${key('bad', 'failed')}
       ${key('unsure', 'no response')}
       <button id="whole" hidden>Whole run</button>
     </div>
     <div id="timeline"><noscript>The timeline needs JavaScript.</noscript></div>
     <p class="soft">
-      Above: the faults, red where no majority of the nodes was left. Shaded: no write succeeded for two seconds or
-      more. Drag across a range to zoom in.
+      Above: the faults, red where no majority of the nodes was left. Middle: the slowest and, in blue, the median
+      acks=all write, shaded while writes missed the dashed goal. Below: operations, shaded where no write succeeded for
+      two seconds or more. Drag across a range to zoom in.
     </p>
   </section>`
 }
@@ -153,7 +155,7 @@ function renderOperations({ history }: ChaosReport): Markup {
   </section>`
 }
 
-function renderFaults({ faults, skipped }: ChaosReport): Markup {
+function renderFaults({ faults, skipped, availability }: ChaosReport): Markup {
   return html`<section>
     <h2>Faults</h2>
     <div class="scroll">
@@ -166,10 +168,12 @@ function renderFaults({ faults, skipped }: ChaosReport): Markup {
             <th class="number">Lasted</th>
             <th>Majority left</th>
             <th class="number">Operations that succeeded</th>
+            <th class="number">Time to recover</th>
           </tr>
         </thead>
         <tbody>
           ${faults.map(faultRow)}
+          ${availability === undefined ? [] : unexplainedPeriods(availability, faults).map(periodRow)}
         </tbody>
       </table>
     </div>
@@ -177,7 +181,7 @@ function renderFaults({ faults, skipped }: ChaosReport): Markup {
   </section>`
 }
 
-function faultRow({ kind, detail, startedUs, endedUs, majority, succeeded }: FaultRecord): Markup {
+function faultRow({ kind, detail, startedUs, endedUs, majority, succeeded, recoveryMs }: FaultRecord): Markup {
   return html`<tr>
     <td>${kind}</td>
     <td>${detail}</td>
@@ -185,5 +189,14 @@ function faultRow({ kind, detail, startedUs, endedUs, majority, succeeded }: Fau
     <td class="number">${((endedUs - startedUs) / S).toFixed(1)} s</td>
     <td>${majority ? 'yes' : 'no'}</td>
     <td class="number ${majority && succeeded === 0 ? 'none' : ''}">${countText(succeeded)}</td>
+    <td class="number">${recoveryMs === undefined ? '' : durationText(recoveryMs)}</td>
+  </tr>`
+}
+
+function periodRow(period: Period): Markup {
+  return html`<tr>
+    <td colspan="2">slow writes, cause not injected by this run</td>
+    <td class="number">${stopwatchText(period.startedUs / 1_000)}</td>
+    <td colspan="4" class="number">${durationText(lengthMs(period))}</td>
   </tr>`
 }

@@ -64,6 +64,9 @@ button[aria-pressed='true'] { background: var(--own); border-color: var(--unsure
 #timeline .grid { stroke: var(--edge) }
 #timeline .base { stroke: var(--soft) }
 #timeline .healed { stroke: var(--good); stroke-dasharray: 4 3 }
+#timeline .goal { stroke: var(--soft); stroke-dasharray: 4 3 }
+#timeline .slowest { fill: none; stroke: var(--text); stroke-width: 1.2 }
+#timeline .median { fill: none; stroke: var(--kind-0); stroke-width: 1.5 }
 #timeline .mark { stroke: var(--bad); stroke-width: 1.5 }
 ${Array.from({ length: 7 }, (_, at) => `.kind-${at} { fill: var(--kind-${at}) }`).join('\n')}
 .lost-0 { fill: var(--bad) }

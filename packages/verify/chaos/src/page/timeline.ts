@@ -1,9 +1,10 @@
+import type { Availability } from '../types.ts'
 import type { PageDocument, PageElement } from './browser.ts'
 import type { PageData } from './page-data.ts'
 
 export interface TimelineData extends Pick<
   PageData,
-  'seconds' | 'healed' | 'succeeded' | 'failed' | 'unknown' | 'bars' | 'gaps'
+  'seconds' | 'healed' | 'succeeded' | 'failed' | 'unknown' | 'bars' | 'gaps' | 'availability'
 > {
   /** The text that explains the red bars to the reader. Default: `no majority`. */
   readonly severeText?: string
@@ -48,13 +49,14 @@ export class Timeline {
   draw(): void {
     const { data, chartHeight, lostHeight } = this
     const width = this.root.clientWidth
-    const top = this.barsHeight + 14
+    const top = this.barsHeight + 14 + this.latencyHeight
     const height = top + chartHeight + lostHeight + 24
     const svg = this.shape('svg', { width, height, viewBox: `0 0 ${width} ${height}`, role: 'img' })
     svg.setAttribute('aria-label', 'Operations per second and faults over the run')
-    this.drawGaps(svg, top)
+    this.drawGaps(svg, data.gaps, top)
     this.drawAxis(svg, top)
     this.drawCounts(svg, top)
+    if (data.availability !== undefined) this.drawLatency(svg, data.availability)
     this.drawBars(svg)
     if (data.healed > this.from && data.healed < this.to) this.drawLine(svg, data.healed, 'healed', 'faults healed')
     for (const mark of this.marks) if (mark >= this.from && mark <= this.to) this.drawLine(svg, mark, 'mark', '')
@@ -80,6 +82,10 @@ export class Timeline {
 
   private get barsHeight(): number {
     return this.data.bars.reduce((max, { row }) => Math.max(max, row + 1), 0) * this.rowHeight
+  }
+
+  private get latencyHeight(): number {
+    return this.data.availability === undefined ? 0 : 190
   }
 
   private x(second: number): number {
@@ -116,8 +122,31 @@ export class Timeline {
     }
   }
 
-  private drawGaps(svg: PageElement, top: number): void {
-    for (const { from, to } of this.data.gaps) {
+  private drawLatency(svg: PageElement, { latencyGoalMs, medianMs, maxMs, slowPeriods }: Availability): void {
+    const top = this.barsHeight + 14
+    // The scale is logarithmic, from 1 ms to 100 s.
+    const y = (ms: number): number => top + this.chartHeight * (1 - Math.min(5, Math.log10(Math.max(1, ms))) / 5)
+    const rule = (ms: number, kind: string): void => {
+      svg.append(this.shape('line', { x1: this.left, x2: this.x(this.to), y1: y(ms), y2: y(ms), class: kind }))
+      this.text(svg, ms < 1_000 ? `${ms} ms` : `${ms / 1_000} s`, { x: this.left - 8, y: y(ms) + 4, class: 'row' })
+    }
+    const periods = slowPeriods.map(({ startedUs, endedUs }) => ({ from: startedUs / 1e6, to: endedUs / 1e6 }))
+    this.drawGaps(svg, periods, top)
+    this.text(svg, 'write latency', { x: this.left - 8, y: top + 12, class: 'row' })
+    for (const ms of [1, 10, 100, 1_000, 10_000]) if (Math.abs(y(ms) - y(latencyGoalMs)) > 12) rule(ms, 'grid')
+    rule(latencyGoalMs, 'goal')
+    for (const [name, series] of Object.entries({ slowest: maxMs, median: medianMs })) {
+      const steps = series.map((ms, second) => {
+        if (ms === null || second + 1 <= this.from || second >= this.to) return ''
+        const command = second > this.from && series[second - 1] !== null ? 'L' : 'M'
+        return `${command}${this.x(Math.max(this.from, second))} ${y(ms)}H${this.x(Math.min(this.to, second + 1))}`
+      })
+      svg.append(this.shape('path', { d: steps.join(''), class: name }))
+    }
+  }
+
+  private drawGaps(svg: PageElement, gaps: TimelineData['gaps'], top: number): void {
+    for (const { from, to } of gaps) {
       if (to < this.from || from > this.to) continue
       const start = this.x(Math.max(from, this.from))
       const width = this.x(Math.min(to, this.to)) - start
@@ -188,7 +217,7 @@ export class Timeline {
     const step = steps.find((each) => (to - from) / each <= 12) ?? 7_200
     for (let second = Math.ceil(from / step) * step; second <= to; second += step) {
       const x = this.x(second)
-      svg.append(this.shape('line', { x1: x, x2: x, y1: top, y2: bottom, class: 'grid' }))
+      svg.append(this.shape('line', { x1: x, x2: x, y1: top - this.latencyHeight, y2: bottom, class: 'grid' }))
       this.text(svg, this.clock(second), { x, y: bottom + 16, class: 'time' })
     }
     const y = top + chartHeight + 0.5
@@ -197,7 +226,7 @@ export class Timeline {
 
   private drawLine(svg: PageElement, second: number, kind: string, label: string): void {
     const x = this.x(second)
-    const bottom = this.barsHeight + 14 + this.chartHeight + this.lostHeight
+    const bottom = this.barsHeight + 14 + this.latencyHeight + this.chartHeight + this.lostHeight
     svg.append(this.shape('line', { x1: x, x2: x, y1: 0, y2: bottom, class: kind }))
     if (label !== '') this.text(svg, label, { x: x - 5, y: this.barsHeight + 24, class: 'row' })
   }

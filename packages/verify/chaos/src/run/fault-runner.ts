@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Random } from '@millrace/base'
 import type { ChaosNode, Environment, FaultKind, FaultRecord } from '../types.ts'
-import { hasMajority, mergeStates } from './links.ts'
+import { hasMajority, mergeStates, type NetworkState } from './links.ts'
 import type { Mix, PlannedFault } from './schedule.ts'
 
 export interface FaultRunnerDeps {
@@ -29,6 +29,8 @@ interface ActiveFault {
   detail: string
   /** The nodes that the fault takes down. */
   down: readonly number[]
+  /** What the fault does to the network at this moment. */
+  network: NetworkState
   /** Whether a majority has been available throughout this fault. */
   majority: boolean
 }
@@ -37,6 +39,20 @@ interface ActiveFault {
 interface Effect {
   readonly begin: (node: ChaosNode) => Promise<void>
   readonly end: (node: ChaosNode) => Promise<void>
+  /** Makes the effect repeat for as long as the fault lasts. */
+  readonly cycle?: { readonly onMs: number; readonly offMs: number }
+}
+
+/** The delay of a slow disk, and of a slow node's link. */
+const SLOW_MS = 300
+const STALLS = { onMs: 3_000, offMs: 2_000 }
+const PAUSES = { onMs: 1_500, offMs: 1_500 }
+const FLAPS = { onMs: 4_000, offMs: 4_000 }
+
+const PAUSED: Effect = { begin: (node) => node.pause(), end: (node) => node.resume() }
+
+function delayedDisk(delayMs: number): Effect {
+  return { begin: (node) => node.delayDisk(delayMs), end: (node) => node.delayDisk(0) }
 }
 
 /** These faults leave their nodes available. */
@@ -74,7 +90,8 @@ export class FaultRunner {
     const { nowUs, progress, onProblem } = this.deps
     const down = HARMLESS.has(fault.kind) ? [] : fault.nodes
     const detail = describeTargets(fault)
-    const active = { fault, startedUs: nowUs(), progress: progress(), detail, down, majority: true }
+    const { network = {} } = fault
+    const active = { fault, network, startedUs: nowUs(), progress: progress(), detail, down, majority: true }
     this.active.add(active)
     this.noteMajority()
     await this.effect(active).catch((error: Error) => onProblem(`${fault.kind}, ${active.detail}: ${error.message}`))
@@ -87,31 +104,57 @@ export class FaultRunner {
 
   private effect(active: ActiveFault): Promise<void> {
     const { kind, nodes, byMs = 0 } = active.fault
+    const reconnect = (): Promise<void> => this.setNetwork(active, {})
+    const unplug = (): Promise<void> => this.setNetwork(active, { unplugged: nodes })
     switch (kind) {
       case 'rolling-restart':
         return this.restart(active)
       case 'clock-jump':
         return this.onNodes(active, { begin: (node) => node.shiftClock(byMs), end: (node) => node.shiftClock(-byMs) })
       case 'pause':
-        return this.onNodes(active, { begin: (node) => node.pause(), end: (node) => node.resume() })
+        return this.onNodes(active, PAUSED)
+      case 'repeated-pauses':
+        return this.onNodes(active, { ...PAUSED, cycle: PAUSES })
+      case 'slow-disk':
+        return this.onNodes(active, delayedDisk(SLOW_MS))
+      case 'stalling-disk':
+        return this.onNodes(active, { ...delayedDisk(STALLS.onMs), cycle: STALLS })
+      case 'slow-node-link':
+        return this.onNodes(active, {
+          begin: ({ id }) => this.setNetwork(active, { delayMs: SLOW_MS, delayTo: id }),
+          end: reconnect,
+        })
+      case 'flapping-link':
+        return this.onNodes(active, { begin: unplug, end: reconnect, cycle: FLAPS })
+      case 'vanished-node':
+        return this.onNodes(active, {
+          begin: (node) => unplug().then(() => node.pause()),
+          end: (node) => reconnect().finally(() => node.resume()),
+        })
       case 'full-disk':
         return this.onNodes(active, { begin: (node) => node.fillDisk(true), end: (node) => node.fillDisk(false) })
       case 'hanging-disk':
         return this.onNodes(active, { begin: (node) => node.hangDisk(true), end: (node) => node.hangDisk(false) })
       default:
-        if (nodes.length === 0) return this.disturbLinks(active.fault)
+        if (nodes.length === 0) return this.disturbLinks(active)
         return this.onNodes(active, { begin: (node) => this.bringDown(node, active), end: (node) => node.start() })
     }
   }
 
-  private async onNodes({ fault }: ActiveFault, { begin, end }: Effect): Promise<void> {
+  private async onNodes({ fault }: ActiveFault, { begin, end, cycle }: Effect): Promise<void> {
     const nodes = fault.nodes.map((id) => this.node(id))
-    try {
-      await Promise.all(nodes.map(begin))
-      await this.wait(fault.forMs)
-    } finally {
-      await Promise.all(nodes.map(end))
-    }
+    const { onMs, offMs } = cycle ?? { onMs: fault.forMs, offMs: 0 }
+    let leftMs = fault.forMs
+    do {
+      try {
+        await Promise.all(nodes.map(begin))
+        await this.wait(Math.min(onMs, leftMs))
+      } finally {
+        await Promise.all(nodes.map(end))
+      }
+      if (leftMs > onMs) await this.wait(Math.min(offMs, leftMs - onMs))
+      leftMs -= onMs + offMs
+    } while (leftMs > 0 && !this.deps.signal.aborted)
   }
 
   private async bringDown(node: ChaosNode, active: ActiveFault): Promise<void> {
@@ -137,21 +180,23 @@ export class FaultRunner {
     }
   }
 
-  private async disturbLinks({ forMs, network }: PlannedFault): Promise<void> {
-    const { environment } = this.deps
-    // Apply the combined state of all active network faults, except for `but`, which is ending.
-    const apply = (but?: PlannedFault['network']): Promise<void> =>
-      environment.links(mergeStates(this.networks.filter((state) => state !== but)))
+  private async disturbLinks(active: ActiveFault): Promise<void> {
     try {
-      await apply()
-      await this.wait(forMs)
+      await this.setNetwork(active, active.network)
+      await this.wait(active.fault.forMs)
     } finally {
-      await apply(network)
+      await this.setNetwork(active, {})
     }
   }
 
-  private get networks() {
-    return [...this.active].flatMap(({ fault: { network } }) => (network === undefined ? [] : [network]))
+  /** Changes what one fault does to the network, and applies the combined state of all faults. */
+  private setNetwork(active: ActiveFault, network: NetworkState): Promise<void> {
+    active.network = network
+    return this.deps.environment.links(mergeStates(this.networks))
+  }
+
+  private get networks(): readonly NetworkState[] {
+    return [...this.active].map(({ network }) => network)
   }
 
   /**

@@ -30,7 +30,15 @@ export function mergeStates(states: readonly NetworkState[]): NetworkState {
   const cut = new Map(states.flatMap(({ cut: links = [] }) => links).map((link) => [`${link.from}>${link.to}`, link]))
   const delayMs = Math.max(0, ...states.map((state) => state.delayMs ?? 0))
   const loss = Math.max(0, ...states.map((state) => state.loss ?? 0))
-  return { ...(cut.size > 0 && { cut: [...cut.values()] }), ...(delayMs > 0 && { delayMs }), ...(loss > 0 && { loss }) }
+  const unplugged = states.flatMap((state) => state.unplugged ?? [])
+  const delayTo = states.find((state) => state.delayMs === delayMs)?.delayTo
+  return {
+    ...(cut.size > 0 && { cut: [...cut.values()] }),
+    ...(unplugged.length > 0 && { unplugged }),
+    ...(delayTo !== undefined && { delayTo }),
+    ...(delayMs > 0 && { delayMs }),
+    ...(loss > 0 && { loss }),
+  }
 }
 
 /** Whether more than half of all nodes are up and reach each other in both directions. */

@@ -7,7 +7,7 @@ import type { ChaosNode, Environment, FaultKind } from '../types.ts'
 const runProgram = promisify(execFile)
 
 const NOT_OWN = 'this requires nodes that millrace chaos has started itself'
-const FOR_CONTAINERS: ReadonlySet<FaultKind> = new Set(['kill', 'pause', 'rolling-restart'])
+const FOR_CONTAINERS: ReadonlySet<FaultKind> = new Set(['kill', 'pause', 'repeated-pauses', 'rolling-restart'])
 
 export interface OwnClusterOptions {
   /** `host:port` of one or more brokers. */
@@ -86,6 +86,7 @@ class ContainerNode implements ChaosNode {
   readonly cutPower = impossible
   readonly fillDisk = impossible
   readonly hangDisk = impossible
+  readonly delayDisk = impossible
   readonly wipe = impossible
   readonly damage = impossible
   readonly shiftClock = impossible

@@ -3,10 +3,11 @@ import { MillraceError } from '@millrace/base'
 import { SeededRandom } from '@millrace/runtime'
 import { type ClientWorkload, createWorkload, type WorkloadOptions } from '../clients/workload.ts'
 import { type ChaosReport, type Environment, type FaultKind, type FaultRecord, FAULTS } from '../types.ts'
+import { LATENCY_GOAL_MS, measureAvailability, timeToRecoverMs, writesOf } from './availability.ts'
 import { FaultRunner } from './fault-runner.ts'
 import { Health } from './health.ts'
 import { type Mix, schedule } from './schedule.ts'
-import { checkClients, checkProgress, type Verdict, violation } from './verdict.ts'
+import { checkClients, checkProgress, checkRecovery, type Verdict, violation } from './verdict.ts'
 
 /** The options of `runChaos`. */
 export interface ChaosOptions {
@@ -16,8 +17,12 @@ export interface ChaosOptions {
   readonly minutes: number
   /** The seed of the fault schedule. */
   readonly seed: number
-  /** The kinds of faults to inject. Default: all that the environment supports. */
+  /** The kinds of faults to inject. Default: those of `FAULTS` that the environment supports. */
   readonly kinds?: readonly FaultKind[]
+  /** A write that takes longer than this is slow. Default 250. */
+  readonly latencyGoalMs?: number | undefined
+  /** A longer time to recover is a violation. Default: no limit. */
+  readonly maxRecoveryMs?: number | undefined
   /** An explicit fault schedule, to use instead of the seeded schedule. */
   readonly mixes?: Iterable<Mix>
   /**
@@ -112,6 +117,7 @@ class ChaosRun {
   async run(): Promise<ChaosReport> {
     await this.start()
     this.enter('faults')
+    const startedUs = this.nowUs()
     await this.injectFaults()
     this.enter('healing')
     const healedUs = this.nowUs()
@@ -121,8 +127,13 @@ class ChaosRun {
     this.workload.denied.throwIfAborted()
     const readUs = this.nowUs()
     this.enter('checking')
-    const { environment, seed, version } = this.options
-    const faults = this.runner.records.toSorted((a, b) => a.startedUs - b.startedUs)
+    const { environment, seed, version, latencyGoalMs = LATENCY_GOAL_MS, maxRecoveryMs = Infinity } = this.options
+    // The first writes also wait for connections and producer IDs, which is not the effect of a fault.
+    const writes = writesOf(this.workload.history, readUs).filter(({ invokedUs }) => invokedUs >= startedUs)
+    const availability = measureAvailability(writes, { startedUs, endedUs: healedUs }, latencyGoalMs)
+    const faults = this.runner.records
+      .toSorted((a, b) => a.startedUs - b.startedUs)
+      .map((fault) => ({ ...fault, recoveryMs: timeToRecoverMs(writes, fault, latencyGoalMs) }))
     return {
       seed,
       environment: environment.name,
@@ -132,12 +143,14 @@ class ChaosRun {
       readUs,
       faults,
       schedule: { minutes: this.options.minutes, nodes: environment.nodes.length, kinds: this.possible },
+      availability,
       skipped: this.skipped,
       history: this.workload.history,
       violations: [
         ...unhealed,
         ...unread,
         ...checkProgress(faults),
+        ...checkRecovery(faults, availability, maxRecoveryMs),
         ...checkClients(this.workload, unread.length === 0),
       ],
     }

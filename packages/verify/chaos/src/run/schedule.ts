@@ -1,6 +1,6 @@
 import { Draw } from '@millrace/base'
 import { SeededRandom } from '@millrace/runtime'
-import type { FaultKind } from '../types.ts'
+import { type FaultKind, SICK_FAULTS } from '../types.ts'
 import { drawNetwork, type NetworkKind, type NetworkState, shuffle } from './links.ts'
 
 /** A fault of the schedule. */
@@ -44,6 +44,9 @@ const EVERY = [5 * S, 10 * S] as const
 /** One in this many mixes has no faults. */
 const QUIET_OF = 4
 
+/** A sick node stays sick for long enough to show whether the cluster heals itself. */
+const SICK_FOR = [30 * S, 45 * S] as const
+
 /** How long a fault lasts. */
 const LASTS: Readonly<Record<FaultKind, readonly [number, number]>> = {
   kill: [1 * S, 15 * S],
@@ -61,12 +64,20 @@ const LASTS: Readonly<Record<FaultKind, readonly [number, number]>> = {
   'power-cut': [2 * S, 10 * S],
   'rolling-restart': [25 * S, 30 * S],
   'clock-jump': [5 * S, 20 * S],
+  'slow-disk': SICK_FOR,
+  'stalling-disk': SICK_FOR,
+  'repeated-pauses': SICK_FOR,
+  'slow-node-link': SICK_FOR,
+  'flapping-link': SICK_FOR,
+  'vanished-node': SICK_FOR,
 }
 
+/** Faults that occur alone and begin with all replicas in sync, so that their time to recover is their own. */
+const SICK: ReadonlySet<FaultKind> = new Set(SICK_FAULTS)
 /** Faults that can destroy data, including data that no other replica has. */
 const HARMFUL: ReadonlySet<FaultKind> = new Set(['full-disk', 'damaged-files', 'wiped-node', 'power-cut'])
 /** Faults that occur at most once per schedule phase, and are combined only with `MILD` faults. */
-const DEMANDING: ReadonlySet<FaultKind> = new Set([...HARMFUL, 'hanging-disk', 'rolling-restart'])
+const DEMANDING: ReadonlySet<FaultKind> = new Set([...HARMFUL, ...SICK, 'hanging-disk', 'rolling-restart'])
 /** Faults that leave all nodes available. */
 const MILD: ReadonlySet<FaultKind> = new Set(['slow-links', 'lossy-links', 'clock-jump'])
 /**
@@ -85,7 +96,7 @@ export function* schedule(options: ScheduleOptions): Generator<Mix, never> {
   for (let isDamaged = false; ;)
     for (const mix of round(options, draw)) {
       const isHarmful = mix.faults.some(({ kind }) => HARMFUL.has(kind))
-      yield { ...mix, needsSync: isHarmful || isDamaged }
+      yield { ...mix, needsSync: isHarmful || isDamaged || mix.faults.some(({ kind }) => SICK.has(kind)) }
       isDamaged = isHarmful
     }
 }
@@ -119,6 +130,7 @@ function pairUp(kinds: readonly FaultKind[], draw: Draw): readonly (readonly Fau
 }
 
 function areCompatible(one: FaultKind, other: FaultKind): boolean {
+  if (SICK.has(one) || SICK.has(other)) return false
   return MILD.has(one) || MILD.has(other) || !(DEMANDING.has(one) || DEMANDING.has(other))
 }
 

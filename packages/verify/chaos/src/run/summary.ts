@@ -10,6 +10,8 @@ export interface FaultSummary {
   readonly operations: number
   /** The longest interval without a successful acks=all write. */
   readonly longestStopMs: number
+  /** The longest time to recover from one of these faults. */
+  readonly recoveryMs: number
 }
 
 /** Summarises the faults of a run by kind, in the order in which they occurred first. */
@@ -24,6 +26,7 @@ export function summarizeFaults({ faults, history }: Pick<ChaosReport, 'faults' 
     seconds: all.reduce((sum, { startedUs, endedUs }) => sum + endedUs - startedUs, 0) / 1_000_000,
     operations: all.reduce((sum, { succeeded }) => sum + succeeded, 0),
     longestStopMs: Math.max(...all.map((fault) => longestStop(ends, fault))) / 1_000,
+    recoveryMs: Math.max(...all.map(({ recoveryMs = 0 }) => recoveryMs)),
   }))
 }
 

@@ -1,5 +1,7 @@
+import { durationText, stopwatchText } from '@millrace/base'
 import { checkHistory, checkLedger, Violation } from '@millrace/history-checker'
-import type { ChaosReport, FaultRecord, Workload } from '../types.ts'
+import type { Availability, ChaosReport, FaultRecord, Workload } from '../types.ts'
+import { lengthMs, overlaps, unexplainedPeriods } from './availability.ts'
 
 /** The minimum number of operations that must succeed during a fault while a majority is available. */
 export const MIN_OPERATIONS = 100
@@ -38,4 +40,33 @@ export function checkProgress(faults: readonly FaultRecord[]): Verdict {
         `only ${succeeded} operations succeeded during ${kind} (${detail}), ${when}, although a majority was available`,
       )
     })
+}
+
+/**
+ * Checks that writes were never slow for longer than `maxMs`. No cluster can recover while it has no majority, or while
+ * all of its links are bad, so faults at such times are exempt.
+ */
+export function checkRecovery(faults: readonly FaultRecord[], availability: Availability, maxMs: number): Verdict {
+  const hopeless = faults.filter(({ kind, majority }) => !majority || kind === 'slow-links' || kind === 'lossy-links')
+  const injected = faults
+    .filter((fault) => !hopeless.some((other) => overlaps(fault, other)))
+    .map(({ kind, detail, startedUs, recoveryMs = 0 }) => ({
+      startedUs,
+      recoveryMs,
+      cause: ` during ${kind} (${detail})`,
+    }))
+  const others = unexplainedPeriods(availability, faults).map((period) => ({
+    ...period,
+    recoveryMs: lengthMs(period),
+    cause: '',
+  }))
+  const slow = `writes failed or took more than ${durationText(availability.latencyGoalMs)}`
+  return [...injected, ...others]
+    .filter(({ recoveryMs }) => recoveryMs > maxMs)
+    .map(({ startedUs, recoveryMs, cause }) =>
+      violation(
+        'slow-recovery',
+        `${slow} for ${durationText(recoveryMs)}${cause}, from ${stopwatchText(startedUs / 1_000)}; the limit is ${durationText(maxMs)}`,
+      ),
+    )
 }

@@ -44,6 +44,7 @@ class RecordingMachines implements Environment {
       wipe: step('wipe'),
       fillDisk: (full) => this.note(`${full ? 'fill' : 'empty'} ${id}`),
       hangDisk: (hangs) => this.note(`${hangs ? 'hang' : 'release'} ${id}`),
+      delayDisk: (delayMs) => this.note(`delay ${id} ${delayMs}`),
       shiftClock: (byMs) => this.note(`clock ${id} ${byMs}`),
       damage: () => this.note(`damage ${id}`).then(() => ['a.log']),
     }
@@ -85,6 +86,12 @@ describe('a fault', () => {
     [fault('rolling-restart', [2, 1, 3]), ['stop 2', 'start 2', 'stop 1', 'start 1', 'stop 3', 'start 3']],
     [fault('clock-jump', [1], { byMs: -7 }), ['clock 1 -7', 'clock 1 7']],
     [fault('slow-links', [], { network: { delayMs: 5 } }), ['links {"delayMs":5}', 'links {}']],
+    [fault('slow-disk', [2]), ['delay 2 300', 'delay 2 0']],
+    [fault('stalling-disk', [2]), ['delay 2 3000', 'delay 2 0']],
+    [fault('repeated-pauses', [2], { forMs: 3_010 }), ['pause 2', 'resume 2', 'pause 2', 'resume 2']],
+    [fault('slow-node-link', [2]), ['links {"delayTo":2,"delayMs":300}', 'links {}']],
+    [fault('flapping-link', [2]), ['links {"unplugged":[2]}', 'links {}']],
+    [fault('vanished-node', [2]), ['links {"unplugged":[2]}', 'pause 2', 'links {}', 'resume 2']],
   ])('begins and ends: %j', async (planned, done) => {
     const machines = new RecordingMachines()
     const { runner, problems } = runnerOf(machines)

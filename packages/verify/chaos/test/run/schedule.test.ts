@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { hasMajority, mergeStates } from '../../src/run/links.ts'
 import { type Mix, type PlannedFault, schedule } from '../../src/run/schedule.ts'
-import { FAULTS, type FaultKind } from '../../src/types.ts'
+import { FAULTS, type FaultKind, SICK_FAULTS } from '../../src/types.ts'
 
 const SEEDS = Array.from({ length: 40 }, (_, at) => at)
 const HARMFUL = ['full-disk', 'damaged-files', 'wiped-node', 'power-cut']
@@ -86,6 +86,13 @@ describe('the schedule of faults', () => {
     )
     expect(Math.min(...starts)).toBeGreaterThanOrEqual(5_000)
     expect(starts.filter((ms) => ms <= 10_000).length / starts.length).toBeGreaterThan(0.5)
+  })
+
+  test('makes a node sick only while all replicas are in sync and no other fault is active', () => {
+    const mixes = SEEDS.flatMap((seed) => mixesOf(seed, { kinds: [...FAULTS, ...SICK_FAULTS] }))
+    const sick = mixes.filter(({ faults }) => faults.some(({ kind }) => SICK_FAULTS.some((name) => name === kind)))
+    expect(new Set(countsOf(sick).keys())).toEqual(new Set(SICK_FAULTS))
+    expect(sick.filter(({ faults, needsSync }) => faults.length > 1 || !needsSync)).toEqual([])
   })
 
   test('pauses nodes for 5 to 60 seconds', () => {
