@@ -13,20 +13,25 @@ const STYLE = `text { font: 13px system-ui, sans-serif; fill: #768390 }
 .other { fill: #8c959f }
 .own { fill: #2da44e }`
 
-/** Draws a bar for each number in a table, as SVG. The first column of numbers is highlighted as Millrace's. */
-export function barChart(title: string, [head = [], ...rows]: Table): string {
+/**
+ * Draws a bar for each number in a table, as SVG. The first column of numbers is highlighted as Millrace's. `scale` is
+ * the value of a full bar, by default the largest in its row.
+ */
+export function barChart(title: string, [head = [], ...rows]: Table, scale?: number): string {
   const shapes = [
     `<text class="title" x="${NAME_WIDTH}" y="16">${title}</text>`,
-    `<text class="small" x="${NAME_WIDTH}" y="32">Each group of bars has its own scale.</text>`,
+    ...(scale === undefined
+      ? [`<text class="small" x="${NAME_WIDTH}" y="32">Each group of bars has its own scale.</text>`]
+      : []),
   ]
   let top = 46
   for (const [name, ...cells] of rows) {
     const bars = cells
       .map((cell, column) => ({ cell, column, value: Number.parseFloat(cell.replaceAll(',', '')) }))
-      .filter(({ value }) => value > 0)
+      .filter(({ value }) => value >= 0)
     // Skip rows with only one number, because there is nothing to compare.
     if (bars.length < 2) continue
-    const max = Math.max(...bars.map(({ value }) => value))
+    const max = scale ?? Math.max(...bars.map(({ value }) => value))
     shapes.push(`<text x="${NAME_WIDTH - 10}" y="${top + 10}" text-anchor="end">${name}</text>`)
     for (const { cell, column, value } of bars) {
       const width = Math.ceil((value / max) * BAR_WIDTH)

@@ -9,6 +9,7 @@ import { tableRows as neighbourRows } from '../../test-e2e/src/bench/versus/neig
 import { LOADS } from '../../test-e2e/src/bench/versus/loads.ts'
 import { capitalize, figure } from '../../test-e2e/src/bench/versus/report.ts'
 import { computeFigures, findResult, type Result } from '../../test-e2e/src/bench/versus/results.ts'
+import * as sickNode from '../../test-e2e/src/faults/sick-node/report.ts'
 import { markdownTable } from '../../test-e2e/src/harness/report/markdown-table.ts'
 import { ROOT } from '../workspace.ts'
 import { barChart, type Table } from './bar-chart.ts'
@@ -18,6 +19,7 @@ const DERIVED: Readonly<Record<string, () => Table>> = {
   'default-batches': () => defaultBatches(read('default-batches') as Result[]),
   neighbours: () => neighbourRows(read('neighbours') as Parameters<typeof neighbourRows>[0]),
   nexmark: () => nexmarkRows(compare((read('nexmark') as { measured: Measurement[] }).measured)),
+  'sick-node': () => sickNode.tableRows(read('sick-node') as sickNode.Result[]),
   headline,
 }
 
@@ -48,15 +50,20 @@ export function withResults(text: string): string {
 export function benchmarkCharts(): readonly (readonly [file: string, svg: string])[] {
   const twoSystems = (name: string): Table => tableOf(name).map((row) => row.slice(0, 3))
   const clientRates = tableOf('clients').filter(([title], at) => at === 0 || title?.endsWith('/s)'))
-  const charts: Readonly<Record<string, readonly [title: string, table: Table]>> = {
+  const charts: Readonly<Record<string, readonly [title: string, table: Table, scale?: number]>> = {
     versus: ['Throughput with TLS, on clusters that run all workloads', twoSystems('kafka-production')],
     neighbours: ["A small producer's p99 latency in ms (less is better)", tableOf('neighbours')],
     clients: ['Thousands of records per second', clientRates],
     streams: ['NEXMark: events per CPU second', twoSystems('nexmark')],
+    'sick-node': [
+      'Records within 250 ms while one of three nodes is sick',
+      sickNode.chartRows(read('sick-node') as sickNode.Result[]),
+      100,
+    ],
   }
-  return Object.entries(charts).map(([name, [title, table]]) => {
+  return Object.entries(charts).map(([name, [title, table, scale]]) => {
     const cells = table.map((row) => row.map(plainText))
-    return [`docs/images/${name}.svg`, barChart(title, cells)]
+    return [`docs/images/${name}.svg`, barChart(title, cells, scale)]
   })
 }
 

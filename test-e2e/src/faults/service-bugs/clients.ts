@@ -15,7 +15,7 @@ export const ORDERS = Array.from({ length: 12 }, (_, id) => ({ key: `customer-${
 export const CLIENTS = {
   millrace: () => bundled('millrace-service'),
   kafkajs: () => bundled('kafkajs-service'),
-  python,
+  python: () => python(join(HERE, 'service.py')),
   java,
 }
 
@@ -26,18 +26,24 @@ async function bundled(name: string): Promise<readonly string[]> {
   return ['env', `NODE_COMPILE_CACHE=${file}.cache`, process.execPath, file]
 }
 
-async function python(): Promise<readonly string[]> {
+/** Returns the command that runs a Python script with confluent-kafka, which wraps librdkafka. */
+export async function python(script: string): Promise<readonly string[]> {
   const directory = await cached('service-python', CONFLUENT, (target) =>
     step('python3', ['-m', 'pip', 'install', '--quiet', '--only-binary', ':all:', '--target', target, CONFLUENT]),
   )
   // Resolve the real executable, because a version manager's shim starts more slowly than Python itself.
   const { out } = await runProgram('python3', ['-c', 'import sys; print(sys.executable)'])
-  return ['env', `PYTHONPATH=${directory}`, out.trim(), '-S', join(HERE, 'service.py')]
+  return ['env', `PYTHONPATH=${directory}`, out.trim(), '-S', script]
+}
+
+export function javaClientJars(): readonly string[] {
+  const libs = globSync(join(process.env['KAFKA_LIBS'] ?? '', '{kafka-clients,slf4j-api}-*.jar')).sort()
+  if (libs.length === 0) throw new Error("Kafka's jars are missing. Install them with: npm run setup -- kafka")
+  return libs
 }
 
 async function java(): Promise<readonly string[]> {
-  const libs = globSync(join(process.env['KAFKA_LIBS'] ?? '', '{kafka-clients,slf4j-api}-*.jar')).sort()
-  if (libs.length === 0) throw new Error("Kafka's jars are missing. Install them with: npm run setup -- kafka")
+  const libs = javaClientJars()
   const source = join(HERE, 'Service.java')
   const command = (directory: string, archiveOption: string): readonly string[] => {
     const classPath = [join(directory, 'service.jar'), ...libs].join(delimiter)

@@ -1,0 +1,106 @@
+// Formats the results, for the terminal and for the manual.
+import { markdownTable } from '../../harness/report/markdown-table.ts'
+
+export const SICKNESSES = {
+  'slow-disk': 'Its disk takes 300 ms',
+  'stalling-disk': 'Its disk stalls 3 s of every 5',
+  'repeated-pauses': 'It pauses half of the time',
+  'slow-node-link': 'Its link adds 300 ms',
+  'flapping-link': 'Its link flaps every 4 s',
+}
+export const OUTAGES = { 'vanished-node': 'It vanishes', 'cut-partly': 'It cannot reach one peer' }
+/** The conditions that must not demote any node. */
+export const HARMLESS = {
+  'full-load': 'Full load',
+  'hot-partition': 'A hot partition',
+  'one-pause': 'One pause of 4 s',
+  'rolling-restart': 'A rolling restart',
+  'distant-node': 'A node 70 ms away',
+}
+export const CONDITIONS = { ...SICKNESSES, ...OUTAGES, ...HARMLESS }
+export const VICTIMS = { other: 'broker', controller: 'controller', leader: 'only leader' }
+const CLIENT_TITLES = {
+  millrace: 'Millrace client',
+  'end-to-end': 'End to end',
+  java: 'Java',
+  librdkafka: 'librdkafka',
+}
+
+export interface Combination {
+  readonly fault: keyof typeof CONDITIONS
+  readonly victim: keyof typeof VICTIMS
+}
+
+export interface Figures {
+  /** The share of records that took at most 250 ms, from 15 s after the fault began. */
+  readonly timelyPercent: number
+  /** The longest slow period, or null if it lasted as long as the fault. */
+  readonly healMs: number | null
+  readonly pauseMs: number
+  readonly failed: number
+  /** The acknowledged records that the topic does not contain. */
+  readonly lost: number
+}
+
+export interface Result extends Combination {
+  readonly seconds: number
+  /** The ID of the victim. */
+  readonly node: number
+  /** Each demotion, with its time since the fault began. */
+  readonly demoted: readonly { readonly node: number; readonly cause: string; readonly afterMs: number }[]
+  readonly clients: Readonly<Record<string, Figures>>
+}
+
+function time(ms: number | null | undefined): string {
+  if (ms === undefined) return '–'
+  return ms === null ? 'never' : `${(ms / 1_000).toFixed(1)} s`
+}
+
+function percent(value: number | undefined): string {
+  return value === undefined ? '–' : `${value} %`
+}
+
+export function resultText({ fault, victim, node, seconds, demoted, clients }: Result): string {
+  const who = demoted.map((entry) => `node ${entry.node} (${entry.cause}) after ${time(entry.afterMs)}`).join(', ')
+  const head = ['Client    ', 'Within 250 ms', 'Time to heal', 'Longest pause', 'Failed', 'Lost']
+  const rows = Object.entries(clients).map(([name, { timelyPercent, healMs, pauseMs, failed, lost }]) =>
+    [name, percent(timelyPercent), time(healMs), time(pauseMs), failed, lost].map((cell, at) =>
+      String(cell).padEnd(head[at]?.length ?? 0),
+    ),
+  )
+  return `\n${fault} for ${seconds} s on node ${node} (${victim}); demoted: ${who || 'nobody'}\n${markdownTable(head, rows)}`
+}
+
+/** Returns the manual's table, header first. The times are those of Millrace's producer. */
+export function tableRows(results: readonly Result[]): string[][] {
+  const rows = Object.entries(CONDITIONS).flatMap(([name, title]) =>
+    results
+      .filter(({ fault }) => fault === name)
+      .map(({ victim, clients, demoted, node }) => [
+        name in HARMLESS ? title : `${title} (${VICTIMS[victim]})`,
+        ...Object.keys(CLIENT_TITLES).map((client) => percent(clients[client]?.timelyPercent)),
+        time(clients['millrace']?.healMs),
+        time(clients['millrace']?.pauseMs),
+        String(Object.values(clients).reduce((sum, { lost }) => sum + lost, 0)),
+        [...new Set(demoted.map((entry) => (entry.node === node ? 'that node' : 'a peer')))].join(', ') || 'nobody',
+      ]),
+  )
+  return [
+    ['One of three nodes', ...Object.values(CLIENT_TITLES), 'Time to heal', 'Longest pause', 'Lost', 'Demoted'],
+    ...rows,
+  ]
+}
+
+/** Returns the table of the manual's chart: each client's lowest share, whichever node was sick. */
+export function chartRows(results: readonly Result[]): string[][] {
+  const rows = Object.entries(SICKNESSES).map(([name, title]) => {
+    const lowest = Object.keys(CLIENT_TITLES).map((client) =>
+      results
+        .flatMap(({ fault, clients }) => (fault === name ? (clients[client]?.timelyPercent ?? []) : []))
+        .toSorted((a, b) => a - b)
+        .at(0),
+    )
+    return [title, ...lowest.map(percent)]
+  })
+  return [['', ...Object.values(CLIENT_TITLES)], ...rows]
+}
