@@ -27,7 +27,7 @@ function slowPeriods(writes: readonly Write[], during: Period, goalMs: number): 
   for (const write of writes) {
     const { invokedUs, endedUs } = write
     if (invokedUs >= during.endedUs) break
-    if (endedUs <= during.startedUs || !isSlow(write, goalMs)) continue
+    if (endedUs < during.startedUs || !isSlow(write, goalMs)) continue
     const last = periods.at(-1)
     if (last !== undefined && invokedUs - last.endedUs < CALM_US) last.endedUs = Math.max(last.endedUs, endedUs)
     else periods.push({ startedUs: Math.max(invokedUs, during.startedUs), endedUs })
