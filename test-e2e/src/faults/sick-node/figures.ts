@@ -14,7 +14,7 @@ export function computeFigures(
   // Later records can be timely only because the fault has ended.
   const lastUs = fault.endedUs - LATENCY_GOAL_MS * 1_000
   const judged = all.filter(({ invokedUs }) => invokedUs >= fault.startedUs + GRACE_US && invokedUs < lastUs)
-  const healMs = timeToRecoverMs(all, fault, LATENCY_GOAL_MS)
+  const healMs = timeToRecoverMs(all, fault)
   const partitions = [...Map.groupBy(all, ({ partition }) => partition).values()]
   return {
     timelyPercent:

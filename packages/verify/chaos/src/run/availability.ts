@@ -39,9 +39,19 @@ export function lengthMs({ startedUs, endedUs }: Period): number {
   return Math.round((endedUs - startedUs) / 1_000)
 }
 
-/** Returns a fault's time to recover: its longest slow period, so that a relapse counts too. */
-export function timeToRecoverMs(writes: readonly Write[], fault: Period, goalMs: number): number {
-  return Math.max(0, ...slowPeriods(writes, fault, goalMs).map(lengthMs))
+/**
+ * Returns a fault's time to recover: the longest slow period that began during it, so that a relapse counts too. The
+ * period can outlast the fault, until another of `faults` takes the blame.
+ */
+export function timeToRecoverMs(
+  writes: readonly Write[],
+  fault: Period,
+  { goalMs = LATENCY_GOAL_MS, faults = [] }: { readonly goalMs?: number; readonly faults?: readonly Period[] } = {},
+): number {
+  const later = faults.filter(({ endedUs }) => endedUs > fault.endedUs)
+  const endedUs = Math.max(fault.endedUs, Math.min(...later.map(({ startedUs }) => startedUs)))
+  const periods = slowPeriods(writes, { startedUs: fault.startedUs, endedUs }, goalMs)
+  return Math.max(0, ...periods.filter((period) => overlaps(period, fault)).map(lengthMs))
 }
 
 /** Summarises the latency of a run. Only writes in flight during `watched` count towards slow periods. */

@@ -8,6 +8,8 @@ const CALL_MS = 5_000
  * reports stale state after a network partition or pause.
  */
 const STEADY_MS = 2_000
+/** A demoted broker with at most this lag keeps up with its leaders. */
+const MAX_LAG_MS = 2_000
 
 export interface HealthOptions {
   readonly bootstrap: readonly string[]
@@ -15,6 +17,11 @@ export interface HealthOptions {
   /** The number of brokers that must run. */
   readonly brokers: number
   readonly prefix: string
+  /**
+   * Whether to promote a demoted broker that is well again. Otherwise it counts as in sync. Waiting for its readmission
+   * is no option, because that takes twice as long after each fault.
+   */
+  readonly promotes?: boolean
 }
 
 /** Checks a cluster's health from a client's point of view. */
@@ -22,9 +29,10 @@ export class Health implements AsyncDisposable {
   private readonly client: Client
   private readonly brokers: number
   private readonly prefix: string
+  private readonly promotes: boolean
 
   /** Only internal topics and topics that start with `prefix` are checked. */
-  constructor({ bootstrap, connection = {}, brokers, prefix }: HealthOptions) {
+  constructor({ bootstrap, connection = {}, brokers, prefix, promotes = false }: HealthOptions) {
     this.client = createClient({
       ...connection,
       bootstrap,
@@ -34,6 +42,7 @@ export class Health implements AsyncDisposable {
     })
     this.brokers = brokers
     this.prefix = prefix
+    this.promotes = promotes
   }
 
   /**
@@ -58,15 +67,27 @@ export class Health implements AsyncDisposable {
     const { admin } = this.client
     const { brokers } = await admin.describeCluster({ timeoutMs: CALL_MS })
     if (brokers.length < this.brokers) return `${brokers.length} of ${this.brokers} brokers are running`
+    const recovered = await this.recoveredBrokers()
+    if (this.promotes && recovered.length > 0) {
+      await admin.health.promote(recovered, { timeoutMs: CALL_MS })
+      return `broker ${recovered.join(', ')} was still demoted`
+    }
     const topics = await admin.listTopics({ timeoutMs: CALL_MS })
     for (const { name, partitions } of topics.filter(
       (topic) => topic.name.startsWith(this.prefix) || topic.name.startsWith('__'),
     ))
       for (const [partition, { leader, replicas, isr }] of partitions.entries()) {
         if (leader < 0) return `partition ${partition} of topic ${name} has no leader`
-        if (isr.length < replicas.length)
+        if (replicas.some((id) => !isr.includes(id) && !recovered.includes(id)))
           return `partition ${partition} of topic ${name} has ${isr.length} of ${replicas.length} replicas in sync`
       }
     return null
+  }
+
+  /** Returns the demoted brokers that are no longer slow, and keep up. Without the ACL to ask, there are none. */
+  private async recoveredBrokers(): Promise<readonly number[]> {
+    const health = await this.client.admin.health.describe({ timeoutMs: CALL_MS }).catch(() => null)
+    const brokers = health?.brokers.filter(({ isRunning, suspect }) => isRunning && !suspect) ?? []
+    return brokers.filter(({ demotion }) => (demotion?.lagMs ?? Infinity) <= MAX_LAG_MS).map(({ id }) => id)
   }
 }

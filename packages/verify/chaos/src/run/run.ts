@@ -98,7 +98,13 @@ class ChaosRun {
     this.options = options
     const { prefix = 'chaos-' } = clients
     this.workload = createWorkload({ bootstrap, connection, seed, nowUs: this.nowUs, prefix, ...clients })
-    this.health = new Health({ bootstrap, connection, brokers: nodes.length, prefix })
+    this.health = new Health({
+      bootstrap,
+      connection,
+      brokers: nodes.length,
+      prefix,
+      promotes: environment.name !== 'own',
+    })
     this.runner = new FaultRunner({
       environment,
       nowUs: this.nowUs,
@@ -133,7 +139,10 @@ class ChaosRun {
     const availability = measureAvailability(writes, { startedUs, endedUs: healedUs }, latencyGoalMs)
     const faults = this.runner.records
       .toSorted((a, b) => a.startedUs - b.startedUs)
-      .map((fault) => ({ ...fault, recoveryMs: timeToRecoverMs(writes, fault, latencyGoalMs) }))
+      .map((fault) => ({
+        ...fault,
+        recoveryMs: timeToRecoverMs(writes, fault, { goalMs: latencyGoalMs, faults: this.runner.records }),
+      }))
     return {
       seed,
       environment: environment.name,

@@ -28,7 +28,13 @@ describe('the time to recover', () => {
     ['is that of a longer relapse', [write(10, 11), write(30, 38)], 8_000],
     ['counts writes that fail quickly', [write(10, 10, 'fail'), write(14, 14, 'info')], 4_000],
   ])('%s', (_, writes, expectedMs) => {
-    expect(timeToRecoverMs(writes, FAULT, 250)).toBe(expectedMs)
+    expect(timeToRecoverMs(writes, FAULT)).toBe(expectedMs)
+  })
+
+  test('continues after the fault, until the next one begins', () => {
+    const writes = [write(49, 52), write(52, 60), write(61, 70)]
+    expect(timeToRecoverMs(writes, FAULT)).toBe(21_000)
+    expect(timeToRecoverMs(writes, FAULT, { faults: [FAULT, { startedUs: 61 * S, endedUs: 70 * S }] })).toBe(11_000)
   })
 })
 
