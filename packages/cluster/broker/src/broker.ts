@@ -18,6 +18,7 @@ import { LogDirectories } from './directories/log-directories.ts'
 import { DiskMoves } from './disk-moves/disk-moves.ts'
 import type { BrokerEnv } from './env.ts'
 import { EventLoopLag } from './event-loop-lag.ts'
+import { HealthMonitor } from './health/health-monitor.ts'
 import { IgnoredSettings } from './ignored-settings.ts'
 import type { BrokerInspection } from './inspection.ts'
 import { LagService } from './lag/lag-service.ts'
@@ -118,6 +119,7 @@ class BrokerNode implements Broker, BrokerInspection {
   onImageChanged: Broker['onImageChanged'] = () => undefined
   private readonly clock: TrustedClock
   private readonly membership: Membership
+  private readonly health: HealthMonitor
   private readonly disks: Disks
   private readonly fullDirectories: FullDirectories
   private readonly streams: ReplicationStreams
@@ -147,7 +149,11 @@ class BrokerNode implements Broker, BrokerInspection {
     // The controller and the other brokers.
     const membership = (this.membership = new Membership(env))
     const { image } = membership
-    const streams = (this.streams = new ReplicationStreams(env, { membership, slots }))
+    const ticks = new ReplicaTicks(config, clock.monotonicUs())
+    const disconnect = (follower: number): void => this.streams.disconnect(follower)
+    const health = new HealthMonitor(env, { membership, slots, ticks, directories: directories.list, disconnect })
+    this.health = health
+    const streams = (this.streams = new ReplicationStreams(env, { membership, slots, health }))
     const requests = (this.requests = new BrokerRequests(world, membership, config.nodeId))
     this.nodeStreams = new NodeStreams(world, membership)
     this.ignoredSettings = new IgnoredSettings(image, world.log, config.properties)
@@ -155,7 +161,6 @@ class BrokerNode implements Broker, BrokerInspection {
     // Local and remote storage.
     const heartbeatSoon = (): void => membership.heartbeatSoon()
     const disks = (this.disks = new Disks(env, { directories, clock, heartbeatSoon }))
-    const ticks = new ReplicaTicks(config, clock.monotonicUs())
     const lag = new EventLoopLag(host, counters)
     const tasks = new PeriodicTasks(env, { clock, directories, lag, membership, slots, ticks })
     const expediteRetention = (): void => tasks.expediteRetention()
@@ -209,6 +214,7 @@ class BrokerNode implements Broker, BrokerInspection {
     this.lifecycle = new Lifecycle(env, {
       turn,
       membership,
+      health,
       streams,
       requests,
       disks,
@@ -264,6 +270,7 @@ class BrokerNode implements Broker, BrokerInspection {
         assignments: this.diskMoves.assignments,
       }),
       usedProducerIds,
+      health: () => this.health.evidence(),
     }
     const events: MembershipEvents = {
       imageChanged: (changes) => this.imageChanged(changes),
@@ -290,6 +297,7 @@ class BrokerNode implements Broker, BrokerInspection {
     this.coordinators.share.imageChanged(changes)
     yield* this.replicaSet.imageChanged(changes)
     this.streams.brokersChanged(changes.all ? image.brokers.keys() : changes.brokers)
+    if (changes.all || changes.brokers.size > 0) this.health.brokersChanged()
     this.tiering?.uploads.imageChanged()
     failures.imageChanged(changes)
     this.lifecycle.imageChanged()

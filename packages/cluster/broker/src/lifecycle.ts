@@ -6,6 +6,7 @@ import { readBrokerEpoch, writeBrokerEpoch } from './directories/broker-epoch-fi
 import type { Disks } from './directories/disks.ts'
 import type { DiskMoves } from './disk-moves/disk-moves.ts'
 import type { BrokerEnv } from './env.ts'
+import type { HealthMonitor } from './health/health-monitor.ts'
 import type { LagService } from './lag/lag-service.ts'
 import type { BrokerStatus } from './metrics.ts'
 import type { PeriodicTasks } from './periodic-tasks.ts'
@@ -33,6 +34,7 @@ interface LifecycleDeps {
   readonly fullDirectories: FullDirectories
   readonly membership: Membership
   readonly handovers: Handovers
+  readonly health: HealthMonitor
   readonly replicaSet: ReplicaSet
   readonly streams: ReplicationStreams
   readonly coordinators: Coordinators
@@ -90,12 +92,11 @@ export class Lifecycle {
 
   private opened(previousBrokerEpoch: number): void {
     if (this.stopDone !== null) return this.finish()
-    const { tasks, lags, streams, membership } = this.deps
+    const { tasks, lags, membership } = this.deps
     this.phase = 'starting'
     tasks.startDiskTasks()
     lags.start()
     this.deps.tiering?.start()
-    streams.start()
     membership.start(previousBrokerEpoch)
   }
 
@@ -115,6 +116,7 @@ export class Lifecycle {
     membership.pauseDetector.mayServe()
     this.checkStarted()
     disks.clockCheckpoints.tick()
+    if (this.phase === 'running' || this.phase === 'draining') this.deps.health.tick()
     // Do not advance the directory generations while fenced. An old generation tells the controller that a directory
     // was restored from a backup, and the controller may still need to know that when it elects leaders.
     if (this.phase === 'running' && !membership.fenced) disks.generations.tick()
@@ -210,6 +212,7 @@ export class Lifecycle {
     replicaSet.end()
     streams.end('this broker is shutting down')
     membership.end()
+    this.deps.health.end()
     turn.end()
     turn.responses.deliver()
     turn.pending.notify()

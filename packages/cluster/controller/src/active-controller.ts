@@ -20,6 +20,7 @@ import { ClockReadings } from './clock-readings.ts'
 import type { BrokerSession } from './broker-session.ts'
 import type { CommittedMetadata } from './committed-metadata.ts'
 import { HandoverRequests } from './handover-requests.ts'
+import { ClusterHealth } from './health/cluster-health.ts'
 import { LeaderBalance } from './leader-balance.ts'
 import { Liveness } from './liveness.ts'
 import type { LivenessConfig } from './liveness.ts'
@@ -47,7 +48,7 @@ export interface ActiveControllerDeps {
  */
 export class ActiveController {
   readonly term: number
-  readonly health = { report: () => ({ overloaded: false, brokers: [] }) }
+  readonly health: ClusterHealth
   private readonly deps: ActiveControllerDeps
   private readonly proposals: Proposals
   private readonly liveness: Liveness
@@ -84,8 +85,17 @@ export class ActiveController {
           outdatedNodes({ quorum, image }, 'splitDecisions').length > 0),
     })
     this.balance = new LeaderBalance({ world, machine, proposals: this.proposals, properties })
+    this.health = new ClusterHealth({
+      world,
+      nodeId: deps.nodeId,
+      image,
+      properties,
+      proposals: this.proposals,
+      quorum,
+    })
     this.liveness = new Liveness(world, deps.liveness, {
       image: machine.image,
+      isUnreachable: (brokerId) => this.health.isUnreachable(brokerId),
       fence: (brokerId, brokerEpoch, reason) => this.fence(brokerId, brokerEpoch, reason),
       closeSession: (brokerId, reason) => this.sessions.close(brokerId, reason),
       // Defer to the end of the turn, so that the dead brokers are fenced first.
@@ -110,6 +120,7 @@ export class ActiveController {
       admin,
       proposals: this.proposals,
       liveness: this.liveness,
+      health: this.health,
       term: deps.term,
       clusterId: deps.clusterId,
     })
@@ -155,6 +166,7 @@ export class ActiveController {
     if (this.isEnded) return
     this.isEnded = true
     this.liveness.stop()
+    this.health.end()
     this.balance.end()
     this.leaderless.end()
     this.balancing.end()

@@ -8,6 +8,7 @@ import { BrokerSession, refusal } from './broker-session.ts'
 import type { SessionHandler } from './broker-session.ts'
 import type { ClockReadings } from './clock-readings.ts'
 import type { CommittedMetadata } from './committed-metadata.ts'
+import type { ClusterHealth } from './health/cluster-health.ts'
 import { hasUnknownEntry } from './metadata-feed.ts'
 import type { Liveness } from './liveness.ts'
 import type { Proposals } from './proposals.ts'
@@ -28,6 +29,7 @@ export interface BrokerSessionsDeps {
   readonly proposals: Proposals
   readonly liveness: Liveness
   readonly relief: ReliefDeadlines
+  readonly health: ClusterHealth
   readonly clocks: ClockReadings
   readonly term: number
   readonly clusterId: string
@@ -162,6 +164,8 @@ export class BrokerSessions implements SessionHandler {
     const { proposals } = this.deps
     const { brokerEpoch, generations, missingAtLeaders } = frame
     this.deps.clocks.record(session.brokerId, frame.clock)
+    this.deps.health.record(session.brokerId, frame)
+    for (const peer of frame.health?.peers ?? []) if (peer.isUnreachable) this.deps.liveness.probe(peer.brokerId)
     locateTier(this.deps, session)
     this.keepAlive(session)
     proposals.enqueue(() => {

@@ -256,7 +256,8 @@ class ControllerNode implements Controller, QuorumListener {
 
   private livenessConfig(): LivenessConfig {
     const { sessionTimeoutMs, graceMs = 300, takeoverMs = 1000 } = this.config
-    return { sessionTimeoutMs, graceMs, takeoverMs }
+    const failsFast = !this.config.properties.has('broker.session.timeout.ms')
+    return { sessionTimeoutMs, graceMs, takeoverMs, failsFast }
   }
 
   /** Discards decisions that are not committed. The brokers look for the new active controller. */

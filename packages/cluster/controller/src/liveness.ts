@@ -1,4 +1,4 @@
-import { type Address, everyTick, formatAddress, type Timer, type World } from '@millrace/base'
+import { type Address, everyTick, formatAddress, HEALTH, type Timer, type World } from '@millrace/base'
 import { type BrokerImage, type ClusterImage, findPeerEndpoint } from '@millrace/metadata'
 
 export interface LivenessConfig {
@@ -7,12 +7,16 @@ export interface LivenessConfig {
   readonly graceMs: number
   /** How long a new controller waits for the brokers to connect. */
   readonly takeoverMs: number
+  /** Whether an unreachable broker is fenced before its session ends, even if its connection looks open. */
+  readonly failsFast: boolean
 }
 
 /** What {@link Liveness} needs from the active controller. */
 export interface LivenessActions {
   /** The latest metadata, including entries that are not committed yet. */
   readonly image: ClusterImage
+  /** Whether another broker reports that this one has stopped answering and accepts no connections. */
+  isUnreachable(brokerId: number): boolean
   /** Fences a broker, because this incarnation is dead or unreachable. */
   fence(brokerId: number, brokerEpoch: number, reason: string): void
   /** Closes the connection of a broker whose session has timed out. */
@@ -31,6 +35,8 @@ interface BrokerLiveness {
   silentUs: number
   /** How long the broker has been disconnected without answering any probe. */
   lostUs: number
+  /** The number of consecutive probes that have timed out since the broker's last message. */
+  timeouts: number
   probing: boolean
   grace: Timer | null
 }
@@ -45,7 +51,7 @@ const PROBE_AGAIN_MS = 10
  * A broker is considered dead if no probe can connect to it for this long. A process pause does not trigger this,
  * because the port still accepts connections.
  */
-const LOST_US = 2_500_000
+const LOST_US = HEALTH.lostBrokerMs * 1000
 /** How long to wait for messages that queued up while this node was blocked. */
 const PENDING_INPUT_US = 10_000
 
@@ -53,7 +59,7 @@ const PENDING_INPUT_US = 10_000
  * Decides which brokers are alive. Fencing is always safe, and a broker is fenced if:
  *
  * - its address refuses connections (the process is dead),
- * - it is disconnected and probes keep timing out (the container or machine is gone), or
+ * - probes keep timing out, and it is disconnected or another broker cannot reach it either (the machine is gone), or
  * - it has been silent for a whole session timeout.
  *
  * A broken connection alone is not enough, because the broker may reconnect. It is probed in the meantime.
@@ -133,6 +139,7 @@ export class Liveness {
     if (old?.incarnationId === incarnationId) {
       old.connected = true
       old.silentUs = 0
+      old.timeouts = 0
       old.grace = null
     } else this.brokers.set(brokerId, newLiveness(incarnationId, true))
     this.accountFor(brokerId)
@@ -140,7 +147,9 @@ export class Liveness {
 
   recordContact(brokerId: number): void {
     const broker = this.brokers.get(brokerId)
-    if (broker !== undefined) broker.silentUs = 0
+    if (broker === undefined) return
+    broker.silentUs = 0
+    broker.timeouts = 0
   }
 
   /** Called when a broker incarnation's connection closes without being replaced. */
@@ -205,23 +214,32 @@ export class Liveness {
     })
   }
 
-  /** Probes a disconnected broker's address. A refused connection means that the broker is dead. */
-  private probe(id: number): void {
+  /** Probes the address of a broker that is disconnected or reported as unreachable, and fences it if it is gone. */
+  probe(id: number): void {
     const broker = this.brokers.get(id)
     const address = findPeerEndpoint(this.actions.image.brokers.get(id)?.endpoints ?? [])
-    if (broker === undefined || broker.connected || broker.probing || address === undefined) return
+    if (broker === undefined || broker.probing || address === undefined) return
+    if (broker.connected && !this.isReported(id)) return
     broker.probing = true
     this.world.peers.probe(address, (seen) => {
       broker.probing = false
-      if (this.stopped || broker.connected || this.brokers.get(id) !== broker) return
+      if (this.stopped || this.brokers.get(id) !== broker) return
       if (seen === 'alive') broker.lostUs = 0
-      const gone = seen === 'refused' || (seen === 'unknown' && broker.lostUs >= LOST_US)
-      if (!gone) return
+      broker.timeouts = seen === 'unknown' ? broker.timeouts + 1 : 0
+      const isReported = seen === 'unknown' && this.isReported(id)
+      const isLost = !broker.connected && (seen === 'refused' || (seen === 'unknown' && broker.lostUs >= LOST_US))
+      // A missing connection counts as one timeout.
+      const hasVanished = isReported && broker.timeouts + Number(!broker.connected) >= HEALTH.probeTimeouts
+      if (!isLost && !hasVanished) return isReported ? this.probe(id) : undefined
       this.brokers.delete(id)
       broker.grace?.cancel()
       const how = seen === 'refused' ? 'nothing listens' : 'nothing responds'
       this.declareDead(id, broker, `${how} at ${formatAddress(address)}`)
     })
+  }
+
+  private isReported(id: number): boolean {
+    return this.config.failsFast && this.actions.isUnreachable(id)
   }
 
   private declareDead(id: number, broker: BrokerLiveness, reason: string): void {
@@ -239,5 +257,5 @@ export class Liveness {
 }
 
 function newLiveness(incarnationId: string, connected: boolean): BrokerLiveness {
-  return { incarnationId, connected, silentUs: 0, lostUs: 0, probing: false, grace: null }
+  return { incarnationId, connected, silentUs: 0, lostUs: 0, timeouts: 0, probing: false, grace: null }
 }

@@ -391,6 +391,7 @@ describe('the decisions of one turn', () => {
           wantShutdown: false,
           offlineDirectories: [],
           missingAtLeaders: [],
+          health: null,
           clock: null,
           offlinePaths: [],
           disks: null,

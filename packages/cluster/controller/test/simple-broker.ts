@@ -79,6 +79,7 @@ export abstract class SimpleBroker {
       wantFence: false,
       offlineDirectories: [],
       missingAtLeaders: [],
+      health: null,
       clock: null,
       offlinePaths: [],
       disks: null,

@@ -1,3 +1,4 @@
+import { HEALTH } from '@millrace/base'
 import type { ReplicaContext } from './replica-context.ts'
 import type { FollowerState } from './session.ts'
 
@@ -5,7 +6,7 @@ import type { FollowerState } from './session.ts'
  * How long a leader waits for followers to reconnect before it offers to resign. A follower that can reach the leader
  * reconnects within this time.
  */
-const RECONNECT_US = 2_000_000
+const RECONNECT_US = HEALTH.resignationMs * 1000
 /**
  * One tick adds at most this much to the time that the leader has waited for its followers. Otherwise a pause of the
  * leader's process would look like silence from the followers, whose messages may simply be unread.

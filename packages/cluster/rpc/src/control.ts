@@ -1,5 +1,6 @@
 // The messages between a broker and the active controller, on one connection that the broker opens: BrokerFrame to the
 // controller, ControllerFrame to the broker. Ids have Kafka's text form (22 characters of URL-safe base64).
+import { HealthEvidence } from './health.ts'
 import { ControllerAddress } from './hello.ts'
 import {
   bool,
@@ -193,6 +194,8 @@ export const Heartbeat = proto('Heartbeat', {
   /** The broker's clocks. Older releases do not send them. */
   clock: optional(15, ClockReading),
   disks: optional(12, BrokerDisks),
+  /** Older releases neither send nor read the evidence. */
+  health: optional(21, HealthEvidence),
 })
 export type Heartbeat = TypeOf<typeof Heartbeat>
 

@@ -1,4 +1,5 @@
 export * from './control.ts'
+export * from './health.ts'
 export * from './hello.ts'
 export * from './kafka.ts'
 export * from './metadata-compression.ts'

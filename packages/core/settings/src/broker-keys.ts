@@ -1,3 +1,4 @@
+import { HEALTH } from '@millrace/base'
 import { BALANCER_KEYS } from './balancer-keys.ts'
 import type { ConfigKey } from './config-key.ts'
 import { COORDINATOR_KEYS } from './coordinator-keys.ts'
@@ -57,6 +58,12 @@ const OWN: Readonly<Record<string, Declared>> = {
     'true',
     'Enables automatic topic creation when a client requests an unknown topic.',
   ],
+  'auto.demotion.enable': [
+    boolean,
+    'true',
+    'Enables the automatic demotion of a broker that is much slower than its peers. Set it to false for the cluster to turn demotion off, or for one broker to exempt that broker.',
+    'dynamic',
+  ],
   'auto.leader.rebalance.enable': [
     boolean,
     'true',
@@ -76,7 +83,7 @@ const OWN: Readonly<Record<string, Declared>> = {
   'broker.session.timeout.ms': [
     int({ min: 1 }),
     '9000',
-    'The broker session timeout. A broker that sends no heartbeat for this long loses leadership of its partitions. A broker whose process has exited loses it immediately.',
+    'The broker session timeout. A broker that sends no heartbeat for this long loses leadership of its partitions. A broker whose process has exited loses it immediately. Unless this setting is given explicitly, an unreachable machine loses it after about 2 seconds.',
   ],
   'connections.max.idle.ms': [
     long(),
@@ -274,7 +281,7 @@ const OWN: Readonly<Record<string, Declared>> = {
   ],
   'replica.lag.time.max.ms': [
     long({ min: 1 }),
-    '30000',
+    String(HEALTH.replicaLagMs),
     'The maximum replica lag: a follower that has not caught up with the leader for this long is removed from the in-sync replica set (ISR).',
   ],
   'replica.selector.class': [

@@ -55,6 +55,8 @@ export function buildNodeConfig(
     'group.initial.rebalance.delay.ms': '0',
     // Disable the audit log, so that topic listings show only the topics that the test created.
     'changes.topic.enable': 'false',
+    // A node that a test slows down or pauses must keep its roles, so that the test sees the effect.
+    'auto.demotion.enable': 'false',
     ...properties,
   }
   const text = Object.entries(settings).map(([key, value]) => `${key}=${value}`)

@@ -3,6 +3,7 @@ import {
   afterTicks,
   ErrorCode,
   exponentialBackoff,
+  HEALTH,
   type Logger,
   type PeerHandler,
   type PeerStream,
@@ -24,6 +25,10 @@ type Phase = 'idle' | 'registering' | 'active' | 'ended'
 /** How long to wait for a controller's hello before trying the next controller. It doubles while none responds. */
 const HELLO_TIMEOUT_US = { first: 1_000_000, max: 8_000_000 }
 const REGISTER_TIMEOUT_US = 5_000_000
+/** No extra heartbeat is sent while this many are unanswered, so that they cannot pile up at a busy controller. */
+const MAX_UNANSWERED = 4
+/** How long an unreachable controller is avoided. The other voters elect its successor within this time. */
+const AVOID_US = 2_000_000
 
 /**
  * The broker's session with the active controller: a registration followed by heartbeats. If we reach a standby
@@ -44,6 +49,9 @@ export class ControllerSession {
   private stream: PeerStream | null = null
   private connection = 0
   private target = -1
+  private avoided: { readonly id: number; readonly untilUs: number } | null = null
+  /** The time of the controller's last message. */
+  private contactUs = 0
   private highestTerm = -1
   /** The number of redirects followed without a delay. It is limited, because two nodes may redirect to each other. */
   private redirects = 0
@@ -131,6 +139,20 @@ export class ControllerSession {
     })
   }
 
+  /** Sends a heartbeat in addition to the periodic ones, whose schedule and timeout stay as they are. */
+  extraHeartbeat(): void {
+    if (this.phase === 'active' && this.confirmations.unanswered < MAX_UNANSWERED) this.writeHeartbeat()
+  }
+
+  /** Leaves a controller that cannot be reached, unless it has just sent a message, and looks for its successor. */
+  abandon(): void {
+    const nowUs = this.world.clock.monotonicUs()
+    if (this.confirmations.unanswered === 0 || nowUs - this.contactUs < HEALTH.outageMs * 1000) return
+    this.log.warn({ controller: this.target }, 'controller is unreachable: looking for another one')
+    this.avoided = { id: this.target, untilUs: nowUs + AVOID_US }
+    this.restart('unreachable')
+  }
+
   /** Called after the process was paused. Responses to earlier heartbeats no longer confirm the broker epoch. */
   processPaused(): void {
     this.confirmations.processPaused()
@@ -156,6 +178,10 @@ export class ControllerSession {
     if (this.phase !== 'idle') return
     this.retryTimer?.cancel()
     this.retryTimer = null
+    if (controller.id === this.avoided?.id && this.world.clock.monotonicUs() < this.avoided.untilUs) {
+      this.backoff.reset()
+      return this.retry()
+    }
     this.phase = 'registering'
     this.target = controller.id
     const connection = ++this.connection
@@ -222,6 +248,7 @@ export class ControllerSession {
       return this.restart('protocol violation')
     }
     this.endSilence()
+    this.contactUs = this.world.clock.monotonicUs()
     if (frame.kind === 'records' && frame.entries.length === 0 && frame.lost === null) this.keptAlive()
     if (frame.kind === 'notLeader') this.notLeader(frame)
     else if (frame.kind === 'registered') this.registered(frame)
@@ -315,6 +342,10 @@ export class ControllerSession {
     if (this.phase !== 'active') return
     this.heartbeatTimer?.cancel()
     this.heartbeatTimer = this.world.timers.after(this.handler.heartbeatMs() * 1000, () => this.heartbeatDue())
+    this.writeHeartbeat()
+  }
+
+  private writeHeartbeat(): void {
     this.confirmations.sent(this.world.clock.monotonicUs())
     this.send({ kind: 'heartbeat', ...this.handler.heartbeat() })
   }

@@ -1,6 +1,13 @@
 import type { Uuid } from '@millrace/base'
 import type { OfflineDirectory } from '@millrace/metadata'
-import type { BrokerDisks, DamagedPartition, DirectoryGeneration, Heartbeat, TypeOf } from '@millrace/rpc'
+import type {
+  BrokerDisks,
+  DamagedPartition,
+  DirectoryGeneration,
+  Heartbeat,
+  TypeOf,
+  HealthEvidence,
+} from '@millrace/rpc'
 
 /** What this broker reports to the controller about its disks. Read for every registration and heartbeat. */
 export interface DiskReport {
@@ -11,6 +18,8 @@ export interface DiskReport {
   fullDirectories(): readonly Uuid[]
   details?(): BrokerDisks
   generations(): readonly DirectoryGeneration[]
+  /** The delays of the disks, the process and the peers. */
+  health?(): HealthEvidence
 }
 
 /** Returns the offline-directory fields of a registration or heartbeat. */

@@ -18,6 +18,10 @@ export class HeartbeatConfirmations {
   private pauses = 0
   private confirmedPauses = 0
 
+  get unanswered(): number {
+    return this.outstanding.length
+  }
+
   sent(sentUs: number): void {
     this.outstanding.push({ sentUs, pauses: this.pauses })
   }

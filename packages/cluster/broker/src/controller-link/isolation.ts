@@ -1,4 +1,4 @@
-import { type Address, everyTick, type PeerStream, type Timer, type World } from '@millrace/base'
+import { type Address, everyTick, HEALTH, type PeerStream, type Timer, type World } from '@millrace/base'
 import type { ClusterImage } from '@millrace/metadata'
 import { Hello, RpcDecodeError } from '@millrace/rpc'
 import type { Isolation } from './broker-failures.ts'
@@ -92,7 +92,7 @@ export class IsolationDetector {
     if (this.noBrokerHasController || this.noMajorityIsLeft) this.suspectTicks = 0
     const isExcluded = this.brokers.some((broker) => this.probeResult(broker) === true)
     this.excludedTicks = isExcluded ? this.excludedTicks + 1 : 0
-    if (this.suspectTicks < TICKS_PER_SESSION) return this.set('none')
+    if (this.suspectTicks < TICKS_PER_SESSION * HEALTH.isolationSessions) return this.set('none')
     this.set(isExcluded ? 'certain' : 'possible')
   }
 

@@ -195,6 +195,16 @@ export class Membership implements ControllerSessionHandler, ControllerLink {
     this.session.heartbeatSoon()
   }
 
+  /** Sends the current health evidence to the controller, without waiting for the next heartbeat. */
+  reportHealth(): void {
+    this.session.extraHeartbeat()
+  }
+
+  /** Called when the active controller's machine has vanished. */
+  controllerUnreachable(): void {
+    this.session.abandon()
+  }
+
   /** Returns the hello message for streams to other brokers, or null if this broker is unregistered or stopped. */
   replicationHello(): Hello | null {
     if (!this.isApplied || this.state === 'stopped') return null
@@ -248,6 +258,7 @@ export class Membership implements ControllerSessionHandler, ControllerLink {
       wantShutdown: this.state === 'stopping',
       wantFence: this.state === 'starting',
       clock: this.clock?.reading() ?? null,
+      health: this.disks?.health?.() ?? null,
       missingAtLeaders: this.missingRecords.list(),
       generations: this.disks?.generations() ?? [],
       disks: this.disks?.details?.() ?? null,

@@ -1,4 +1,4 @@
-import type { Clock, Logger } from '@millrace/base'
+import { type Clock, HEALTH, type Logger } from '@millrace/base'
 
 /**
  * Detects pauses of the process or its host. A pause is a gap of more than half a session timeout between two calls to
@@ -31,7 +31,7 @@ export class PauseDetector {
     this.isAlone = isAlone
     this.clock = clock
     this.log = log
-    this.limitUs = (sessionTimeoutMs * 1000) / 2
+    this.limitUs = sessionTimeoutMs * 1000 * HEALTH.pauseSessions
     this.onPause = onPause
     this.lastUs = clock.monotonicUs()
   }

@@ -44,6 +44,11 @@ export class ReplicaTicks {
     this.lastBucket = this.bucketAt(nowUs)
   }
 
+  /** The replicas that have been active recently. */
+  get busyReplicas(): ReadonlySet<Tickable> {
+    return this.busy
+  }
+
   add(replica: Tickable): void {
     const bucket = this.buckets[this.added++ % this.buckets.length] as Set<Tickable>
     this.bucketByReplica.set(replica, bucket.add(replica))

@@ -15,14 +15,13 @@ import type { BrokerReplica } from '../replicas/replica.ts'
 import type { ReplicaSlots } from '../replicas/replica-slots.ts'
 import { SendQueue, type SendThrottle } from './send-queue.ts'
 import { SendSession, type SessionStream } from './send-session.ts'
-import type { SilentFollowers } from './silent-followers.ts'
 
 export interface LeaderStreamDeps {
   readonly world: World
   readonly counters: BrokerCounters
   readonly partitionLogger: PartitionLogger
   readonly throttle: SendThrottle
-  readonly silentFollowers: SilentFollowers
+  readonly health: { recordContact(brokerId: number): void }
   readonly membership: Membership
   readonly slots: ReplicaSlots
   /** Schedules a flush of the stream for the end of the event loop turn. */
@@ -90,10 +89,10 @@ export class LeaderStream implements PeerHandler, SessionStream {
       return this.close('protocol violation')
     }
     this.deps.counters.followerFrames++
-    this.deps.silentFollowers.recordContact(this.brokerId)
     for (const { session } of frame.unfollow) this.unfollow(session)
     for (const follow of frame.follow) this.follow(follow)
     for (const { session, durableEnd, logStart } of frame.ack) this.ack(session, durableEnd, logStart)
+    this.deps.health.recordContact(this.brokerId)
   }
 
   drained(): void {

@@ -9,11 +9,11 @@ import type { BrokerReplica } from '../replicas/replica.ts'
 import { FollowerStream, type FollowerStreamDeps } from './follower-stream.ts'
 import { LeaderStream, type LeaderStreamDeps } from './leader-stream.ts'
 import { ReplicationThrottle } from './replication-throttle.ts'
-import { SilentFollowers } from './silent-followers.ts'
 
 interface ReplicationStreamsDeps {
   readonly membership: Membership
   readonly slots: ReplicaSlots
+  readonly health: LeaderStreamDeps['health']
 }
 
 interface LeaderEntry {
@@ -35,7 +35,6 @@ export class ReplicationStreams {
   private readonly leaderDeps: LeaderStreamDeps
   private readonly leaders = new Map<number, LeaderEntry>()
   private readonly followers = new Map<number, LeaderStream>()
-  private readonly silentFollowers: SilentFollowers
   private pendingToFollowers: LeaderStream[] = []
   private pendingToLeaders: FollowerStream[] = []
   /** Whether a stream to some leader is no longer used by any local replica. */
@@ -47,8 +46,6 @@ export class ReplicationStreams {
     const { world, config, counters, partitionLogger, schedule } = env
     const { membership, slots } = deps
     const { image } = membership
-    const disconnect = (id: number): void => this.followers.get(id)?.close('the follower stopped acknowledging')
-    this.silentFollowers = new SilentFollowers({ world, config, slots, disconnect })
     this.followerDeps = {
       world,
       membership,
@@ -64,7 +61,7 @@ export class ReplicationStreams {
       partitionLogger,
       membership,
       slots,
-      silentFollowers: this.silentFollowers,
+      health: deps.health,
       throttle: new ReplicationThrottle({ clock: world.clock, image, brokerId: config.nodeId }),
       schedule: (stream) => {
         this.pendingToFollowers.push(stream)
@@ -76,8 +73,9 @@ export class ReplicationStreams {
     }
   }
 
-  start(): void {
-    this.silentFollowers.start()
+  /** Closes the stream of a follower that has stopped responding. */
+  disconnect(follower: number): void {
+    this.followers.get(follower)?.close('the follower stopped acknowledging')
   }
 
   /** The stream counts and in-flight bytes, for metrics. */
@@ -160,7 +158,6 @@ export class ReplicationStreams {
   }
 
   end(reason: string): void {
-    this.silentFollowers.end()
     for (const { stream } of this.leaders.values()) stream.end(reason)
     this.leaders.clear()
     for (const stream of this.followers.values()) stream.close(reason)

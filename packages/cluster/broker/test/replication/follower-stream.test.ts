@@ -39,7 +39,8 @@ class FakeLeader {
     controller.decide({ kind: 'heartbeat', appliedIndex: 1_000_000, ...still })
     network.peers('b2').listen(
       { host: 'b2', port: 1 },
-      (bytes, _lane, stream) => {
+      (bytes, lane, stream) => {
+        if (lane !== 'replication') return { refused: 'this leader only replicates' }
         this.streams++
         this.stream = stream
         const hello = Hello.decode(bytes)

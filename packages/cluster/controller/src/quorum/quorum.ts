@@ -164,6 +164,10 @@ class QuorumNode implements Quorum {
     this.#member?.driver.confirm(done)
   }
 
+  transferLeadership(isEligible: (id: number) => boolean): void {
+    this.#member?.driver.transferLeadership(isEligible)
+  }
+
   changeVoters(request: VoterRequest, done: (outcome: ChangeOutcome) => void): void {
     if (this.#phase === 'running' && this.#member !== null) this.#member.driver.changeVoters(request, done)
     else this.#world.timers.endOfTurn(() => done('not-leader'))

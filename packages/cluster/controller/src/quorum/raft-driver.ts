@@ -43,6 +43,8 @@ import { raftConfig } from './raft-config.ts'
 const MAX_HELD = 10_000
 /** The largest entry. It must fit into one message between nodes. */
 const MAX_PROPOSAL_BYTES = 15 * 1024 * 1024
+/** The number of election timeouts between two attempts to transfer the leadership. */
+const TRANSFER_RETRY_TIMEOUTS = 5
 
 export interface RaftDriverDeps extends Omit<VoterChangesDeps, 'machine'> {
   readonly listener: QuorumListener
@@ -88,6 +90,7 @@ export class RaftDriver {
   #leaderCommitIndex = Number.POSITIVE_INFINITY
   #hasCaughtUp = false
   #wasLogCurrent = false
+  #nextTransferUs = -Infinity
 
   constructor(deps: RaftDriverDeps) {
     this.#deps = deps
@@ -166,6 +169,19 @@ export class RaftDriver {
     if (this.#stopped || !this.isLeader) return done('not-leader')
     this.#changes.request(request, done)
     this.#schedule()
+  }
+
+  transferLeadership(isEligible: (id: number) => boolean): void {
+    const { world, config } = this.#deps
+    const nowUs = world.clock.monotonicUs()
+    if (!this.isLeader || nowUs < this.#nextTransferUs) return
+    const to = this.status.peers.find(
+      ({ peer, voter, active, caughtUp, impaired }) => voter && active && caughtUp && !impaired && isEligible(peer.id),
+    )?.peer
+    if (to === undefined) return
+    this.#nextTransferUs = nowUs + TRANSFER_RETRY_TIMEOUTS * config.electionTimeoutMs * 1000
+    world.log.info({ to: to.id }, `transferring the leadership of the controller quorum to node ${to.id}`)
+    this.step({ kind: 'transferLeadership', to })
   }
 
   start(): void {

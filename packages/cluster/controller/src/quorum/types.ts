@@ -136,6 +136,11 @@ export interface Quorum {
    */
   confirm(done: () => void): void
   /**
+   * Transfers the leadership to an eligible voter that is healthy, if there is one. A transfer blocks proposals and can
+   * fail, so calls that follow an attempt closely are ignored.
+   */
+  transferLeadership?(isEligible: (id: number) => boolean): void
+  /**
    * Adds or removes a voter. On the leader, `done` is always called before a loss of leadership is reported, so a
    * leader that removes itself can still respond to the request.
    */

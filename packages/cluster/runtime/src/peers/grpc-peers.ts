@@ -65,7 +65,8 @@ export class GrpcPeers implements Peers {
       socket.destroy()
       done(seen)
     }
-    const timeout = setTimeout(report, PROBE_TIMEOUT_MS, 'unknown')
+    // Timers run before I/O. If this process was paused, the connection may have succeeded meanwhile.
+    const timeout = setTimeout(() => setImmediate(report, 'unknown'), PROBE_TIMEOUT_MS)
     socket.on('connect', () => report('alive'))
     socket.on('error', (error) => report(isRefusal(error) ? 'refused' : 'unknown'))
   }

@@ -131,7 +131,7 @@ export class BrokerRequests {
           }
           const serve = this.handlers.get(apiKey)
           const hasTopicIdMismatch = topics.some(({ name, id }) => (this.findTopicId(name) ?? id) !== id)
-          if (!this.admit(hello, requestId) || serve === undefined || hasTopicIdMismatch) respond(NOTHING)
+          if (serve === undefined || !this.admit(hello, requestId) || hasTopicIdMismatch) respond(NOTHING)
           else serve(apiVersion, body, respond)
         } catch (error) {
           if (!(error instanceof RpcDecodeError || error instanceof DecodeError)) throw error

@@ -1,0 +1,218 @@
+import { formatAddress, HEALTH, RateLimitedLog } from '@millrace/base'
+import { avoidsLeadership, type BrokerImage, isDemoted, machineOf } from '@millrace/metadata'
+import type { Delay, HealthEvidence } from '@millrace/rpc'
+import { brokerConfigValue, parseBoolean } from '@millrace/settings'
+import { findPeerAddress } from '../controller-link/listener-names.ts'
+import type { Membership } from '../controller-link/membership.ts'
+import type { LogDirectory } from '../directories/log-directory.ts'
+import type { BrokerEnv } from '../env.ts'
+import type { ReplicaSlots } from '../replicas/replica-slots.ts'
+import type { ReplicaTicks } from '../replicas/replica-ticks.ts'
+import { BrokerReplica } from '../replicas/replica.ts'
+import { OwnHealth } from './own-health.ts'
+import { PeerHealth } from './peer-health.ts'
+import { Pinger, type PingerDeps } from './pinger.ts'
+
+/** How often idle replicas are checked for missing acks. Busy replicas are checked at each tick. */
+const FULL_SCAN_MS = 1_000
+
+interface HealthMonitorDeps {
+  readonly membership: Membership
+  readonly slots: ReplicaSlots
+  readonly ticks: ReplicaTicks
+  readonly directories: readonly LogDirectory[]
+  /** Closes the stream of a follower, if it has one. */
+  disconnect(brokerId: number): void
+}
+
+/**
+ * Collects this broker's evidence about itself and its peers, for the controller to judge. It acts by itself only on
+ * faults that the controller may not see: it gives up on a follower or a controller that has stopped responding.
+ */
+export class HealthMonitor {
+  private readonly env: BrokerEnv
+  private readonly deps: HealthMonitorDeps
+  private readonly log: RateLimitedLog
+  private readonly own: OwnHealth
+  private readonly pingerDeps: PingerDeps
+  private readonly peers = new Map<number, PeerHealth>()
+  /** The last pinger for each address. The baseline of a link survives a restart of the peer. */
+  private links = new Map<string, Pinger>()
+  private neighbours: ReadonlySet<number> = new Set()
+  private readonly pinged = new Set<PeerHealth>()
+  /** Whether an unreachable peer may be given up before its session ends. An explicit session timeout forbids it. */
+  private readonly failsFast: boolean
+  private scannedMs = 0
+  private reportedMs = 0
+
+  constructor(env: BrokerEnv, deps: HealthMonitorDeps) {
+    const { membership, directories, ticks } = deps
+    this.env = env
+    this.deps = deps
+    this.log = new RateLimitedLog(env.world.log, env.world.clock)
+    this.own = new OwnHealth(env, directories, ticks.intervalUs / 1000)
+    this.failsFast = !env.config.properties.has('broker.session.timeout.ms')
+    this.pingerDeps = {
+      world: env.world,
+      nowMs: () => this.own.runningMs(),
+      hello: () => membership.hello(),
+      reachabilityChanged: () => membership.reportHealth(),
+    }
+  }
+
+  /** Updates the peers from the metadata. A new broker epoch gets a new record once it is unfenced. */
+  brokersChanged(): void {
+    const { image } = this.deps.membership
+    const { nodeId } = this.env.config
+    for (const [id, peer] of this.peers) {
+      if (image.brokers.get(id)?.epoch === peer.brokerEpoch) continue
+      this.stopPinging(peer)
+      this.peers.delete(id)
+    }
+    const before = this.links
+    this.links = new Map()
+    for (const broker of image.brokers.values()) if (broker.id !== nodeId) this.track(broker, before)
+    this.neighbours = neighboursOf(nodeId, image.brokers)
+  }
+
+  /** Called at each of the broker's ticks, once it has finished starting. */
+  tick(): void {
+    const { membership } = this.deps
+    if (this.peers.size === 0) return this.own.suspend()
+    this.own.tick()
+    if (avoidsLeadership(membership.image.brokers.get(this.env.config.nodeId))) this.own.probeDisks()
+    const nowMs = this.own.runningMs()
+    for (const peer of this.peers.values()) {
+      peer.checkAck(nowMs)
+      this.ping(peer, nowMs)
+      this.checkFollower(peer, nowMs)
+    }
+    this.awaitAcks(nowMs)
+    const controller = this.peers.get(membership.controllerId)
+    if (controller?.isUnreachable === true && controller.pinger.hasAnswered) membership.controllerUnreachable()
+    if (nowMs - this.reportedMs < HEALTH.reportMs) return
+    this.reportedMs = nowMs
+    if (this.hasNews()) membership.reportHealth()
+  }
+
+  end(): void {
+    for (const peer of this.pinged) this.stopPinging(peer)
+  }
+
+  /** Called after a message from a follower has been processed. */
+  recordContact(brokerId: number): void {
+    this.peers.get(brokerId)?.recordContact(this.own.runningMs())
+  }
+
+  evidence(): HealthEvidence {
+    const nowMs = this.own.runningMs()
+    const peers = [...this.pinged].filter(({ pinger }) => pinger.hasAnswered).map((peer) => peer.evidence(nowMs))
+    const isExemptInFile = !parseBoolean(brokerConfigValue(this.env.config.properties, 'auto.demotion.enable'))
+    return { ...this.own.evidence(), peers, isExemptInFile }
+  }
+
+  /** Whether a delay is long enough to affect the controller's judgement, so that it cannot wait for a heartbeat. */
+  private hasNews(): boolean {
+    const { brokers } = this.deps.membership.image
+    const { disk, pauses, peers } = this.evidence()
+    const serving = peers.filter(({ brokerId }) => brokers.get(brokerId)?.fenced === false)
+    return [disk, pauses, ...serving.flatMap(({ pings, acks }) => [pings, acks])].some(isNotable)
+  }
+
+  private track(broker: BrokerImage, links: ReadonlyMap<string, Pinger>): void {
+    const { id, epoch, fenced, demotion } = broker
+    const address = findPeerAddress(this.deps.membership.image, id)
+    if (address === null) return
+    const link = links.get(formatAddress(address))
+    if (!fenced && !this.peers.has(id)) {
+      // A broker that starts during a network fault has never seen the healthy link, and must not learn the slow one.
+      const limitMs = isDemoted(broker) && demotion?.cause === 'network' ? HEALTH.unknownBaselineMs : Infinity
+      this.peers.set(id, new PeerHealth(id, epoch, new Pinger(this.pingerDeps, address, link?.baselineMs ?? limitMs)))
+    }
+    const peer = this.peers.get(id)
+    if (peer !== undefined) peer.isDemoted = isDemoted(broker)
+    const pinger = peer?.pinger ?? link
+    if (pinger !== undefined) this.links.set(formatAddress(address), pinger)
+  }
+
+  /** Pings the neighbours, the active controller, and a limited number of followers whose acks are late. */
+  private ping(peer: PeerHealth, nowMs: number): void {
+    const isNeighbour = this.neighbours.has(peer.brokerId)
+    const isLate = this.pinged.has(peer)
+      ? !isNeighbour && peer.acks.stalledMs(nowMs, HEALTH.slowMs) > 0
+      : this.pinged.size < HEALTH.maxPingedPeers && peer.acks.waitingMs(nowMs) >= HEALTH.slowMs
+    if (!isNeighbour && !isLate && peer.brokerId !== this.deps.membership.controllerId) return this.stopPinging(peer)
+    this.pinged.add(peer)
+    peer.pinger.tick(nowMs, (isNeighbour || isLate) && this.own.isBusy ? HEALTH.busyPingMs : HEALTH.idlePingMs)
+  }
+
+  private stopPinging(peer: PeerHealth): void {
+    if (this.pinged.delete(peer)) peer.pinger.stop()
+  }
+
+  private awaitAcks(nowMs: number): void {
+    const { slots, ticks } = this.deps
+    const isFull = nowMs - this.scannedMs >= FULL_SCAN_MS
+    if (isFull) this.scannedMs = nowMs
+    for (const replica of isFull ? slots.all() : ticks.busyReplicas) {
+      if (!(replica instanceof BrokerReplica) || replica.machine.role !== 'leader') continue
+      const { replicas } = replica.image
+      if (replica.lag === 0 && replica.machine.isr.length === replicas.length) continue
+      for (const id of replicas) this.peers.get(id)?.awaitAck(replica, nowMs)
+    }
+  }
+
+  /** Removes a follower from this leader's ISRs if writes wait for it and it has stopped responding. */
+  private checkFollower(peer: PeerHealth, nowMs: number): void {
+    const problem = this.followerProblem(peer, nowMs)
+    if (problem === null) return
+    const { brokerId: follower } = peer
+    // Restart the silence, so that the removal is not repeated at each tick while the controller decides on it.
+    peer.recordContact(nowMs)
+    const led = [...this.deps.slots.all()].filter(({ machine }) => machine.role === 'leader')
+    if (led.some(({ machine }) => machine.isr.includes(follower)))
+      this.log.warn(
+        `follower ${follower}`,
+        { follower },
+        `broker ${follower} ${problem}: removing it from the ISRs of this leader; check it and the network between the two brokers`,
+      )
+    this.deps.disconnect(follower)
+    for (const replica of led) replica.step({ kind: 'peerLost', peer: follower })
+  }
+
+  private followerProblem(peer: PeerHealth, nowMs: number): string | null {
+    const limitMs = this.env.config.sessionTimeoutMs * HEALTH.silentFollowerSessions
+    const silentMs = peer.silentMs(nowMs)
+    if (silentMs >= limitMs) return `has acknowledged nothing for ${limitMs} ms`
+    if (silentMs < HEALTH.outageMs) return null
+    if (this.failsFast && peer.isUnreachable) return 'is unreachable'
+    return peer.outagesMs(nowMs) >= limitMs ? `has not responded for a total of ${limitMs} ms` : null
+  }
+}
+
+function isNotable({ recentMs }: Delay): boolean {
+  return recentMs * HEALTH.peerRatio >= HEALTH.slowMs
+}
+
+/**
+ * Returns the brokers that a broker always pings: the next few on other machines, in a ring ordered by ID. Every broker
+ * thus has a few witnesses, whatever the size of the cluster. Fenced brokers on the way are included, because a
+ * flapping broker is fenced half of the time.
+ */
+export function neighboursOf(
+  brokerId: number,
+  brokers: ReadonlyMap<number, Pick<BrokerImage, 'id' | 'rack' | 'endpoints' | 'fenced'>>,
+): ReadonlySet<number> {
+  const own = brokers.get(brokerId)
+  const neighbours = new Set<number>()
+  if (own === undefined) return neighbours
+  const ring = [...brokers.values()]
+    .filter((broker) => machineOf(broker) !== machineOf(own))
+    .toSorted((a, b) => Number(a.id < brokerId) - Number(b.id < brokerId) || a.id - b.id)
+  let unfenced = 0
+  for (const [at, { id, fenced }] of ring.entries()) {
+    if (!fenced || at < HEALTH.witnesses) neighbours.add(id)
+    if (!fenced && ++unfenced === HEALTH.witnesses) break
+  }
+  return neighbours
+}

@@ -1,0 +1,81 @@
+import { ErrorCode, HEALTH } from '@millrace/base'
+import type { PeerEvidence } from '@millrace/rpc'
+import type { BrokerReplica } from '../replicas/replica.ts'
+import { DelayWindow } from './delay-window.ts'
+import type { Pinger } from './pinger.ts'
+
+/** The end of a log that a follower has yet to acknowledge. */
+interface AwaitedAck {
+  readonly replica: BrokerReplica
+  readonly offset: number
+}
+
+/** Everything that this broker knows about the health of one other broker, in one of that broker's epochs. */
+export class PeerHealth {
+  readonly brokerId: number
+  readonly brokerEpoch: number
+  readonly pinger: Pinger
+  readonly acks = new DelayWindow()
+  /** Whether the peer is demoted. Its acks are then timed outside the ISRs too, to see whether it keeps up. */
+  isDemoted = false
+  private awaited: AwaitedAck | null = null
+  private contactMs = 0
+
+  constructor(brokerId: number, brokerEpoch: number, pinger: Pinger) {
+    this.brokerId = brokerId
+    this.brokerEpoch = brokerEpoch
+    this.pinger = pinger
+  }
+
+  /** Whether the peer's machine has vanished, or the link to it is cut. */
+  get isUnreachable(): boolean {
+    return this.pinger.timeouts >= HEALTH.probeTimeouts
+  }
+
+  /** Starts to time the peer's ack for the end of this log, unless another ack is being timed. */
+  awaitAck(replica: BrokerReplica, nowMs: number): void {
+    if (this.awaited !== null || !this.lacks(replica, replica.log.endOffset)) return
+    const { hasAnswered, baselineMs } = this.pinger
+    this.awaited = { replica, offset: replica.log.endOffset }
+    this.acks.begin(nowMs + (hasAnswered ? baselineMs : 0))
+  }
+
+  /** Called after a message from the peer as a follower has been processed. */
+  recordContact(nowMs: number): void {
+    this.contactMs = nowMs
+    this.checkAck(nowMs)
+  }
+
+  /** Ends the wait for an ack that has arrived or is no longer needed. */
+  checkAck(nowMs: number): void {
+    if (this.awaited === null || this.lacks(this.awaited.replica, this.awaited.offset)) return
+    this.awaited = null
+    this.acks.end(nowMs)
+  }
+
+  /** How long the peer has sent nothing although it owes an ack. */
+  silentMs(nowMs: number): number {
+    return Math.min(this.acks.waitingMs(nowMs), nowMs - this.contactMs)
+  }
+
+  /** The total length of the peer's recent outages, if it is in one now. Otherwise 0. */
+  outagesMs(nowMs: number): number {
+    const { waits, hasAnswered } = this.pinger
+    return hasAnswered && waits.waitingMs(nowMs) >= HEALTH.outageMs ? waits.stalledMs(nowMs, HEALTH.outageMs) : 0
+  }
+
+  evidence(nowMs: number): PeerEvidence {
+    const { brokerId, brokerEpoch, pinger, acks } = this
+    const isUnreachable = pinger.timeouts > 0
+    return { brokerId, brokerEpoch, pings: pinger.waits.delay(nowMs), acks: acks.delay(nowMs), isUnreachable }
+  }
+
+  private lacks({ machine, outOfService }: BrokerReplica, offset: number): boolean {
+    if (machine.role !== 'leader' || outOfService !== ErrorCode.NONE) return false
+    const follower = machine.followers.find(({ brokerId }) => brokerId === this.brokerId)
+    if ((follower?.durableEnd ?? -1) >= offset) return false
+    return machine.isr.includes(this.brokerId)
+      ? machine.highWatermark < offset
+      : this.isDemoted && follower !== undefined
+  }
+}

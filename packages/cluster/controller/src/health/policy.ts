@@ -1,0 +1,141 @@
+import { exponentialBackoff, HEALTH } from '@millrace/base'
+import { avoidsLeadership, type Demotion, isDemoted } from '@millrace/metadata'
+import type { Judgement, Verdict } from './judge.ts'
+import type { DemotionObstacle } from './report.ts'
+
+/** A registered broker. */
+export interface PolicyBroker {
+  readonly id: number
+  readonly machine: string
+  readonly demotion: Demotion | null
+  /** Why the settings or the metadata level forbid an automatic demotion, or null if they allow it. */
+  readonly forbidden: 'disabled' | 'exempt' | 'unfinalized' | null
+}
+
+export interface Situation extends Judgement {
+  readonly brokers: readonly PolicyBroker[]
+  readonly wallMs: number
+}
+
+/** A new stage for the brokers of one machine. */
+export interface DemotionChange {
+  readonly reason: 'sick' | 'recovering' | 'recovered' | 'forgotten' | 'unhelpful' | 'forbidden'
+  readonly brokerIds: readonly number[]
+  readonly demotion: Demotion | null
+}
+
+/** How long each condition has held for a machine in its current stage. */
+interface Durations {
+  readonly stage: Demotion['stage'] | null
+  suspectMs: number
+  wellMs: number
+  unhelpfulMs: number
+}
+
+/** Turns verdicts into demotions and readmissions. It is pure: time passes only through `step`. */
+export class DemotionPolicy {
+  private durations = new Map<string, Durations>()
+  /** The delay that caused the last demotion, or 0 if another controller decided on it. */
+  private demotedDelayMs = 0
+  private backoffMs = 0
+  private failures = 0
+
+  get isBackingOff(): boolean {
+    return this.backoffMs > 0
+  }
+
+  /** Returns what keeps a suspect from being demoted, or null if nothing does. */
+  obstacle(broker: PolicyBroker, { brokers, overloaded }: Situation): DemotionObstacle | null {
+    if (isDemoted(broker)) return null
+    if (broker.forbidden !== null) return broker.forbidden
+    if (overloaded) return 'overloaded'
+    if (brokers.some((other) => other.machine !== broker.machine && avoidsLeadership(other))) return 'limit'
+    return this.isBackingOff ? 'backoff' : null
+  }
+
+  /** Lets `elapsedMs` pass, and returns the change that is due, if any. */
+  step(situation: Situation, elapsedMs: number): DemotionChange | null {
+    this.backoffMs = Math.max(0, this.backoffMs - elapsedMs)
+    const automatic = situation.brokers.filter(
+      ({ demotion }) => demotion?.cause !== 'manual' || !avoidsLeadership({ demotion }),
+    )
+    const lifted = automatic.filter((broker) => broker.forbidden !== null && avoidsLeadership(broker))
+    if (lifted.length > 0) return { reason: 'forbidden', brokerIds: lifted.map(({ id }) => id), demotion: null }
+    const allowed = automatic.filter(({ forbidden }) => forbidden === null)
+    const suspects = new Set(situation.verdicts.filter(({ suspect }) => suspect).map(({ id }) => id))
+    const before = this.durations
+    this.durations = new Map()
+    let change: DemotionChange | null = null
+    for (const [name, brokers] of Map.groupBy(allowed, ({ machine }) => machine)) {
+      const demotion = (brokers.find(avoidsLeadership) ?? brokers[0])?.demotion ?? null
+      if (demotion === null && !brokers.some(({ id }) => suspects.has(id))) continue
+      const stage = demotion?.stage ?? null
+      const old = before.get(name)
+      const durations = old?.stage === stage ? old : { stage, suspectMs: 0, wellMs: 0, unhelpfulMs: old?.stage === 'demoted' ? old.unhelpfulMs : 0 }
+      this.durations.set(name, durations)
+      const machine = { brokers, demotion, durations }
+      change ??= this.demote(machine, situation, elapsedMs) ?? this.readmit(machine, situation, elapsedMs)
+    }
+    return change
+  }
+
+  private demote(
+    { brokers, demotion, durations }: Machine,
+    situation: Situation,
+    elapsedMs: number,
+  ): DemotionChange | null {
+    const candidates = brokers.filter((broker) => !isDemoted(broker) && this.obstacle(broker, situation) === null)
+    const verdict = verdictsOn(candidates, situation).find(({ suspect }) => suspect)
+    durations.suspectMs = verdict === undefined ? 0 : durations.suspectMs + elapsedMs
+    if (verdict === undefined || durations.suspectMs <= HEALTH.reportMs) return null
+    this.demotedDelayMs = verdict.delayMs
+    const { first, max } = HEALTH.probationMs
+    const probationMs = Math.min(max, Math.max(first, 2 * (demotion?.probationMs ?? 0)))
+    return {
+      reason: 'sick',
+      brokerIds: brokers.map(({ id }) => id),
+      demotion: { stage: 'demoted', cause: verdict.cause ?? 'unknown', sinceMs: situation.wallMs, probationMs },
+    }
+  }
+
+  private readmit(
+    { brokers, demotion, durations }: Machine,
+    situation: Situation,
+    elapsedMs: number,
+  ): DemotionChange | null {
+    if (demotion === null) return null
+    const brokerIds = brokers.filter((broker) => broker.demotion !== null).map(({ id }) => id)
+    const own = verdictsOn(brokers, situation)
+    const isPresent = own.length === brokers.length
+    // A single hiccup only stops the count. A lasting delay or an absence starts it again.
+    if (isPresent && own.every(({ isWell }) => isWell)) durations.wellMs += elapsedMs
+    else if (!isPresent || own.some(({ delayMs }) => delayMs >= HEALTH.slowMs)) durations.wellMs = 0
+    if (demotion.stage === 'readmitted')
+      return durations.wellMs < HEALTH.probationMs.max ? null : { reason: 'forgotten', brokerIds, demotion: null }
+
+    const limitMs = Math.max(HEALTH.slowMs, this.demotedDelayMs / 2)
+    const isStillSlow = situation.verdicts.some((verdict) => !own.includes(verdict) && verdict.delayMs >= limitMs)
+    durations.unhelpfulMs = isStillSlow ? durations.unhelpfulMs + elapsedMs : 0
+    if (durations.unhelpfulMs >= HEALTH.undoAfterMs) {
+      this.backoffMs = exponentialBackoff(HEALTH.backoffMs, this.failures++)
+      return { reason: 'unhelpful', brokerIds, demotion: null }
+    }
+
+    if (durations.wellMs < demotion.probationMs) return null
+    const next = { ...demotion, sinceMs: situation.wallMs }
+    return demotion.stage === 'demoted'
+      ? { reason: 'recovering', brokerIds, demotion: { ...next, stage: 'probation' } }
+      : { reason: 'recovered', brokerIds, demotion: { ...next, stage: 'readmitted' } }
+  }
+}
+
+/** The brokers of one machine, which change their stage together. */
+interface Machine {
+  readonly brokers: readonly PolicyBroker[]
+  readonly demotion: Demotion | null
+  readonly durations: Durations
+}
+
+function verdictsOn(brokers: readonly PolicyBroker[], { verdicts }: Judgement): readonly Verdict[] {
+  return verdicts.filter(({ id }) => brokers.some((broker) => broker.id === id))
+}
