@@ -99,11 +99,12 @@ export function isDeliveryTopic(topic: string): boolean {
 }
 
 /**
- * Whether a topic is subject to Kafka's rule that names must not differ only in "." and "_". Retry topics and their
- * companions are exempt, because they are named after groups, and groups called `a.b` and `a_b` may both exist.
+ * Whether a topic is subject to Kafka's rule that names must not differ only in "." and "_". Companions are exempt,
+ * because nobody can choose their names: groups called `a.b` and `a_b` may both exist, and a companion of a deleted
+ * topic `a_b` may still exist when a topic `a.b` needs its own.
  */
 export function mayCollide(topic: string): boolean {
-  return !isRetryTopic(ownerOf(topic) ?? topic)
+  return ownerOf(topic) === null && !isRetryTopic(topic)
 }
 
 /**

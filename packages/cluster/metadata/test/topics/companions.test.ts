@@ -1,4 +1,4 @@
-import { companionConfigs, ErrorCode, ZERO_UUID } from '@millrace/base'
+import { companionConfigs, ErrorCode, ZERO_UUID, companionsOf } from '@millrace/base'
 import { expect, test } from 'vitest'
 import { Harness } from '../harness.ts'
 
@@ -64,4 +64,10 @@ test('a schedule gets no second partition', () => {
   expect(withCompanions().ask({ kind: 'createPartitions', topics, validateOnly: false })).toMatchObject([
     { error: ErrorCode.INVALID_TOPIC_EXCEPTION },
   ])
+})
+
+test('leftover companions of a_b do not keep a.b from getting its own', () => {
+  const cluster = new Harness().start(1)
+  for (const name of [...companionsOf('a_b'), 'a.b', ...companionsOf('a.b')])
+    expect(cluster.topic(name, [[1]]).name).toBe(name)
 })
