@@ -2,6 +2,7 @@ import { BUDGETS, batchSteps, LIMITS, type Steps, type Timer } from '@millrace/b
 import { brokerConfigValue, parseBoolean, parseInteger, type Properties } from '@millrace/settings'
 import { LeaderlessReport } from '@millrace/metadata'
 import type { CompactionSettings, TombstoneClock } from '@millrace/storage'
+import { retentionCorrection } from './clock/retention-time.ts'
 import type { TrustedClock } from './clock/trusted-clock.ts'
 import type { Membership } from './controller-link/membership.ts'
 import { SteadyTime } from './coordinators/runtime/steady-time.ts'
@@ -121,8 +122,14 @@ export class PeriodicTasks {
 
   private *retentionSteps(): Steps {
     const { clock } = this.deps
-    for (const replica of Array.from(this.deps.slots.all()))
-      yield replica.applyRetention(clock.earliestMs(), clock.timestampCorrection())
+    for (const replica of Array.from(this.deps.slots.all())) {
+      const { settings } = replica
+      // This pass deletes only local copies from a tiered log, which loses no records.
+      const correct = settings.config.remoteStorageEnable
+        ? clock.timestampCorrection()
+        : retentionCorrection(clock, settings)
+      yield replica.applyRetention(clock.earliestMs(), correct)
+    }
   }
 
   /** Runs a pass, one step per event loop turn. Does nothing if the previous pass with this name is still running. */

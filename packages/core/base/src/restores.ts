@@ -32,3 +32,6 @@ export const UNDELETE_GAP = 1_000
 export function undeleteCount(topic: { readonly partitions: readonly { readonly leaderEpoch: number }[] }): number {
   return Math.floor((Math.max(0, topic.partitions[0]?.leaderEpoch ?? 0) % RESTORE_GAP) / UNDELETE_GAP)
 }
+
+/** If a new broker finds a segment this far past its retention time, its wall clock is probably wrong. */
+export const OVERDUE_MS = 86_400_000

@@ -30,6 +30,8 @@ export interface TopicSettings {
   readonly mirror: MirrorSource | null
   /** Whether a restore is writing the topic's logs, which blocks all other writes. */
   readonly isLoading: boolean
+  /** Whether the topic's logs began with the records of a backup. */
+  readonly wasRestored: boolean
   readonly closure: TopicClosure | null
   /** Why the topic currently rejects produced records, or null if it accepts them. */
   readonly writeRefusal: string | null
@@ -64,6 +66,7 @@ export function topicSettings(image: ClusterImage, topic: string, properties: Pr
     config,
     mirror: loading ? null : mirror,
     isLoading: loading,
+    wasRestored: wasRestored(image, topic),
     closure: topicClosure(image, topic),
     writeRefusal: writeRefusal(image, topic),
     logAppendTime: config.messageTimestampType === 'LogAppendTime',

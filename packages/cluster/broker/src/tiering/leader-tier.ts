@@ -15,6 +15,7 @@ import {
 } from '@millrace/tiering'
 import type { BrokerReplica } from '../replicas/replica.ts'
 import { NO_CLEANUP, totalRetention } from '../replicas/topic-settings.ts'
+import { retentionCorrection } from '../clock/retention-time.ts'
 import type { TrustedClock } from '../clock/trusted-clock.ts'
 import type { UploadBacklog, UploadCounters } from './status.ts'
 import type { TierIo } from './tier-io.ts'
@@ -155,7 +156,7 @@ function leaderPartition(replica: BrokerReplica, mode: LeaderPartition['mode'], 
     retention: () => (replica.settings.isLoading ? NO_CLEANUP : totalRetention(replica.settings.config)),
     expiredEnd: (limits) =>
       log.retention.expiredEnd(
-        { ...limits, correctTimestamp: clock.timestampCorrection() },
+        { ...limits, correctTimestamp: retentionCorrection(clock, replica.settings) },
         machine.highWatermark,
         clock.earliestMs(),
       ),
@@ -163,6 +164,7 @@ function leaderPartition(replica: BrokerReplica, mode: LeaderPartition['mode'], 
     // segment may also hold records written after that earlier time, and they would expire too soon.
     ageMs: (timestamp) => clock.earliestMs() - Math.max(timestamp, clock.timestampCorrection()(timestamp)),
     isClockNew: () => clock.isNew,
+    wasRestored: () => replica.settings.wasRestored,
     nowUs: () => world.clock.monotonicUs(),
   }
 }

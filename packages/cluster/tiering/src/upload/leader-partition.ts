@@ -51,6 +51,8 @@ export interface LeaderPartition {
    * and must rely on the upload times in the bucket.
    */
   isClockNew(): boolean
+  /** Whether the log began with the records of a backup. */
+  wasRestored(): boolean
   /** The current time on a monotonic clock. */
   nowUs(): number
 }

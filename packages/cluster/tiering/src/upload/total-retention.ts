@@ -1,11 +1,9 @@
+import { OVERDUE_MS } from '@millrace/base'
 import { effectiveLogStart, type TierHead } from '@millrace/metadata'
 import type { ManifestPage, RemoteSegment } from '../format/types.ts'
 import { committedManifest, committedPage, isLost, type Listed } from './committed-manifest.ts'
 import { deletableEnd, type LeaderPartition, segmentAfter } from './leader-partition.ts'
 import { perform, type Job, type Task } from './task.ts'
-
-/** If a segment appears to be this far past its retention time, the wall clock is probably wrong. */
-const OVERDUE_MS = 86_400_000
 
 /** What retention needs to know of a segment. */
 type Expirable = Pick<RemoteSegment, 'endOffset' | 'bytes' | 'maxTimestamp' | 'uploadedMs' | 'modifiedMs'>
@@ -124,10 +122,12 @@ export class TierRetention {
   /**
    * Whether the wall clock is probably wrong, because it makes the oldest segment look long overdue for deletion. With
    * a correct clock, an earlier leader would have deleted that segment already, unless retention was lowered or the
-   * cluster was down.
+   * cluster was down. In a restored log the records' own time counts too, because the new cluster uploads the log's tail.
    */
   private distrustsWallClock(oldest: Expirable | null): boolean {
-    return oldest !== null && this.led.isClockNew() && this.isOld(oldest.uploadedMs + OVERDUE_MS)
+    if (oldest === null || !this.led.isClockNew()) return false
+    const writtenMs = this.led.wasRestored() ? retentionTimestamp(oldest) : Infinity
+    return this.isOld(Math.min(writtenMs, oldest.uploadedMs) + OVERDUE_MS)
   }
 
   private isOld(timestamp: number): boolean {
