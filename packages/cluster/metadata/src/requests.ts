@@ -11,6 +11,8 @@ import type { TierCommit } from './tiering/tier-head.ts'
 export interface Outcome {
   readonly error: ErrorCode
   readonly message: string | null
+  /** The risk of a change that was made, but that strict guards would have refused. */
+  readonly warning?: string
 }
 
 export interface NewTopic {

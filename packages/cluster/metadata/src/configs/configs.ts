@@ -26,6 +26,7 @@ import type { ConfigKey, Properties } from '@millrace/settings'
 import { addInheritedChanges, keepFixedConfigs } from '../topics/companion-settings.ts'
 import { type Altered, configChangeRecords } from './config-records.ts'
 import { newDeadLetterTopicProblem } from '../topics/dead-letter-topics.ts'
+import { checkProtection } from '../topics/delete-protection.ts'
 import type { ConfigResource } from '../image/image.ts'
 import { withCompaction } from '../topics/internal-topics.ts'
 import { cordonProblem } from '../brokers/log-dirs.ts'
@@ -136,8 +137,9 @@ function* alterEach<T extends ConfigTarget & (HasOperations | HasConfigs)>(
       if (resource.kind === 'topic') checkTiering(context.state, resource.name, next)
       checkCombination(context, resource, next)
       if (resource.kind === 'topic') checkNotBecomingMirror(context.state.configs(resource), next)
+      const warning = checkProtection(context, { resource, next }, altered)
       altered.set(`${resource.kind}/${resource.name}`, { resource, next })
-      return { ...succeeded, kind, name }
+      return { ...succeeded, kind, name, ...(warning !== null && !validateOnly && { warning }) }
     } catch (error) {
       return { ...Rejected.outcome(error), kind, name }
     }
