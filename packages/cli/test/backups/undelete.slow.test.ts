@@ -343,3 +343,15 @@ it('an undelete keeps the topic closed until a repeated command has completed it
   expect((await doctor()).stdout).not.toContain('undelete')
   expect(await valuesOf(cluster, 'orders')).toEqual(['a'])
 })
+
+it('the cluster remembers deleted topics, however they were deleted, until their restore points expire', async () => {
+  const cluster = await start({ topics: { a: {}, b: {}, c: {} } })
+  const { admin } = cluster.client
+  const remembered = () => [...imageOf(cluster).table('recoverableTopic').keys()]
+  await admin.backUpAndDeleteTopic('a')
+  await admin.deleteTopic('b')
+  expect(remembered()).toEqual(['a', 'b'])
+  await cluster.advance('25h')
+  await admin.deleteTopic('c')
+  expect(remembered()).toEqual(['c'])
+})

@@ -78,6 +78,7 @@ export {
 export { configRecord } from './image/snapshot.ts'
 export { isCordoned, isLogDirCordoned, type LogDirReport } from './brokers/log-dirs.ts'
 export { tierGeneration } from './tiering/tier-generation.ts'
+export { isRecoverable } from './tiering/recoverable-topics.ts'
 export { isDeleteProtected } from './topics/delete-protection.ts'
 export { rowRecord } from './records/records.ts'
 export { avoidsLeadership, canSpare, isDemoted, machineOf, sparedReplicas } from './partitions/isr-floor.ts'

@@ -206,7 +206,7 @@ export interface Requests {
     response: readonly NewTopicResult[]
   }
   deleteTopics: {
-    request: { readonly topics: readonly TopicToDelete[] }
+    request: { readonly topics: readonly TopicToDelete[]; readonly nowMs?: number }
     response: readonly (Outcome & TopicToDelete)[]
   }
   createPartitions: {

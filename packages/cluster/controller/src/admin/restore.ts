@@ -4,11 +4,12 @@ import type { AdminHandler } from './handler.ts'
 
 /** Restores metadata from a backup. Only brokers send this request, and they never forward it for a client. */
 export const restoreMetadata: AdminHandler<RestoreMetadataRequest, RestoreMetadataResponse> = (
-  { proposals },
+  { proposals, clock },
   request,
   reply,
 ) => {
   const step: RestoreStep = {
+    nowMs: clock.wallMs(),
     attempt: request.attempt,
     step: request.step as RestoreStep['step'],
     records: decodeBatch(request.records),

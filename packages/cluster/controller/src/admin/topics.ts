@@ -106,7 +106,7 @@ function describeConfigs(
 }
 
 export const deleteTopics: AdminHandler<DeleteTopicsRequest, DeleteTopicsResponse> = (
-  { image, mutationQuota, proposals },
+  { image, mutationQuota, clock, proposals },
   request,
   reply,
   version,
@@ -117,7 +117,7 @@ export const deleteTopics: AdminHandler<DeleteTopicsRequest, DeleteTopicsRespons
       (name === null ? image.topics.get(topicId) : image.topicByName(name))?.partitions.length ?? 0,
     isStrict: version >= STRICT_QUOTA_SINCE.deleteTopics,
   })
-  proposals.submit({ kind: 'deleteTopics', topics: allowed }, (results, index) => {
+  proposals.submit({ kind: 'deleteTopics', topics: allowed, nowMs: clock.wallMs() }, (results, index) => {
     if (results === null) return reply(null, index)
     complete(results)
     const all = [...results, ...refused.map((topic) => ({ ...topic, ...OVER_QUOTA }))]

@@ -1,4 +1,4 @@
-import { RateLimitedLog, type World } from '@millrace/base'
+import { type LogFields, RateLimitedLog, type World } from '@millrace/base'
 import { ANONYMOUS, Operation, ResourceType } from '@millrace/security'
 import type { Exchange } from '../connections/exchange.ts'
 import { auditSubjects } from './administrative-requests.ts'
@@ -28,6 +28,11 @@ export class AuditLog {
     const resource = `${enumName(ResourceType, type)}:${name.slice(0, 249)}`
     const fields = { ...senderFields(exchange), operation: enumName(Operation, operation), resource }
     this.limited.warn(`denied ${exchange.api.name}`, fields, 'a request was denied')
+  }
+
+  /** Logs a risky request that is served only because guards are not strict. `risk` must be a constant text. */
+  unguarded(risk: string, fields: LogFields): void {
+    this.limited.warn(risk, fields, `${risk}; set strict.guards.enable=true to prevent this`)
   }
 
   /**

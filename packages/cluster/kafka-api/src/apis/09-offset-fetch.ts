@@ -1,7 +1,7 @@
 import { ErrorCode, ZERO_UUID } from '@millrace/base'
 import type { Uuid } from '@millrace/base'
 import type { OffsetFetch, OffsetFetchResponse as FetchResult } from '@millrace/groups'
-import { type ClusterImage, topicClosure } from '@millrace/metadata'
+import { type ClusterImage, isRecoverable, topicClosure } from '@millrace/metadata'
 import type { OffsetFetchRequest, OffsetFetchResponse } from '@millrace/protocol'
 import { Operation, ResourceType } from '@millrace/security'
 import { type AccessRule, splitByAccess } from '../access/access.ts'
@@ -18,6 +18,8 @@ type RequestedTopic = NonNullable<RequestedGroup['topics']>[number]
 
 /** The first version with a group-level error code. Earlier versions repeat the error in each partition. */
 const GROUP_ERROR_SINCE = 2
+/** The first version in which consumers, unlike admin tools, ask for stable offsets (KIP-447). */
+const STABLE_SINCE = 7
 /** The first version that can name several groups (KIP-709). */
 const BATCHED_SINCE = 8
 /** The first version that names topics by id. */
@@ -57,10 +59,37 @@ function fetch(
   const { version } = exchange
   const key = version >= TOPIC_IDS_SINCE ? 'id' : 'name'
   const { image } = deps.broker
-  const requests = requested.map((group) => new GroupOffsetFetch(image, group, { key, requireStable }))
+  const mayBeConsumer = requireStable || version < STABLE_SINCE
+  const requests = requested.map((group) => {
+    const deleted = mayBeConsumer ? awaitedTopics(group, deps) : []
+    return new GroupOffsetFetch(image, group, { key, requireStable, deleted })
+  })
   const respond = (groups: readonly GroupResponse[]): OffsetFetchResponse =>
     version >= BATCHED_SINCE ? batchedResponse(groups) : singleGroupResponse(groups[0] as GroupResponse, version)
   callCoordinators(exchange, { requests, respond }, deps)
+}
+
+/**
+ * Returns the deleted topics for whose offsets a consumer must wait. If it were told that it has no offset, it would
+ * reset its position after an undelete, and commit over the restored offset.
+ *
+ * Clients retry the whole request, so waiting also holds up the other topics in it. Only strict guards accept that.
+ */
+function awaitedTopics(
+  { groupId, topics }: RequestedGroup,
+  { broker, settings, audit }: HandlerDeps,
+): readonly string[] {
+  const { image, world } = broker
+  const sinceMs = world.clock.wallMs() - Number(settings.broker('backup.retention.ms'))
+  const names = (topics ?? []).map(({ name }) => name)
+  const deleted = names.filter((name) => isRecoverable(image, name, sinceMs))
+  if (deleted.length === 0 || settings.hasStrictGuards || names.every((name) => image.topicByName(name) === null))
+    return deleted
+  audit.unguarded('a consumer of a deleted topic has started, and will ignore its offsets if the topic is undeleted', {
+    group: groupId,
+    topic: deleted[0],
+  })
+  return []
 }
 
 function requestedGroups({ groups, groupId, topics }: OffsetFetchRequest, version: number): readonly RequestedGroup[] {
@@ -94,7 +123,7 @@ class GroupOffsetFetch implements CoordinatorRequest<FetchResult, GroupResponse>
   private readonly image: ClusterImage
   private readonly key: TopicKey
   private readonly requireStable: boolean
-  /** The requested topics that are being undeleted, and whose offsets may not have been restored yet. */
+  /** The requested topics whose offsets an undelete may yet restore. */
   private readonly undeleting: readonly string[]
   private readonly member: { readonly memberId: string | null; readonly memberEpoch: number }
   /** The requested topics, or null for all topics. `foundName` is null for a topic that does not exist. */
@@ -103,7 +132,11 @@ class GroupOffsetFetch implements CoordinatorRequest<FetchResult, GroupResponse>
   constructor(
     image: ClusterImage,
     { groupId, memberId, memberEpoch, topics }: RequestedGroup,
-    { key, requireStable }: { readonly key: TopicKey; readonly requireStable: boolean },
+    {
+      key,
+      requireStable,
+      deleted,
+    }: { readonly key: TopicKey; readonly requireStable: boolean; readonly deleted: readonly string[] },
   ) {
     this.groupId = groupId
     this.requireStable = requireStable
@@ -113,9 +146,11 @@ class GroupOffsetFetch implements CoordinatorRequest<FetchResult, GroupResponse>
     const resolveName = (topic: RequestedTopic): string | null =>
       key === 'name' ? topic.name : (findTopic(image, topic, key)?.name ?? null)
     this.topics = topics?.map((topic) => ({ ...topic, foundName: resolveName(topic) })) ?? null
-    this.undeleting = (this.topics ?? []).flatMap(({ foundName }) =>
-      foundName !== null && topicClosure(image, foundName) === 'undeleting' ? [foundName] : [],
-    )
+    this.undeleting = (this.topics ?? [])
+      .flatMap(({ foundName }) =>
+        foundName !== null && topicClosure(image, foundName) === 'undeleting' ? [foundName] : [],
+      )
+      .concat(deleted)
   }
 
   request(reply: OffsetFetch['reply']): OffsetFetch {

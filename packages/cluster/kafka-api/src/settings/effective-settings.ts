@@ -1,4 +1,4 @@
-import { brokerConfigValue, effectiveTopicConfig, mergeLayers } from '@millrace/settings'
+import { brokerConfigValue, effectiveTopicConfig, hasStrictGuards, mergeLayers } from '@millrace/settings'
 import type { Properties, TopicConfig } from '@millrace/settings'
 import type { ProduceLimits } from '@millrace/records'
 import type { BrokerContext } from '@millrace/broker'
@@ -47,6 +47,12 @@ export class EffectiveSettings {
   broker(name: string): string {
     this.refresh()
     return brokerConfigValue(this.properties, name)
+  }
+
+  /** Whether guards refuse a risky request instead of warning about it. */
+  get hasStrictGuards(): boolean {
+    this.refresh()
+    return hasStrictGuards(this.properties)
   }
 
   /** Whether a broker setting was set, even if to its default. */

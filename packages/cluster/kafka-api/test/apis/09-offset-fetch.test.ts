@@ -31,6 +31,32 @@ describe('OffsetFetch', () => {
     })
   })
 
+  test.each([
+    { who: 'a consumer', waits: true },
+    { who: 'an old consumer', version: 5, requireStable: false, waits: true },
+    { who: 'an admin tool', requireStable: false, waits: false },
+    { who: 'a consumer after backup.retention.ms', ageMs: 90_000_000, waits: false },
+    { who: 'a consumer of a new topic with that name', names: ['t'], waits: false },
+    { who: 'a consumer of other topics too', names: ['gone', 't'], waits: false },
+    { who: 'the same with strict guards', names: ['gone', 't'], isStrict: true, waits: true },
+  ])('of a deleted topic by $who waits for an undelete: $waits', (row) => {
+    const { version = 7, requireStable = true, ageMs = 0, names = ['gone'], isStrict = false, waits } = row
+    const { broker, client, groups, world } = groupHarness()
+    broker.image.configure({ kind: 'broker', name: '' }, { 'strict.guards.enable': String(isStrict) })
+    for (const name of names)
+      broker.image.table('recoverableTopic').set(name, { deletedMs: world.clock.wallMs() - ageMs })
+    client.send(OffsetFetchApi, version, {
+      ...one(names.map((name) => ({ name, partitionIndexes: [0] }))),
+      requireStable,
+    })
+    world.time.pass(1)
+    const partitions = [{ partition: 0, offset: -1, leaderEpoch: -1, metadata: '', error: ErrorCode.NONE }]
+    groups.answer('offsetFetch', { ...OK, topics: names.map((name) => ({ name, partitions })) })
+    expect(client.receive()[0]?.value).toMatchObject({
+      errorCode: waits ? ErrorCode.COORDINATOR_LOAD_IN_PROGRESS : ErrorCode.NONE,
+    })
+  })
+
   test('by name waits until this broker knows whether the topic is still the same one', () => {
     const { broker, client, groups } = groupHarness()
     client.send(OffsetFetchApi, 7, one([{ name: 't', partitionIndexes: [1] }]))

@@ -57,13 +57,13 @@ const TABLE = [
       deleteProtection: 'topics with delete.protection',
       undelete: 'undeleted topics',
     },
-    records: ['finalizedLevel', 'logStart', ...TABLE_NAMES],
+    records: ['finalizedLevel', 'logStart', ...TABLE_NAMES.filter((name) => name !== 'recoverableTopic')],
   },
   {
     level: 10,
     version: '0.3',
-    features: { handover: 'handovers', demotion: 'demoted brokers' },
-    records: ['brokerDemotion', 'brokerAwaitsRelief'],
+    features: { handover: 'handovers', demotion: 'demoted brokers', deletionGuards: 'guards for deleted topics' },
+    records: ['brokerDemotion', 'brokerAwaitsRelief', 'recoverableTopic'],
   },
 ] as const satisfies readonly Level[]
 

@@ -55,6 +55,8 @@ export const TABLE_RECORDS = [
   table(38, 'topicDeletion', { attempt: string, brokerId: int32, point: nullableString }),
   // The key is the ID of the topic.
   table(39, 'undeletedTopic', { incarnation: int32 }),
+  // The key is the name of a deleted topic that restore points may still have.
+  table(45, 'recoverableTopic', { deletedMs: float64 }),
 ] as const
 
 type TableSchema = (typeof TABLE_RECORDS)[number]

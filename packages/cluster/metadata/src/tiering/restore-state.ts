@@ -33,6 +33,8 @@ export interface RestoreStep {
   readonly step: 'begin' | 'add' | 'end' | 'topic' | UndeleteStep
   readonly records: readonly MetadataRecord[]
   readonly topics: readonly RestoredTopic[]
+  /** The controller's time, which the `delete` step records. */
+  readonly nowMs?: number
 }
 
 /**

@@ -94,13 +94,13 @@ export function* restoredClusterRecords(
 
 function stepRecords(
   context: MachineContext,
-  { attempt, step, records, topics }: RequestOf<'restoreMetadata'>,
+  { attempt, step, records, topics, nowMs = 0 }: RequestOf<'restoreMetadata'>,
 ): readonly MetadataRecord[] {
   const { state } = context
   const current = restoreAttempt(state)
   const missing = topics.filter(({ topicId }) => !state.topics.has(topicId))
   if (step === 'close' || step === 'reopen' || step === 'delete')
-    return deletionStep(context, { attempt, step, records, topics })
+    return deletionStep(context, { attempt, step, records, topics, nowMs })
   if (step === 'open') return openingRecords(context, topics)
   if (step === 'topic' || step === 'undelete') {
     for (const { name } of missing) checkName(context, name, new Map())

@@ -19,6 +19,7 @@ import {
   topicSourceRecord,
 } from './restore-state.ts'
 import { deletionOutcome, removalRecords } from '../topics/topics.ts'
+import { forgetDeletions, rememberDeletion } from './recoverable-topics.ts'
 
 /**
  * Handles the `close`, `reopen` and `delete` steps. The step's first record is a row of the `topicDeletion` table,
@@ -26,7 +27,7 @@ import { deletionOutcome, removalRecords } from '../topics/topics.ts'
  */
 export function deletionStep(
   context: MachineContext,
-  { step, attempt, records }: RestoreStep,
+  { step, attempt, records, nowMs = 0 }: RestoreStep,
 ): readonly MetadataRecord[] {
   const { state } = context
   checkFinalized(context)
@@ -40,7 +41,12 @@ export function deletionStep(
   if (step === 'close') return records
   if (row?.attempt !== attempt) throw refused('the topic was reopened before its restore point was complete')
   const deleted = [topic, ...deletedWith(topic.name).flatMap((name) => state.topicByName(name) ?? [])]
-  return [...records, ...deleted.flatMap((removed) => removalRecords(state, removed))]
+  return [
+    ...records,
+    ...deleted.flatMap((removed) => removalRecords(state, removed)),
+    ...rememberDeletion(state, topic.name, nowMs),
+    ...forgetDeletions(context, new Set([topic.name]), nowMs),
+  ]
 }
 
 /**

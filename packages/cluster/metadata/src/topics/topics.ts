@@ -28,6 +28,7 @@ import { restoreAttempt, topicIncarnation } from '../tiering/restore-state.ts'
 import { configRecord, partitionRecord } from '../image/snapshot.ts'
 import { checkTiering, deletedTier } from '../tiering/tiered-topics.ts'
 import { fittestLeader } from '../partitions/isr-floor.ts'
+import { forgetDeletions, rememberDeletion } from '../tiering/recoverable-topics.ts'
 
 /**
  * The partition limit of a cluster whose controller cannot split a change across log entries (see `SplitDecision`). All
@@ -270,7 +271,7 @@ export function newPartitions(
  */
 export function* deleteTopics(
   context: MachineContext,
-  { topics }: RequestOf<'deleteTopics'>,
+  { topics, nowMs = 0 }: RequestOf<'deleteTopics'>,
 ): SplitDecision<ResponseOf<'deleteTopics'>> {
   const { state, splitter } = context
   const find = ({ name, topicId }: TopicToDelete): TopicImage | null =>
@@ -279,13 +280,14 @@ export function* deleteTopics(
   const names = topics.filter((wanted) => namingProblem(wanted) === null).map(nameOf)
   const [twice, named] = [duplicates(names), new Set(names)]
   const found = topics.map((wanted) => ({ wanted, topic: find(wanted) }))
-  return yield* eachTopic(context, found, ({ wanted, topic }, records): Outcome & TopicToDelete => {
+  const decision = yield* eachTopic(context, found, ({ wanted, topic }, records): Outcome & TopicToDelete => {
     const problem = namingProblem(wanted) ?? (twice.has(nameOf(wanted)) ? 'the request names this topic twice' : null)
     const outcome =
       problem === null
         ? deletionOutcome(context, wanted, topic)
         : { error: ErrorCode.INVALID_REQUEST, message: problem }
     if (outcome.error === ErrorCode.NONE && topic !== null) {
+      records.push(...rememberDeletion(state, topic.name, nowMs))
       const companions = deletedWith(topic.name).filter((name) => !named.has(name))
       for (const removed of [topic, ...companions.flatMap((name) => state.topicByName(name) ?? [])]) {
         splitter.visited += removed.partitions.length
@@ -294,6 +296,7 @@ export function* deleteTopics(
     }
     return { ...outcome, name: topic?.name ?? wanted.name, topicId: topic?.id ?? wanted.topicId }
   })
+  return { ...decision, records: [...decision.records, ...forgetDeletions(context, named, nowMs)] }
 }
 
 /** Returns an error message unless the request identifies the topic by exactly one of name and id. */
