@@ -27,7 +27,7 @@ it('new brokers keep long overdue records for an hour, whether uploaded, awaitin
   await until(() => site.files('topics/tail*/0/manifests/*').length > 0)
   await next.advance('6m')
   await untilExpired('due')
-  for (const topic of overdue) expect(await valuesOf(next, topic), topic).toEqual(['a', 'b'])
+  for (const topic of overdue) expect([topic, ...(await valuesOf(next, topic))]).toEqual([topic, 'a', 'b'])
   isNew.mockReturnValue(false)
   await next.advance('6m')
   for (const topic of overdue) await untilExpired(topic)

@@ -20,6 +20,7 @@ import {
   splitByAccess,
   TOPIC_DENIED,
 } from '../access/access.ts'
+import { HiddenTopics } from '../access/hidden-topics.ts'
 import type { Permissions } from '../access/permissions.ts'
 import { ResponseSize } from '../connections/response-size.ts'
 import type { Exchange } from '../connections/exchange.ts'
@@ -353,20 +354,37 @@ function errorResult(
 export const describeConfigsAccess: AccessRule<DescribeConfigsRequest, DescribeConfigsResponse> = ({
   request,
   permissions,
+  deps,
 }) => {
   const resources = splitByAccess(
     request.resources,
     (resource) => configsError(resource, Operation.DESCRIBE_CONFIGS, permissions) === null,
   )
-  if (resources === null) return null
+  const visible = ({ results }: DescribeConfigsResponse): readonly ResourceResponse[] =>
+    results.map((result) =>
+      result.resourceType === ResourceType.BROKER
+        ? withoutHidden(result, new HiddenTopics({ permissions, deps }))
+        : result,
+    )
+  if (resources === null) return { complete: (response) => ({ ...response, results: visible(response) }) }
   const denied = resources.denied.map((resource) => {
     const error = configsError(resource, Operation.DESCRIBE_CONFIGS, permissions) ?? CLUSTER_DENIED
     return errorResult(resource, error.errorCode, error.errorMessage)
   })
   return {
     request: { ...request, resources: resources.allowed },
-    complete: (response) => ({ ...response, results: [...response.results, ...denied] }),
+    complete: (response) => ({ ...response, results: [...visible(response), ...denied] }),
   }
+}
+
+/** Filters the status reports among a broker's settings, which can name topics. */
+function withoutHidden(result: ResourceResponse, hidden: HiddenTopics): ResourceResponse {
+  const configs = result.configs.map((entry) => {
+    if (entry.value === null || (entry.name !== BACKUP_KEY.name && entry.name !== BALANCER_KEY.name)) return entry
+    const isJson = entry.name === BACKUP_KEY.name && entry.configSource === Source.DEFAULT
+    return { ...entry, value: isJson ? hidden.fromJson(entry.value) : hidden.fromText(entry.value), synonyms: [] }
+  })
+  return { ...result, configs }
 }
 
 /**

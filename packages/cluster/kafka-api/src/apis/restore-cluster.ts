@@ -19,7 +19,9 @@ import {
 } from '@millrace/protocol'
 import { DecodeError } from '@millrace/codec'
 import { Operation, principalText } from '@millrace/security'
-import { type AccessRule, CLUSTER_DENIED } from '../access/access.ts'
+import { storageLocation } from '@millrace/settings'
+import { type AccessRule, type Call, CLUSTER_DENIED } from '../access/access.ts'
+import { HiddenTopics } from '../access/hidden-topics.ts'
 import { restoredTopicChanges } from '../changes/topic-changes.ts'
 import type { Exchange } from '../connections/exchange.ts'
 import type { Handler, HandlerDeps } from '../handler-deps.ts'
@@ -54,11 +56,29 @@ const NO_RESULT = { fix: null, progress: '', report: new Uint8Array(0) }
  *
  * Anyone who knows a restore's random ID may poll its progress, regardless of the restored ACLs.
  */
-export const restoreClusterAccess: AccessRule<RestoreClusterRequest, RestoreClusterResponse> = ({
+export const restoreClusterAccess: AccessRule<RestoreClusterRequest, RestoreClusterResponse> = (call) => {
+  const { url, topic, newName, action } = call.request
+  const quoted = [
+    storageLocation(url.slice(0, 2000)),
+    ...(action === 'topic' ? [newName] : []),
+    ...(action === 'delete' ? [topic] : []),
+  ]
+  const hidden = new HiddenTopics(call, quoted.join(' '))
+  return (
+    denial(call) ?? {
+      complete: (response) => ({
+        ...hidden.fromResponse(response),
+        fix: response.fix && hidden.fromText(response.fix),
+      }),
+    }
+  )
+}
+
+function denial({
   request: { restoreId, action, topic, newName },
   permissions,
   deps,
-}) => {
+}: Call<RestoreClusterRequest>): { response: RestoreClusterResponse } | null {
   if (deps.restores()?.knows(restoreId) === true) return null
   if (action === 'delete')
     return permissions.canCluster(Operation.DELETE) || permissions.mayTopic(Operation.DELETE, topic)

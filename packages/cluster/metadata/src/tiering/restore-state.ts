@@ -20,7 +20,7 @@ export interface RestoredTopic {
 }
 
 /** The steps for deleting a topic after taking a restore point, and for undeleting it. */
-export type UndeleteStep = 'close' | 'reopen' | 'delete' | 'undelete' | 'open'
+export type UndeleteStep = 'check' | 'close' | 'reopen' | 'delete' | 'undelete' | 'open'
 
 /**
  * One step of a restore. A cluster restore has the steps `begin`, `add` and `end`. `begin` fences off earlier restore

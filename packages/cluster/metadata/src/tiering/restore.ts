@@ -99,7 +99,7 @@ function stepRecords(
   const { state } = context
   const current = restoreAttempt(state)
   const missing = topics.filter(({ topicId }) => !state.topics.has(topicId))
-  if (step === 'close' || step === 'reopen' || step === 'delete')
+  if (step === 'check' || step === 'close' || step === 'reopen' || step === 'delete')
     return deletionStep(context, { attempt, step, records, topics, nowMs })
   if (step === 'open') return openingRecords(context, topics)
   if (step === 'topic' || step === 'undelete') {

@@ -1,6 +1,7 @@
 // The controller's steps for deleting a topic with a restore point, and for undeleting it. Any step can arrive twice or
 // late.
 //
+// - `check` fails if the topic must not be deleted, and changes nothing.
 // - `close` stops a topic's writes and deliveries, and fences earlier attempts.
 // - `reopen` abandons a deletion.
 // - `delete` deletes the topic, provided that it has stayed closed since this attempt closed it.
@@ -22,8 +23,8 @@ import { deletionOutcome, removalRecords } from '../topics/topics.ts'
 import { forgetDeletions, rememberDeletion } from './recoverable-topics.ts'
 
 /**
- * Handles the `close`, `reopen` and `delete` steps. The step's first record is a row of the `topicDeletion` table,
- * whose key identifies the topic.
+ * Handles the `check`, `close`, `reopen` and `delete` steps. The step's first record is a row of the `topicDeletion`
+ * table, whose key identifies the topic.
  */
 export function deletionStep(
   context: MachineContext,
@@ -38,6 +39,7 @@ export function deletionStep(
   const topic = state.topics.get(topicId) ?? null
   const { error, message } = deletionOutcome(context, { name: null, topicId }, topic)
   if (topic === null || error !== ErrorCode.NONE) throw new Rejected(error, message ?? '')
+  if (step === 'check') return []
   if (step === 'close') return records
   if (row?.attempt !== attempt) throw refused('the topic was reopened before its restore point was complete')
   const deleted = [topic, ...deletedWith(topic.name).flatMap((name) => state.topicByName(name) ?? [])]

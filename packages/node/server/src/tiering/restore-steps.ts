@@ -47,7 +47,7 @@ export async function sendStep(controller: ControllerLink, step: RestoreStep): P
     const { errorCode, errorMessage } = decode(response, 0, answer)
     if (errorCode === ErrorCode.NONE) return
     const subject = ['begin', 'add', 'end'].includes(step.step) ? 'cluster' : 'topic'
-    const isDeletion = ['close', 'reopen', 'delete'].includes(step.step)
+    const isDeletion = ['check', 'close', 'reopen', 'delete'].includes(step.step)
     throw new MillraceError(
       'REQUEST_REFUSED',
       isDeletion ? (errorMessage ?? '') : `This ${subject} cannot be restored: ${errorMessage}.`,

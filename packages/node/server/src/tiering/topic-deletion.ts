@@ -7,6 +7,7 @@ import {
   type ClusterImage,
   metadataLevel,
   type MetadataRecord,
+  protectionProblem,
   rowRecord,
   supports,
   type TopicImage,
@@ -104,10 +105,24 @@ function deletionRow({ attempt, node }: RestoreContext, topicId: Uuid, point: st
   return rowRecord('topicDeletion', topicId, { attempt, brokerId: node.broker.context.config.nodeId, point })
 }
 
+/** Rejects a deletion that is bound to fail, so that it cannot serve to take restore points without that permission. */
+async function checkDeletable(context: RestoreContext, target: Target): Promise<void> {
+  const { image, controller } = context.node.broker.context
+  // Older controllers lack the `check` step. An empty `topic` step at least updates this broker's metadata.
+  const step = supports(metadataLevel(image), 'deletionGuards')
+    ? { step: 'check' as const, records: [deletionRow(context, target.id, null)] }
+    : { step: 'topic' as const, records: [] }
+  await sendStep(controller, { attempt: context.attempt, topics: [], ...step })
+  checkSameTopic(image, target)
+  const problem = protectionProblem(image, target.name)
+  if (problem !== null) throw new MillraceError('REQUEST_REFUSED', problem)
+}
+
 async function closeAndBackUp(context: RestoreContext, target: Target): Promise<Point> {
   const { attempt, bucket } = context
   const { image, controller } = context.node.broker.context
   const { id, name } = target
+  await checkDeletable(context, target)
   // Take a preliminary restore point while the topic still accepts writes. The final restore point then has little left
   // to upload. Also, if the bucket is down, the deletion fails before any writes are blocked.
   await takePoint(context)
