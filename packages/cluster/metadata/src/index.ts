@@ -8,7 +8,14 @@ export { partitionIdKey, UNASSIGNED } from './image/image.ts'
 export { leaderlessPartitions, LeaderlessReport } from './partitions/leaderless.ts'
 export { loginSecret } from './security/login-secret.ts'
 export { deadLetterTopicProblem } from './topics/dead-letter-topics.ts'
-export { DEAD_LETTERS_LEVEL, featureLevel, FEATURES, nodesBelow, shareVersion } from './records/features.ts'
+export {
+  DEAD_LETTER_TOPIC,
+  DEAD_LETTERS_LEVEL,
+  featureLevel,
+  FEATURES,
+  nodesBelow,
+  shareVersion,
+} from './records/features.ts'
 export { createControllerMachine } from './machine.ts'
 export type { ControllerMachine } from './machine.ts'
 export type { SplitDecision } from './split-decision.ts'

@@ -2,6 +2,7 @@
 // before forwarding it. The request is therefore checked even if the controller runs an older release that does no such
 // check.
 import { ErrorCode, ZERO_UUID } from '@millrace/base'
+import { DEAD_LETTER_TOPIC } from '@millrace/metadata'
 import type {
   AlterConfigsRequest,
   AlterConfigsResponse,
@@ -16,7 +17,8 @@ import { Operation, ResourceType } from '@millrace/security'
 import { MIRROR_SETTINGS, TOPIC_KEYS } from '@millrace/settings'
 import { configsError } from '../apis/32-describe-configs.ts'
 import { createPartitionsError, createTopicsError } from '../controller/error-responses.ts'
-import { type AccessRule, CLUSTER_DENIED, splitByAccess, TOPIC_DENIED } from './access.ts'
+import { ResourceType as ConfigType } from '../settings/resource-types.ts'
+import { type AccessRule, type Call, CLUSTER_DENIED, type Failure, splitByAccess, TOPIC_DENIED } from './access.ts'
 
 /**
  * Authorizes CreateTopics. CREATE on the cluster allows any topic. A new topic's settings are returned only to a client
@@ -137,35 +139,65 @@ function changesMirrorSettings(
   })
 }
 
-type ConfigResource = 'resourceType' | 'resourceName'
+interface AlteredResource extends Pick<AlterConfigsRequest['resources'][number], 'resourceType' | 'resourceName'> {
+  readonly configs: readonly RequestedSetting[]
+}
+
+/**
+ * Checks a group's new dead letter topic. Brokers write dead letters without checking ACLs, so whoever chooses the topic
+ * must be allowed to write to it or to configure it. Kafka has no such rule, so only strict guards enforce it.
+ */
+function deadLetterError(
+  { resourceType, resourceName: group, configs }: AlteredResource,
+  { permissions, deps }: Call<unknown>,
+): Failure | null {
+  if (resourceType !== ConfigType.GROUP) return null
+  const topic = configs
+    .find(({ name, configOperation = 0 }) => name === DEAD_LETTER_TOPIC && configOperation === 0)
+    ?.value?.trim()
+    .slice(0, 249)
+  const current = deps.broker.image.configs({ kind: 'group', name: group }).get(DEAD_LETTER_TOPIC)?.trim()
+  if (!topic || topic === current) return null
+  if (
+    [Operation.WRITE, Operation.ALTER_CONFIGS].some((operation) =>
+      permissions.can(operation, ResourceType.TOPIC, topic),
+    )
+  )
+    return null
+  if (deps.settings.hasStrictGuards && !permissions.mayTopic(Operation.WRITE, topic))
+    return {
+      ...TOPIC_DENIED,
+      errorMessage: `This user may not direct dead letters to topic ${topic}. Ask for an ACL that allows write on it.`,
+    }
+  deps.audit.unguarded('a user directs dead letters to a topic that the user may not write to', { group, topic })
+  return null
+}
+
+function alterError(resource: AlteredResource, call: Call<unknown>): Failure | null {
+  const { permissions, deps } = call
+  const { image } = deps.broker
+  const { resourceName: name, configs } = resource
+  const error = configsError(resource, Operation.ALTER_CONFIGS, permissions) ?? deadLetterError(resource, call)
+  if (error !== null) return error
+  const present = image.topicByName(name) === null ? null : image.configs({ kind: 'topic', name })
+  return !changesMirrorSettings(configs, present) || permissions.mayCluster(Operation.ALTER) ? null : CLUSTER_DENIED
+}
 
 /** The access rule for AlterConfigs and IncrementalAlterConfigs. */
-export function alterConfigsAccess<
-  Request extends {
-    readonly resources: readonly (Pick<AlterConfigsRequest['resources'][number], ConfigResource> & {
-      readonly configs: readonly RequestedSetting[]
-    })[]
-  },
->(): AccessRule<Request, AlterConfigsResponse> {
-  return ({ request, permissions, deps }) => {
-    const { image } = deps.broker
-    const settingsFor = (name: string): ReadonlyMap<string, string> | null =>
-      image.topicByName(name) === null ? null : image.configs({ kind: 'topic', name })
-    const resources = splitByAccess(
-      request.resources,
-      (resource) =>
-        configsError(resource, Operation.ALTER_CONFIGS, permissions) === null &&
-        (!changesMirrorSettings(resource.configs, settingsFor(resource.resourceName)) ||
-          permissions.mayCluster(Operation.ALTER)),
-    )
-    if (resources === null) return null
-    const denied = resources.denied.map(({ resourceType, resourceName }) => ({
-      ...(configsError({ resourceType, resourceName }, Operation.ALTER_CONFIGS, permissions) ?? CLUSTER_DENIED),
-      resourceType,
-      resourceName,
-    }))
+export function alterConfigsAccess<Request extends { readonly resources: readonly AlteredResource[] }>(): AccessRule<
+  Request,
+  AlterConfigsResponse
+> {
+  return (call) => {
+    const { request } = call
+    const errors = request.resources.map((resource) => alterError(resource, call))
+    const denied = request.resources.flatMap(({ resourceType, resourceName }, at) => {
+      const error = errors[at]
+      return error ? [{ ...error, resourceType, resourceName }] : []
+    })
+    if (denied.length === 0) return null
     return {
-      request: { ...request, resources: resources.allowed },
+      request: { ...request, resources: request.resources.filter((_, at) => errors[at] === null) },
       complete: (response) => ({ ...response, responses: [...response.responses, ...denied] }),
     }
   }
