@@ -68,6 +68,7 @@ export function addTopic(program: Command): void {
     )
   withCluster(withConfirmation(topic.command('delete <name>')))
     .description('delete a topic and its records')
+    .option('--skip-backup', 'take no final restore point, so that an undelete loses the newest records')
     .action(async (name, options) => (await import('../commands/topics/topic-delete.ts')).deleteTopic(name, options))
   addUndelete(topic)
 }

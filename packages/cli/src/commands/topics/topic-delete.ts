@@ -1,3 +1,4 @@
+import { MillraceError } from '@millrace/base'
 import type { Admin, TopicMetadata } from '@millrace/client'
 import { confirm, type ConfirmOptions, showsEffects } from '../../confirm.ts'
 import { type ClusterOptions, withClient } from '../../connect.ts'
@@ -5,19 +6,28 @@ import { note, print, printJson } from '../../output.ts'
 import { rejectProtected, requireSameTopic, topicDeletionEffects } from '../../topic-effects.ts'
 import { progressLines } from '../backups/restore.ts'
 
+interface Options extends ClusterOptions, ConfirmOptions {
+  readonly skipBackup?: boolean
+}
+
+const NO_RECOVERY = 'Records that no earlier restore point has cannot be recovered.'
+
 /**
  * Takes a restore point (a backup), then deletes the topic. If the backup fails, an interactive user must confirm
- * again. A non-interactive run deletes the topic anyway.
+ * again. A non-interactive run fails if the cluster has strict guards, and otherwise warns.
  */
-export async function deleteTopic(name: string, options: ClusterOptions & ConfirmOptions): Promise<void> {
+export async function deleteTopic(name: string, options: Options): Promise<void> {
   await withClient(options, async (client) => {
     const { admin } = client
     const shown = showsEffects(options) ? await admin.describeTopic(name) : null
     if (shown !== null) {
-      const effects = async () => [...(await topicDeletionEffects(client, shown)), await describeRecovery(admin)]
+      const effects = async () => [
+        ...(await topicDeletionEffects(client, shown)),
+        options.skipBackup === true ? NO_RECOVERY : await describeRecovery(admin),
+      ]
       if (!(await confirm(options, { question: `Delete topic ${name}?`, effects }))) return
     }
-    await deleteWithPoint(admin, name, shown)
+    await (options.skipBackup === true ? deleteAtOnce : deleteWithPoint)(admin, name, shown)
     if (options.json === true) printJson({ topic: name, deleted: true })
     else print(`Deleted topic ${name}.\n`)
   })
@@ -29,14 +39,22 @@ export async function deleteTopic(name: string, options: ClusterOptions & Confir
  */
 async function deleteWithPoint(admin: Admin, name: string, confirmed: TopicMetadata | null): Promise<void> {
   const request = { onProgress: progressLines(), ...(confirmed !== null && { topicId: confirmed.topicId }) }
-  const { problem, hasBucket } = await admin.backUpAndDeleteTopic(name, request)
+  const { problem, hasBucket, isBackupRequired } = await admin.backUpAndDeleteTopic(name, request)
   if (problem === null) return note(`To bring it back, run: millrace topic undelete ${name}`)
   if (hasBucket) {
     await rejectProtected(admin, name)
+    if (isBackupRequired === true && confirmed === null)
+      throw new MillraceError('REQUEST_REFUSED', `Topic ${name} was not deleted: ${problem}.`, {
+        fix: 'Correct the cause, or add --skip-backup to delete it without a final restore point.',
+      })
     note(`No last restore point was taken of topic ${name}: ${problem}.`)
-    const effects = () => ['Records that no earlier restore point has cannot be recovered.']
+    const effects = () => [NO_RECOVERY]
     await confirm({ yes: confirmed === null }, { question: 'Delete it anyway?', effects })
   }
+  await deleteAtOnce(admin, name, confirmed)
+}
+
+async function deleteAtOnce(admin: Admin, name: string, confirmed: TopicMetadata | null): Promise<void> {
   if (confirmed !== null) await requireSameTopic(admin, confirmed)
   await admin.deleteTopic(name)
 }

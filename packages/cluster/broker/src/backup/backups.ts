@@ -1,5 +1,5 @@
 import { exponentialBackoff, type World } from '@millrace/base'
-import { brokerConfigValue, parseInteger, type Properties } from '@millrace/settings'
+import { brokerConfigValue, parseInteger, type Properties, hasStrictGuards } from '@millrace/settings'
 import { type BrokerCall, Bucket, ownerName } from '@millrace/tiering'
 import { isLoading } from '@millrace/metadata'
 import type { TrustedClock } from '../clock/trusted-clock.ts'
@@ -147,10 +147,20 @@ export class Backups {
     }
   }
 
+  /** Whether strict guards forbid tools to delete this topic without a final restore point. */
+  isRequiredFor(topic: string): boolean {
+    return hasStrictGuards(this.properties()) && this.covers(topic)
+  }
+
+  private covers(topic: string): boolean {
+    const { image } = this.deps.membership
+    return isCovered(image, topic, { coversAll: coversAllTopics(image, this.properties()) })
+  }
+
   /** Returns the reason why restore points cannot include this topic's records, or null if they can. */
   blockerFor(topic: string): string | null {
     const { image } = this.deps.membership
-    if (isCovered(image, topic, { coversAll: coversAllTopics(image, this.properties()) })) return this.unavailableReason
+    if (this.covers(topic)) return this.unavailableReason
     return isLoading(image, topic) ? 'its restore has not ended' : 'restore points do not cover it (backup.enable)'
   }
 

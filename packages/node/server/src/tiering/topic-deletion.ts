@@ -52,7 +52,13 @@ export async function backUpAndDelete(
   const blocker = supports(metadataLevel(image), 'undelete')
     ? (backups as Backups).blockerFor(name)
     : 'the upgrade of the cluster is not finalized'
-  if (blocker !== null) return { name, pointAt: null, hasBucket: true, problem: blocker }
+  const kept = {
+    name,
+    pointAt: null,
+    hasBucket: true,
+    ...((backups as Backups).isRequiredFor(name) && { isBackupRequired: true }),
+  }
+  if (blocker !== null) return { ...kept, problem: blocker }
   const target = { id: topicId, name, incarnation: topicIncarnation(image, topicId) }
   let pointAt: number | undefined
   try {
@@ -67,7 +73,7 @@ export async function backUpAndDelete(
     if (pointAt === undefined) {
       checkSameTopic(image, target)
       if (hadPoint) throw error
-      return { name, pointAt: null, hasBucket: true, problem: (error as Error).message }
+      return { ...kept, problem: (error as Error).message }
     }
   }
   if (image.table('topicDeletion').get(topicId)?.attempt === context.attempt) onDeleted(pointAt)

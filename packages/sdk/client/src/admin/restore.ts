@@ -103,6 +103,11 @@ export interface DeletionReport {
    * `admin.deleteTopic`.
    */
   readonly problem: string | null
+  /**
+   * True if backups cover the topic that was not deleted, and the cluster has `strict.guards.enable=true`. A tool
+   * should then delete it without a restore point only if its user has asked for exactly that.
+   */
+  readonly isBackupRequired?: boolean
 }
 
 /** The result of `admin.undeleteTopic`. */

@@ -9,6 +9,8 @@ const CONNECT_TIMEOUT_MS = 90_000
 export interface Target {
   readonly admin: Admin
   readonly options: ApplyOptions
+  /** The warnings that arise while changes are made. */
+  readonly warnings: string[]
   /** The principal of this client; null if the brokers derive it from a certificate or a token. */
   readonly principal: string | null
   /** Rejects with `Unavailable` if there is no registry. */
@@ -41,6 +43,7 @@ export async function withTarget<T>(options: ApplyOptions, use: (target: Target)
   return await use({
     admin: client.admin,
     options,
+    warnings: [],
     principal: findPrincipal(connection),
     registry: () => (registry ??= openRegistry(options)),
     connect: typeof connect === 'function' ? connect : connectAt(connect),

@@ -21,7 +21,7 @@ import { type ClusterView, LONG_TIMEOUT } from '../../cluster-view.ts'
 import type { ClusterFile, TopicSpec } from '../file/cluster-file.ts'
 import { hasPrefix, isSystemTopic } from '../file/names.ts'
 import type { Operation, Planning, Resource } from '../resource.ts'
-import { hasCode } from '../target.ts'
+import { hasCode, type Target } from '../target.ts'
 import { type ConfigsByName, diffSettings, exportSettings, overrides, readConfigs, toChanges } from './configs.ts'
 import { requireSameTopics } from './preconditions.ts'
 import { planReplicas, readReplicas, readReplicationFactors } from './replicas.ts'
@@ -36,6 +36,8 @@ const APPLICATION_TOPIC = /-(changelog|repartition)$|\.sent-back$/
 const STREAMS_TOPIC = /-topology(-offsets)?$|-subscription-(registration|response)(-\d+)?-topic$/i
 /** Matches settings that hold the state of a migration or reassignment, and so are meaningless in another cluster. */
 const TRANSIENT_SETTING = /^mirror\.|\.throttled\.replicas$/
+/** A broker runs this many deletions with a restore point at once. */
+const CONCURRENT_DELETIONS = 4
 const VALIDATE = { ...LONG_TIMEOUT, validateOnly: true }
 
 interface State {
@@ -326,9 +328,30 @@ const DELETE: Operation<TopicMetadata> = {
     })
     if (outcomes.some((outcome) => outcome !== undefined)) throw new BatchError('topics', outcomes)
   },
-  run: ({ admin }, items) =>
-    admin.deleteTopics(
-      items.map(({ name, topicId }) => (topicId === ZERO_UUID ? name : { topicId })),
-      LONG_TIMEOUT,
-    ),
+  async run(target, items) {
+    const outcomes: (Error | void)[] = []
+    for (const chunk of toChunks(items, CONCURRENT_DELETIONS)) {
+      target.options.signal?.throwIfAborted()
+      outcomes.push(
+        ...(await Promise.all(chunk.map((topic) => deleteTopic(target, topic).catch((error: Error) => error)))),
+      )
+      if (outcomes.some((outcome) => outcome !== undefined)) throw new BatchError('topics', outcomes)
+    }
+  },
+}
+
+/** Deletes a topic after a final restore point, if the cluster can take one. */
+async function deleteTopic({ admin, options, warnings }: Target, { name, topicId }: TopicMetadata): Promise<void> {
+  const onProgress = (text: string): void => options.onProgress?.(`${name}: ${text}`)
+  const { problem, hasBucket, isBackupRequired } = await admin.backUpAndDeleteTopic(name, { topicId, onProgress })
+  if (problem === null) return
+  if (isBackupRequired === true)
+    throw new Error(
+      `${problem}; to go without a final restore point, run "millrace topic delete ${name} --skip-backup"`,
+    )
+  await admin.deleteTopic(topicId === ZERO_UUID ? name : { topicId }, LONG_TIMEOUT)
+  if (!hasBucket) return
+  const warning = `Topic ${name} was deleted without a final restore point: ${problem}.`
+  warnings.push(warning)
+  options.onProgress?.(warning)
 }
