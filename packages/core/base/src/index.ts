@@ -67,5 +67,12 @@ export * from './world/ticks.ts'
 export * from './world/world.ts'
 export type * from './world/object-store.ts'
 export * from './world/object-calls.ts'
-export { OVERDUE_MS, RESTORE_GAP, restoreCount, UNDELETE_GAP, undeleteCount } from './restores.ts'
+export {
+  OVERDUE_MS,
+  RESTORE_COUNT_SETTING,
+  RESTORE_GAP,
+  restoreCount,
+  UNDELETE_GAP,
+  undeleteCount,
+} from './restores.ts'
 export { HEALTH } from './health-thresholds.ts'

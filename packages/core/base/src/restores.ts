@@ -35,3 +35,6 @@ export function undeleteCount(topic: { readonly partitions: readonly { readonly 
 
 /** If a new broker finds a segment this far past its retention time, its wall clock is probably wrong. */
 export const OVERDUE_MS = 86_400_000
+
+/** The cluster-wide setting in which a restore records how many clusters have owned the bucket before this one. */
+export const RESTORE_COUNT_SETTING = 'restore.count'

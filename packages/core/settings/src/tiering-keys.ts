@@ -90,4 +90,10 @@ export const TIERING_KEYS: Readonly<Record<string, Declared>> = {
     '86400000',
     'How often the leader of a tiered partition removes the objects that failed uploads have left in remote storage.',
   ],
+  'restore.count': [
+    int({ min: 0 }),
+    '0',
+    'The number of cluster restores from this bucket, up to the one that created this cluster. The schema registry skips a range of IDs for each. Set by "millrace restore".',
+    'dynamic',
+  ],
 }

@@ -1,4 +1,4 @@
-import { authorizingTopic, ErrorCode, topicNameProblem, unreachable } from '@millrace/base'
+import { authorizingTopic, ErrorCode, topicNameProblem, unreachable, RESTORE_COUNT_SETTING } from '@millrace/base'
 import {
   BROKER_KEYS,
   brokerConfigConflicts,
@@ -105,7 +105,8 @@ export function alterConfigs(
  * resource's settings, but the client may not know that these exist.
  */
 function keptSettings(resource: ConfigResource, stored: Properties): Iterable<string> {
-  if (resource.kind !== 'topic') return isClusterWide(resource) ? [MIN_ISR, 'producer.id.first'] : []
+  if (resource.kind !== 'topic')
+    return isClusterWide(resource) ? [MIN_ISR, 'producer.id.first', RESTORE_COUNT_SETTING] : []
   const areInherited = authorizingTopic(resource.name) !== resource.name
   return areInherited ? stored.keys() : [...MIRROR_SETTINGS, DELETE_PROTECTION]
 }

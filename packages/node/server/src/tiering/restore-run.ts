@@ -27,7 +27,7 @@ import { planRestore } from './restore-point-plan.ts'
 import { damagedPoint, listRestorePoints, refusal, verifyPoint } from './restore-points.ts'
 import { buildReport, type RestoredOffset, restoredOffsets } from './restore-report.ts'
 import { brokerOverrides, checkUpgraded, clusterProperties, tooFewBrokers } from './restore-settings.ts'
-import { sendStep, topicSteps } from './restore-steps.ts'
+import { registryStep, sendStep, topicSteps } from './restore-steps.ts'
 import { type RestoreContext, runTask } from './restore-tasks.ts'
 import { restoreTopic } from './restore-topic.ts'
 import { readState } from './saved-state.ts'
@@ -119,6 +119,7 @@ export class RestoreRun {
     // from this bucket would assign the same epochs and IDs again.
     this.progress = 'saving a snapshot of the restored cluster'
     const owner = await takeover.confirm()
+    await this.send(registryStep(broker, plan, owner.counter - 1))
     const source = { broker, bucket, client }
     // Keep the old end offsets, so that another restore can still report what is missing.
     const state = { ...(await readState(source, { ...plan.snapshot, offsets })), ends: plan.snapshot.ends }

@@ -1,5 +1,5 @@
-import { ErrorCode, errorName, MillraceError } from '@millrace/base'
-import type { ControllerLink } from '@millrace/broker'
+import { ErrorCode, errorName, MillraceError, randomUuid, RESTORE_COUNT_SETTING, SCHEMAS_TOPIC } from '@millrace/base'
+import type { BrokerContext, ControllerLink } from '@millrace/broker'
 import { decode, encodeToBytes } from '@millrace/codec'
 import {
   configRecord,
@@ -100,4 +100,29 @@ export function restoredTopic(
   for (const partition of abandonedPartitions)
     records.push({ name: 'tierHead', value: { ...NO_TIER_HEAD, topicId, partition, version: leaderEpoch } })
   return { topicId, name, partitions: partitions.length, replicationFactor, leaderEpoch, records }
+}
+
+/**
+ * Builds the step that tells schema registries of the restore, even if the backup predates their topic. A registry that
+ * has already created an empty topic in the new cluster gets another one, which makes it read the count again.
+ */
+export function registryStep(
+  { image, world }: BrokerContext,
+  plan: RestorePlan,
+  restores: number,
+): Partial<RestoreStep> {
+  const records = [configRecord({ kind: 'broker', name: '' }, RESTORE_COUNT_SETTING, String(restores))]
+  const name = SCHEMAS_TOPIC
+  const empty = image.topicByName(name)?.partitions[0]
+  if (empty === undefined || plan.topics.some(({ topic }) => topic === name)) return { records }
+  const resource = { kind: 'topic', name } as const
+  const replacement = {
+    topicId: randomUuid(world.random),
+    name,
+    partitions: 1,
+    replicationFactor: empty.replicas.length,
+    leaderEpoch: restores * RESTORE_GAP,
+    records: Array.from(image.configs(resource), ([key, value]) => configRecord(resource, key, value)),
+  }
+  return { records, topics: [replacement] }
 }

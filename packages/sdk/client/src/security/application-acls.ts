@@ -186,7 +186,12 @@ export const APPLICATION_ACLS: Readonly<Record<ApplicationKind, Row>> = {
     description: 'a standalone schema registry',
     required: [],
     grants: [
-      ['cluster', CLUSTER, ['describe', 'describe-configs'], 'The ACLs and super users, with `--login`'],
+      [
+        'cluster',
+        CLUSTER,
+        ['describe', 'describe-configs'],
+        'Detecting a restore; with `--login`, the ACLs and super users',
+      ],
       ['topic', '_schemas', ['create', 'read', 'write', 'describe-configs'], 'Schemas'],
       ['transactional-id', 'schema-registry-schema-registry', ['write'], 'Transactions'],
     ],

@@ -1,5 +1,5 @@
-import { ErrorCode, MillraceError, restoreCount } from '@millrace/base'
-import { type Admin, type CallOptions, KafkaError, type TopicMetadata } from '@millrace/client'
+import { ErrorCode, MillraceError, RESTORE_COUNT_SETTING, restoreCount } from '@millrace/base'
+import { type Admin, BatchError, type CallOptions, KafkaError, type TopicMetadata } from '@millrace/client'
 
 /** The end of the log, and the ID of its topic. */
 export interface LogEnd {
@@ -41,7 +41,8 @@ export class SchemasTopic {
     const { partitions } = topic
     if (partitions.length !== 1) throw this.unusable(`has ${partitions.length} partitions instead of one`, OTHER_TOPIC)
     const { policy, deleteRetentionMs } = await this.settings(limits)
-    if (policy === 'compact') return { topicId: logId(topic), restores: restoreCount(topic), deleteRetentionMs }
+    const restores = Math.max(restoreCount(topic), await this.clusterRestores(limits))
+    if (policy === 'compact') return { topicId: logId(topic), restores, deleteRetentionMs }
     const fix = `Set it to compact: millrace topic alter ${this.name} --config cleanup.policy=compact.`
     throw this.unusable(`has cleanup.policy=${policy}, which deletes schemas after some time`, fix)
   }
@@ -103,6 +104,21 @@ export class SchemasTopic {
     return {
       policy: valueOf('cleanup.policy') ?? 'compact',
       deleteRetentionMs: Number(valueOf('delete.retention.ms') ?? DEFAULT_DELETE_RETENTION_MS),
+    }
+  }
+
+  /**
+   * Returns how often the cluster was restored, which a topic that was created afterward does not show. Returns 0 if
+   * the brokers refuse the request, as managed Kafka services may.
+   */
+  private async clusterRestores(limits: CallOptions): Promise<number> {
+    try {
+      const [configs] = await this.admin.configs.describe([{ type: 'broker' }], limits)
+      return Number(configs?.find(({ name }) => name === RESTORE_COUNT_SETTING)?.value ?? 0)
+    } catch (error) {
+      const cause: unknown = error instanceof BatchError ? error.outcomes[0] : error
+      if (cause instanceof KafkaError && !cause.retriable) return 0
+      throw cause
     }
   }
 
