@@ -214,9 +214,10 @@ export function addRestore(program: Command): void {
     .addOption(
       new Option(
         '--data <directory>',
-        'start a local cluster in this directory, as millrace dev does, and restore it',
+        'rehearse: restore into a local cluster in this directory, without changing the bucket',
       ).conflicts('bootstrap'),
     )
+    .option('--take-over', 'with --data: make the local cluster the owner of the bucket, to replace the lost one')
     .option('-n, --nodes <count>', 'with --data: number of nodes (default: 1)', unsigned)
     .option('-p, --port <port>', 'with --data: client port of the first node (default: 9092)', unsigned)
     .action(async (url, options, command: Command) => {

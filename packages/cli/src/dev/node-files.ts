@@ -2,6 +2,7 @@ import { MillraceError } from '@millrace/base'
 import { existsSync, readFileSync, rmdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { pathToFileURL } from 'node:url'
 import { printError } from '../output.ts'
 
 /** The maximum number of nodes that `millrace dev` can run. */
@@ -20,6 +21,17 @@ export interface NodeFiles {
 export function nodeFiles(dir: string, id: number): NodeFiles {
   const path = join(dir, `n${id}`)
   return { properties: `${path}.properties`, log: `${path}.log`, data: path }
+}
+
+/** The directory in which a rehearsed restore keeps its changes to the bucket. It exists only for such a cluster. */
+export function overlayDirectory(dir: string): string {
+  return join(dir, 'bucket-overlay')
+}
+
+/** Returns the URL under which the cluster in this directory may use a bucket. */
+export function bucketUrlFor(dir: string, url: string): string {
+  const overlay = overlayDirectory(dir)
+  return existsSync(overlay) ? `${url.trim()}#overlay=${pathToFileURL(overlay).href}` : url
 }
 
 /** The nodes that belong to the cluster in this directory. */

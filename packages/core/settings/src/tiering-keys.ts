@@ -5,7 +5,7 @@ const NO_LIMIT = '9223372036854775807'
 const storageUrl: ValueRule = {
   type: 'string',
   problem: (value) =>
-    /^$|^s3:\/\/[^/?#@:\s]+([/?]|$)|^file:\/\/[^/]*\/./.test(value.trim())
+    /^$|^s3:\/\/[^/?#@:\s]+([/?#]|$)|^file:\/\/[^/]*\/./.test(value.trim())
       ? null
       : 'must be s3://BUCKET/PREFIX or file:///DIRECTORY, without credentials',
 }

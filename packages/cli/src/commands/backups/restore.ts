@@ -1,3 +1,4 @@
+import { existsSync, mkdirSync } from 'node:fs'
 import {
   pluralize,
   durationText,
@@ -18,6 +19,7 @@ import type {
 } from '@millrace/client'
 import type { tieringModule } from '@millrace/server'
 import { type ClusterOptions, withClient } from '../../connect.ts'
+import { bucketUrlFor, nodesWithData, overlayDirectory } from '../../dev/node-files.ts'
 import { UsageError } from '../../failure.ts'
 import { note, print, printJson, printTable } from '../../output.ts'
 import { parseTimeArgument } from '../../times.ts'
@@ -32,6 +34,7 @@ interface Options
   readonly as?: string
   readonly isClusterNamed: boolean
   readonly data?: string
+  readonly takeOver?: boolean
   readonly nodes?: number
   readonly port?: number
 }
@@ -127,6 +130,7 @@ async function restoreLocally(
     }),
   )
   if (options.dryRun === true) return printReport(report, options)
+  await chooseOwnership(url, options)
   const { dev } = await import('../nodes/dev.ts')
   const fill = async (client: Client): Promise<void> => {
     printReport(await client.admin.restoreCluster(url, { ...request, maxReplicationFactor }), options)
@@ -144,6 +148,28 @@ async function restoreLocally(
     settings: { 'remote.log.storage.url': url },
     fill,
   })
+}
+
+/** Makes the local cluster a rehearsal, which never writes to the bucket, unless the user asks for the bucket. */
+async function chooseOwnership(
+  url: string,
+  { data, takeOver = false }: Options & { readonly data: string },
+): Promise<void> {
+  const isRehearsal = existsSync(overlayDirectory(data))
+  if (takeOver && isRehearsal)
+    throw new UsageError(`${data} has a rehearsal, which cannot take over the bucket.`, 'Choose an empty directory.')
+  if (takeOver) return
+  if (nodesWithData(data).length === 0) {
+    mkdirSync(overlayDirectory(data), { recursive: true })
+    await readBucket(bucketUrlFor(data, url), ({ prepareRehearsal }, store, timers) => prepareRehearsal(store, timers))
+  } else if (!isRehearsal)
+    throw new UsageError(
+      `${data} has a cluster that would take over the bucket.`,
+      'Add --take-over, or choose an empty directory for a rehearsal.',
+    )
+  note(
+    `This is a rehearsal: the bucket is only read, and new backups stay in ${data}. To replace a lost cluster, use --take-over.`,
+  )
 }
 
 /** Reads the bucket directly, using the credentials of this process. */

@@ -5,7 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { announce } from '../../dev/announcement.ts'
 import { type DevCluster, type DevOptions, type NodePorts, ownUrl } from '../../dev/cluster.ts'
 import { devNodes, type DevNodes } from '../../dev/listeners.ts'
-import { MAX_NODES, nodesWithData, untilNodesEnded } from '../../dev/node-files.ts'
+import { bucketUrlFor, MAX_NODES, nodesWithData, untilNodesEnded } from '../../dev/node-files.ts'
 import { devSupervisor, withConsole } from '../../dev/embedded-console.ts'
 import { registryAt } from '../../dev/own-registry.ts'
 import { UsageError } from '../../failure.ts'
@@ -154,12 +154,17 @@ async function start(options: DevOptions, { nodes, local }: DevNodes, worker: De
 }
 
 /** Adds the settings in environment variables, and reports which were applied or ignored. */
-async function withVariables(nodes: readonly NodePorts[], { settings }: DevOptions): Promise<readonly NodePorts[]> {
+async function withVariables(
+  nodes: readonly NodePorts[],
+  { settings, data }: DevOptions,
+): Promise<readonly NodePorts[]> {
   const { honoured, ignored } = (await import('../../dev/variables.ts')).devVariables(process.env, nodes)
   if (honoured.length > 0) note(`Settings from the environment: ${honoured.map(({ origin }) => origin).join(', ')}`)
   if (ignored.length > 0) note(['These environment variables are ignored:', ...ignored].join('\n  '))
-  const given = Object.fromEntries(honoured.map(({ key, value }) => [key, value]))
-  return nodes.map((node) => ({ ...node, settings: { ...node.settings, ...given, ...settings } }))
+  const given = { ...Object.fromEntries(honoured.map(({ key, value }) => [key, value])), ...settings }
+  const bucket = given['remote.log.storage.url']
+  if (bucket && data !== undefined) given['remote.log.storage.url'] = bucketUrlFor(data, bucket)
+  return nodes.map((node) => ({ ...node, settings: { ...node.settings, ...given } }))
 }
 
 /**

@@ -154,6 +154,12 @@ export class Takeover {
   }
 }
 
+/** Removes all heartbeats, so that a takeover need not wait. That is safe only in a private copy of a bucket. */
+export async function removeHeartbeats(bucket: Bucket): Promise<void> {
+  const { objects } = await bucket.list({ prefix: OWNERS_PREFIX })
+  for (const { key } of objects) if (isHeartbeatKey(key)) await bucket.remove(key)
+}
+
 function longestLeaseMs(heartbeats: readonly SeenHeartbeat[]): number {
   return heartbeats.reduce((longest, { leaseMs }) => Math.max(longest, leaseMs), 0)
 }

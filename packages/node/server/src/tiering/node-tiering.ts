@@ -12,7 +12,7 @@ import type { Backups } from '@millrace/broker'
 import type { RestorePoint, RestoreReport } from '@millrace/client'
 import type { Restores } from '@millrace/kafka-api'
 import type { RestoreClusterRequest, RestoreClusterResponse } from '@millrace/protocol'
-import { Bucket, OWNERSHIP_STATES } from '@millrace/tiering'
+import { Bucket, OWNERSHIP_STATES, removeHeartbeats } from '@millrace/tiering'
 import type { HealthReason } from '../http/health.ts'
 import { NodeBackups } from './node-backups.ts'
 import type { RestoreTarget } from './restore-plan.ts'
@@ -176,6 +176,11 @@ export function previewRestore(
 /** Lists the restore points directly from the bucket, without a running cluster. */
 export function previewPoints(store: ObjectStore, timers: Timers): Promise<readonly RestorePoint[]> {
   return withBucket(store, timers, listRestorePoints)
+}
+
+/** Prepares an overlay of a bucket for a restore, even if the cluster that owns the bucket is running. */
+export function prepareRehearsal(overlay: ObjectStore, timers: Timers): Promise<void> {
+  return withBucket(overlay, timers, removeHeartbeats)
 }
 
 function withBucket<T>(store: ObjectStore, timers: Timers, read: (bucket: Bucket) => Promise<T>): Promise<T> {

@@ -1,0 +1,37 @@
+import { expect, it, onTestFinished, vi } from 'vitest'
+import { run } from '../command.ts'
+import { RARE_POINTS, Site, startLocal, tieringOf, upload } from '../restore-site.ts'
+
+it('a rehearsal leaves the bucket to its running owner, also with --force and after a restart', async () => {
+  const [site, { directory }] = [new Site(), new Site()]
+  const production = await site.withOrders({ properties: RARE_POINTS })
+  await production.client.admin.backUpCluster()
+  const owners = site.files('owners/*')
+  const drill = await startLocal('restore', site.url, '--data', directory, '--force')
+  expect(await drill.client.admin.offsets('orders', 0)).toEqual({ earliest: 0, latest: 2 })
+  await upload(production, 'orders', ['c'])
+  await production.client.admin.backUpCluster()
+  await drill.stop()
+
+  vi.stubEnv('MILLRACE_REMOTE_LOG_STORAGE_URL', site.url)
+  onTestFinished(() => void vi.unstubAllEnvs())
+  const { client, stop } = await startLocal('dev', '--data', directory)
+  const { key } = await client.admin.backUpCluster()
+  expect((await client.admin.verifyBackup()).damage).toEqual([])
+  await client.admin.deleteTopic('orders')
+  await stop()
+  expect([site.files('owners/*'), site.files(key), site.files('restores/*')]).toEqual([owners, [], []])
+  expect(tieringOf(production).ownership.state).toBe('owned')
+  expect((await production.client.admin.verifyBackup()).damage).toEqual([])
+  expect((await run(['restore', site.url, '--data', directory, '--take-over'])).stderr).toContain('has a rehearsal')
+})
+
+it('a local cluster becomes the owner with --take-over', async () => {
+  const [site, { directory }] = [new Site(), new Site()]
+  const lost = await site.withOrders({ properties: RARE_POINTS })
+  await lost.stop(1)
+  const { stop } = await startLocal('restore', site.url, '--data', directory, '--take-over')
+  await stop()
+  expect(site.files('owners/0000000002-*')).toHaveLength(1)
+  expect((await run(['restore', site.url, '--data', directory])).stderr).toContain('Add --take-over')
+})
