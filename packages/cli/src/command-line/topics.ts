@@ -56,6 +56,10 @@ export function addTopic(program: Command): void {
     .option('-p, --partition <number>', 'only this partition; may be repeated', collectIntegers)
     .option('--unclean', 'allow out-of-sync replicas to lead offline partitions; records they lack are lost')
     .action(async (name, options) => (await import('../commands/topics/topic-elect.ts')).electLeaders(name, options))
+  addDeletions(topic)
+}
+
+function addDeletions(topic: Command): void {
   withCluster(withConfirmation(topic.command('delete-records <name>')))
     .description('delete the oldest records of a topic')
     .requiredOption(

@@ -13,7 +13,7 @@ const watchPoints = (cluster: TestCluster) =>
 
 function applyDeletion(topic: string): string[] {
   const path = join(new Site().directory, 'cluster.yaml')
-  writeFileSync(path, `topics:\n  ${topic}: { delete: true }\n`)
+  writeFileSync(path, `delete:\n  topics: [${topic}]\n`)
   return ['apply', path, '--allow', 'data-loss']
 }
 

@@ -4,8 +4,8 @@ import type { Call } from './access.ts'
 const PLACEHOLDER = '(hidden topic)'
 /** Matches a word that could be a topic's name, without a period that ends a sentence. */
 const WORD = /[\w.-]*[\w-]/g
-/** Matches a name where nothing else can stand: in an object's key, or in the partition that a line is about. */
-const CERTAIN_NAME = /(?<=\btopics\/)[\w.-]+(?=~)|(?<=^(?: {2})?)[\w.-]+(?=-\d+: )/gm
+/** Matches a name where nothing else can stand: in an object's key, a log field, or a leading partition. */
+const CERTAIN_NAME = /(?<=\btopics\/)[\w.-]+(?=~)|(?<="topic":")[\w.-]+|(?<=^(?: {2})?)[\w.-]+(?=-\d+: )/gm
 /** Matches the JSON fields that list topics, as names or as objects with a `name`. */
 const TOPIC_LIST = /topics$|^companions$/i
 /** The JSON fields whose text is never about a topic. */

@@ -42,7 +42,7 @@ describe('OffsetFetch', () => {
   ])('of a deleted topic by $who waits for an undelete: $waits', (row) => {
     const { version = 7, requireStable = true, ageMs = 0, names = ['gone'], isStrict = false, waits } = row
     const { broker, client, groups, world } = groupHarness()
-    broker.image.configure({ kind: 'broker', name: '' }, { 'strict.guards.enable': String(isStrict) })
+    broker.image.set({ kind: 'broker', name: '' }, 'strict.guards.enable', String(isStrict))
     for (const name of names)
       broker.image.table('recoverableTopic').set(name, { deletedMs: world.clock.wallMs() - ageMs })
     client.send(OffsetFetchApi, version, {

@@ -76,10 +76,12 @@ async function listAll(
 
 async function exists(backend: ReadOnlyBackend, key: string, signal: AbortSignal): Promise<boolean> {
   try {
-    await backend.read(key, { at: 0, bytes: 0 }, signal)
+    await backend.read(key, { at: 0, bytes: 1 }, signal)
     return true
   } catch (error) {
     if (isMissing(error)) return false
+    // An empty object ends before the requested byte.
+    if (ioError(key, error).code === 'EIO') return true
     throw error
   }
 }

@@ -97,6 +97,8 @@ export class NodeTiering implements Restores {
 
   follow(request: RestoreClusterRequest, onChanged: (pointAt: number) => void): RestoreClusterResponse {
     let followed = this.restores.get(request.restoreId)
+    if (followed !== undefined && optionsKey(followed.request) !== optionsKey(request))
+      return failed('This restore ID belongs to a request with other options.', 'Use a new ID.')
     if (followed === undefined) {
       // Look for a running restore with the same options, so that rerunning an interrupted command reattaches to it.
       const alike = [...this.restores].filter(([, one]) => one.request.action === request.action)
