@@ -122,7 +122,11 @@ export function stallPacks(cluster: TestCluster): void {
   )
 }
 
-export async function register({ registry }: TestCluster, subject: string, type: string): Promise<unknown> {
+export async function register(
+  { registry }: Pick<TestCluster, 'registry'>,
+  subject: string,
+  type: string,
+): Promise<unknown> {
   const request = {
     method: 'POST',
     headers: { 'content-type': 'application/json' },

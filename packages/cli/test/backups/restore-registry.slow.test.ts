@@ -1,21 +1,38 @@
+import { silentLogger } from '@millrace/base'
+import { startRegistry, topicLog } from '@millrace/registry-server'
+import type { TestCluster } from '@millrace/testing'
 import { expect, it } from 'vitest'
 import { RARE_POINTS, register, Site } from '../restore-site.ts'
 
-it.each([false, true])(
-  'a registry that is newer than the restore point repeats no ID (read before the restore: %s)',
-  async (isRead) => {
+/** Registers a schema with a registry that starts only now. */
+async function registerLate({ client }: TestCluster, topic: string, type: string): Promise<unknown> {
+  const log = silentLogger
+  const info = { clusterId: 'test', version: 'test' }
+  const registry = await startRegistry({
+    host: '127.0.0.1',
+    port: 0,
+    topic: topicLog({ client, topic, log }),
+    log,
+    info,
+  })
+  return register({ registry: registry.url }, 'a', type).finally(() => registry.close())
+}
+
+it.each([
+  { topic: '_schemas', starts: 'before' },
+  { topic: 'own-schemas', starts: 'after' },
+])(
+  'a registry whose topic $topic is not in the backup repeats no ID if it starts $starts the restore',
+  async ({ topic, starts }) => {
     const site = new Site()
-    const options = { properties: RARE_POINTS, registry: true }
-    let cluster = await site.cluster(options)
+    let cluster = await site.cluster({ properties: RARE_POINTS })
     const { takenAt: at } = await cluster.client.admin.backUpCluster()
-    expect(cluster.node(1).broker?.context.image.topicByName('_schemas')).toBeNull()
-    const ids = [await register(cluster, 'a', 'string')]
+    const ids = [await registerLate(cluster, topic, 'string')]
     for (const type of ['int', 'long']) {
       cluster.kill(1)
-      cluster = await site.cluster(options)
-      if (isRead) await fetch(`${cluster.registry}/subjects`)
+      cluster = await site.cluster({ properties: RARE_POINTS, registry: starts === 'before' })
       await cluster.client.admin.restoreCluster(site.url, { at })
-      ids.push(await register(cluster, 'a', type))
+      ids.push(await (starts === 'before' ? register(cluster, 'a', type) : registerLate(cluster, topic, type)))
     }
     expect(ids).toEqual([1, 1_000_001, 2_000_001])
   },

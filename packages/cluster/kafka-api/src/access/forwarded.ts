@@ -166,7 +166,8 @@ function deadLetterError(
     return null
   if (deps.settings.hasStrictGuards && !permissions.mayTopic(Operation.WRITE, topic))
     return {
-      ...TOPIC_DENIED,
+      // Clients would attribute an authorization error to the group.
+      errorCode: ErrorCode.POLICY_VIOLATION,
       errorMessage: `This user may not direct dead letters to topic ${topic}. Ask for an ACL that allows write on it.`,
     }
   deps.audit.unguarded('a user directs dead letters to a topic that the user may not write to', { group, topic })
