@@ -1,19 +1,19 @@
-import { silentLogger } from '@millrace/base'
 import { startRegistry, topicLog } from '@millrace/registry-server'
 import type { TestCluster } from '@millrace/testing'
 import { expect, it } from 'vitest'
 import { RARE_POINTS, register, Site } from '../restore-site.ts'
 
 /** Registers a schema with a registry that starts only now. */
-async function registerLate({ client }: TestCluster, topic: string, type: string): Promise<unknown> {
-  const log = silentLogger
+async function registerLate(cluster: TestCluster, topic: string, type: string): Promise<unknown> {
+  const log = cluster.node(1).broker?.context.world.log ?? expect.unreachable()
   const info = { clusterId: 'test', version: 'test' }
   const registry = await startRegistry({
     host: '127.0.0.1',
     port: 0,
-    topic: topicLog({ client, topic, log }),
+    topic: topicLog({ client: cluster.client, topic, log }),
     log,
     info,
+    access: null,
   })
   return register({ registry: registry.url }, 'a', type).finally(() => registry.close())
 }
