@@ -3,9 +3,11 @@ import type { TestCluster } from '@millrace/testing'
 import { expect, it } from 'vitest'
 import { RARE_POINTS, register, Site } from '../restore-site.ts'
 
+const logOf = (cluster: TestCluster) => cluster.node(1).broker?.context.world.log ?? expect.unreachable()
+
 /** Registers a schema with a registry that starts only now. */
 async function registerLate(cluster: TestCluster, topic: string, type: string): Promise<unknown> {
-  const log = cluster.node(1).broker?.context.world.log ?? expect.unreachable()
+  const log = logOf(cluster)
   const info = { clusterId: 'test', version: 'test' }
   const registry = await startRegistry({
     host: '127.0.0.1',
