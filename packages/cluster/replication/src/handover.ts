@@ -98,7 +98,7 @@ export class Handover {
     }
   }
 
-  /** Returns the replicas that the controller could elect in this leader's place, and that lack acknowledged records. */
+  /** The replicas that the controller could elect in this leader's place, and that lack acknowledged records. */
   private endangering({ elr }: PartitionState): readonly FollowerState[] {
     if (this.acknowledgedEnd <= this.replica.log.highWatermark) return NONE
     const { all } = this.followers

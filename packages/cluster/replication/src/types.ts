@@ -108,8 +108,8 @@ export interface PartitionConfig {
    */
   readonly isHighWatermarkFrozen?: () => boolean
   /**
-   * Whether the broker is about to ask the controller to replace this leader, as at a shutdown. When this becomes true,
-   * the node must send the `leaving` input, and wait until `awaitsSuccessor` is false.
+   * Whether the broker is about to ask the controller to replace this leader, as at a shutdown. The node must first
+   * wait until `awaitsSuccessor` is false. The leader begins its handover at the next tick or `leaving` input.
    */
   readonly isLeaving?: () => boolean
 }

@@ -5,6 +5,7 @@ import { ModelNode, type ModelMessage, type NodeEvents } from '../src/model/node
 import { SeededRandom } from '../../runtime/src/random.ts'
 
 const MILLISECOND_US = 1000
+const ACKS_ONE = { acknowledge: 'acknowledges', hold: 'holds', commit: 'waits for the commit of' }
 
 /**
  * The replicas of one partition, controlled by the commands of a transcript. Nothing happens
@@ -61,6 +62,13 @@ export class Scenario {
     produce: ([leader = '', ...values]) => {
       const at = this.node(leader).produce(values)
       this.report(`${leader} writes ${values.join(' ')} at ${at}`)
+    },
+    'acks-1': ([leader = '', ...values]) =>
+      this.report(`${leader} ${ACKS_ONE[this.node(leader).produceAcksOne(values)]} ${values.join(' ')}`),
+    'hand-over': ([id = '', to]) => this.node(id).step({ kind: 'handOver', successor: Number(to) }),
+    leave: ([id = '']) => {
+      this.node(id).isLeaving = true
+      this.node(id).step({ kind: 'leaving' })
     },
     sync: ([who]) => this.sync(who === undefined ? [...this.nodes.keys()] : ids(who)),
     'begin-sync': ([id = '']) => this.syncing.set(Number(id), this.node(id).log.beginSync()),
@@ -152,7 +160,8 @@ export class Scenario {
       alter: (alter) => {
         this.alters.set(id, alter)
         const isr = alter.isr.map((member) => `${member.brokerId}`).join(',')
-        this.report(`${id} asks the controller for ISR ${isr} (partition epoch ${alter.partitionEpoch})`)
+        const change = alter.successor === undefined ? `ISR ${isr}` : `leader ${alter.successor}`
+        this.report(`${id} asks the controller for ${change} (partition epoch ${alter.partitionEpoch})`)
       },
       truncated: (to, how) =>
         this.report(how === 'truncate' ? `${id} truncates its log to ${to}` : `${id} starts its log anew at ${to}`),

@@ -1,6 +1,7 @@
 import type { Random } from '@millrace/base'
 import { createPartition } from '../index.ts'
 import type {
+  AcksOnePolicy,
   AlterPartition,
   BrokerState,
   FlushMode,
@@ -60,6 +61,7 @@ export class ModelNode {
   readonly log: ModelLog
   readonly machine: PartitionMachine
   quarantined = false
+  isLeaving = false
   private readonly events: NodeEvents
   private readonly cursors = new Map<number, number>()
 
@@ -81,7 +83,12 @@ export class ModelNode {
         generation: log.generation,
       },
       log,
-      { flushMode: options.flushMode, lagTimeMaxUs: options.lagTimeMaxUs, random: options.random },
+      {
+        flushMode: options.flushMode,
+        lagTimeMaxUs: options.lagTimeMaxUs,
+        random: options.random,
+        isLeaving: () => this.isLeaving,
+      },
     )
   }
 
@@ -125,6 +132,14 @@ export class ModelNode {
     this.log.append(values.map((value) => ({ epoch, value })))
     this.step({ kind: 'appended', endOffset: this.log.endOffset, generation: this.log.generation })
     return baseOffset
+  }
+
+  /** Handles a produce request with acks=1, and returns what the leader did with it. */
+  produceAcksOne(values: readonly string[]): AcksOnePolicy {
+    const policy = this.machine.acksOnePolicy
+    if (policy !== 'hold') this.produce(values)
+    if (policy === 'acknowledge') this.machine.acknowledge(this.log.endOffset)
+    return policy
   }
 
   /** Sends each accepted follower the records that it does not have yet, at most `limit` to each. */

@@ -29,7 +29,7 @@ function lastLines(seed: number, kind: Kind): string {
 }
 
 function runSeeds(seeds: number, kind: Kind): GroupResult {
-  const total = { events: 0, committed: 0, acked: 0, elections: 0, truncations: 0, uncleanElections: 0 }
+  const total = { events: 0, committed: 0, acked: 0, elections: 0, handovers: 0, truncations: 0, uncleanElections: 0 }
   const many = seeds * DEPTH
   for (let seed = FIRST_SEED; seed < FIRST_SEED + many; seed++) {
     const result = runSeed(seed, kind)
@@ -47,6 +47,7 @@ describe('the simulation of the replicas of a partition', () => {
       const total = runSeeds(9, { flushMode: 'fsync' })
       expect(total.acked).toBeGreaterThan(0)
       expect(total.truncations).toBeGreaterThan(0)
+      expect(total.handovers).toBeGreaterThan(0)
       expect(total.elections).toBeGreaterThan(0)
     },
     LIMIT_MS,

@@ -42,6 +42,8 @@ export class SimBroker implements Observed {
   pausedUntilUs = 0
   readonly unanswered = new Set<number>()
   acked = 0
+  /** The end of the records that this broker has acknowledged with acks=1, by leader epoch. */
+  readonly acksOneEnds = new Map<number, number>()
   private readonly deferred: (() => void)[] = []
   private disk = new ModelLog()
   private checkpoint = 0
@@ -206,8 +208,10 @@ export class SimBroker implements Observed {
     const { node } = this
     if (node === null || node.machine.role !== 'leader') return
     if (acksAll && !node.machine.enoughReplicas) return
-    node.produce(values)
-    if (acksAll) this.waiters.push({ epoch: node.machine.leaderEpoch, endOffset: node.log.endOffset })
+    if (acksAll) node.produce(values)
+    const policy = acksAll ? 'commit' : node.produceAcksOne(values)
+    if (policy === 'commit') this.waiters.push({ epoch: node.machine.leaderEpoch, endOffset: node.log.endOffset })
+    if (policy === 'acknowledge') this.acksOneEnds.set(node.machine.leaderEpoch, node.log.endOffset)
     this.after()
   }
 

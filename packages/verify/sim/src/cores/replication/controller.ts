@@ -92,7 +92,7 @@ export class ModelController {
     this.commit({ ...this.state, minInsyncReplicas: min, elr }, false)
   }
 
-  /** Elects another in-sync replica, as a preferred election does. */
+  /** Elects another in-sync replica, whether or not the leader has handed over. */
   moveLeadership(to: number): void {
     if (!this.state.isr.includes(to) || this.isFenced(to)) return
     const { leaderEpoch } = this.state
@@ -128,7 +128,9 @@ export class ModelController {
     if (error !== null) return { kind: 'rejected', error }
     const isr = request.isr.map((member) => member.brokerId)
     const { state } = this
-    if (request.partitionEpoch === state.partitionEpoch) {
+    const isCurrent = request.partitionEpoch === state.partitionEpoch
+    if (isCurrent && request.successor !== undefined) this.moveLeadership(request.successor)
+    else if (isCurrent) {
       const left = [...state.elr, ...state.isr].filter((id) => !isr.includes(id))
       const elr = isr.length < state.minInsyncReplicas ? left : []
       // Keep `uncleanlyElected` set until all replicas are back in sync, because some replicas may still have records

@@ -34,6 +34,8 @@ export class Faults {
       slowNetwork: weight(2),
       replicas: weight(1),
       uncleanElection: unclean ? 1 + weight(3) : 0,
+      handOver: 4,
+      leave: 1,
       ...options.faults,
       every: 0,
     }
@@ -85,6 +87,14 @@ export class Faults {
     },
     changeController: () => this.group.changeController(),
     moveLeadership: (broker) => this.group.controller.moveLeadership(broker.id),
+    handOver: ({ id: successor }) => {
+      for (const broker of this.group.brokers) broker.act(() => broker.step({ kind: 'handOver', successor }))
+    },
+    leave: ({ node }) => {
+      if (node === null) return
+      node.isLeaving = true
+      this.later(2, () => void (node.isLeaving = false))
+    },
     bumpEpoch: () => this.group.controller.bumpEpoch(),
     minInsyncReplicas: () => this.group.controller.setMinInsyncReplicas(1 + this.group.random.below(3)),
     deleteRecords: (broker) =>

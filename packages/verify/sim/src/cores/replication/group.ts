@@ -4,6 +4,7 @@ import { SeededRandom } from '@millrace/runtime'
 import { createPartition, type AlterPartition } from '@millrace/replication'
 import { EventLoop } from '../event-loop.ts'
 import { chance } from '../chance.ts'
+import { AcksOneChecks } from './acks-one-checks.ts'
 import { SimBroker, type BrokerDeps } from './broker.ts'
 import { Checks, REPLICATION } from './checks.ts'
 import { ModelController, type Version } from './controller.ts'
@@ -27,6 +28,7 @@ export interface GroupResult {
   readonly committed: number
   readonly acked: number
   readonly elections: number
+  readonly handovers: number
   readonly truncations: number
   readonly uncleanElections: number
 }
@@ -45,6 +47,7 @@ export class Group {
   readonly fsync: boolean
   faulty = true
   events = 0
+  private readonly acksOne: AcksOneChecks
   private produced = 0
   private controlStreams = 0
   private readonly unreachableSinceUs = new Map<number, number>()
@@ -65,6 +68,7 @@ export class Group {
       () => this.brokers,
       () => this.controller.state,
     )
+    this.acksOne = new AcksOneChecks(this.brokers)
     this.controller = new ModelController(replicas, min, !this.fsync, () => this.decided())
     this.streams = new Streams(this.loop, this.random.fork('streams'), this.brokers)
     for (const broker of this.brokers) this.start(broker)
@@ -188,12 +192,14 @@ export class Group {
 
   private alter(broker: SimBroker, alter: AlterPartition): void {
     this.trace(() => `${broker.id} asks ${JSON.stringify(alter)}`)
+    this.acksOne.proposing(broker, alter)
     const stream = broker.controlStream
     if (stream === 0) return
     const { brokerEpoch } = broker
     this.loop.after(500 + this.random.below(10_000), () => {
       if (broker.controlStream !== stream) return
       const result = this.controller.alter(broker.id, brokerEpoch, alter)
+      if (result.kind === 'applied' && result.leaderEpoch > alter.leaderEpoch) this.acksOne.handedOver(broker, alter)
       this.loop.after(500 + this.random.below(10_000), () => {
         if (broker.controlStream !== stream) return
         broker.act(() => {
@@ -303,6 +309,7 @@ export class Group {
       committed: this.checks.counts.commits,
       acked: this.brokers.reduce((sum, broker) => sum + broker.acked, 0),
       elections: this.checks.counts.elections,
+      handovers: this.acksOne.finish(),
       truncations: this.checks.counts.truncations,
       uncleanElections: this.controller.uncleanElections,
     }

@@ -80,6 +80,11 @@ export const FOUND_BY: Readonly<Record<string, number>> = {
 
 /** Planted bugs, each of which violates a rule of replication. The simulation must find all of them. */
 export const PLANTED: Readonly<Record<string, Create>> = {
+  'a leader forgets what it has acknowledged with acks=1': (...parts) =>
+    new (class extends Mutant {
+      override acknowledge(): void {}
+    })(createPartition(...parts)),
+
   'an acknowledgement of an old session counts': mutate((inner, input) => {
     if (input.kind !== 'ack') return input
     const session = inner.followers.find((follower) => follower.brokerId === input.from)?.session
