@@ -177,7 +177,7 @@ class BrokerNode implements Broker, BrokerInspection {
     this.lags = new LagService({ world, config, membership, slots, groups, shareStates })
 
     // The replicas.
-    const handovers = (this.handovers = new Handovers(env, slots))
+    const handovers = (this.handovers = new Handovers(env, slots, disks.acknowledged))
     const replicaDeps: ReplicaDeps = {
       world,
       brokerId: config.nodeId,
@@ -189,6 +189,7 @@ class BrokerNode implements Broker, BrokerInspection {
       fullDirectories: this.fullDirectories,
       streams,
       verifier,
+      acknowledged: disks.acknowledged,
       handovers,
       ticks,
       pending,

@@ -30,6 +30,8 @@ export interface BrokerCounters {
   replicaSteps: number
   isrChanges: number
   truncations: number
+  /** The acknowledged records that truncations have dropped. */
+  lostAcknowledgedRecords: number
   quarantines: number
   /** Event loop stalls: their count, the longest duration and the total duration. */
   stalls: number
@@ -55,6 +57,7 @@ export function brokerCounters(): BrokerCounters {
     replicaSteps: 0,
     isrChanges: 0,
     truncations: 0,
+    lostAcknowledgedRecords: 0,
     quarantines: 0,
     stalls: 0,
     worstStallUs: 0,

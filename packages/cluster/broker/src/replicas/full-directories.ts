@@ -16,6 +16,9 @@ const PROBATION_US = 10_000_000
  */
 const MAX_PROBATION_US = 600_000_000
 
+/** How long the report of a full directory waits for its leaders to hand over their acks=1 records. */
+const HANDOVER_US = 5_000_000
+
 interface Probation {
   /** The time until which the directory is reported as full. */
   readonly untilUs: number
@@ -47,9 +50,15 @@ export class FullDirectories {
    * every batch.
    */
   private readonly refused = new Set<BrokerReplica>()
+  /** The full directories that are not reported yet, each with the deadline for its handovers. */
+  private readonly handingOver = new Map<LogDirectory, number>()
 
   constructor(deps: FullDirectoriesDeps) {
     this.deps = deps
+  }
+
+  isHandingOver(directory: LogDirectory): boolean {
+    return this.handingOver.has(directory)
   }
 
   /** Called when a write fails for lack of disk space, file descriptors or memory. */
@@ -115,11 +124,23 @@ export class FullDirectories {
       replica.setUnwritable(unwritableReason !== null)
       if (unwritableReason === 'stalled') replica.produced.failAll(ErrorCode.KAFKA_STORAGE_ERROR)
     }
-    if (unwritableReason === 'full') this.deps.expediteRetention()
+    if (unwritableReason !== 'full') return
+    if (!this.reported.includes(directory.directoryId) && !this.handingOver.has(directory))
+      this.handingOver.set(directory, this.deps.world.clock.monotonicUs() + HANDOVER_US)
+    this.deps.expediteRetention()
+  }
+
+  private awaitsSuccessor(directory: LogDirectory): boolean {
+    for (const replica of this.deps.slots.all())
+      if (replica.directory === directory && replica.machine.awaitsSuccessor) return true
+    return false
   }
 
   private report(now: number): void {
+    for (const [directory, deadlineUs] of this.handingOver)
+      if (now >= deadlineUs || !this.awaitsSuccessor(directory)) this.handingOver.delete(directory)
     const full = [...this.probations]
+      .filter(([directory]) => !this.handingOver.has(directory))
       .filter(([{ failure }, { untilUs }]) => failure === null && now < untilUs)
       .map(([{ directoryId }]) => directoryId)
     if (full.length === this.reported.length && full.every((id) => this.reported.includes(id))) return

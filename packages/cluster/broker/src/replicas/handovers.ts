@@ -1,5 +1,6 @@
-import { batchSteps, LIMITS, runInTurns, type Steps, type Timer } from '@millrace/base'
+import { batchSteps, LIMITS, runInTurns, type Steps, type Timer, type Uuid } from '@millrace/base'
 import type { RequestedHandover } from '@millrace/metadata'
+import type { AcknowledgedRecords } from '../directories/acknowledged-records.ts'
 import type { BrokerEnv } from '../env.ts'
 import type { ReplicaSlots } from './replica-slots.ts'
 
@@ -7,7 +8,7 @@ const CHECK_US = 10_000
 /** The share of `controlled.shutdown.timeout.ms` for the handovers. The controller needs the rest. */
 const TIMEOUT_SHARE = 1 / 2
 const ENDANGERED =
-  'this leader stops before its possible successors have all records that were acknowledged with acks=1: these offsets are lost if one of them is elected; start this broker before any of them that is down'
+  'this leader stops before its possible successors have all records that may have been acknowledged with acks=1: these offsets are lost if one of them is elected; start this broker before any of them that is down'
 
 /** Starts the handovers that the controller requests, and those of a controlled shutdown. */
 export class Handovers {
@@ -15,11 +16,13 @@ export class Handovers {
   isLeaving = false
   private readonly env: BrokerEnv
   private readonly slots: ReplicaSlots
+  private readonly acknowledged: AcknowledgedRecords
   private pass: Timer | null = null
   private pause: Timer | null = null
   private hasEnded = false
 
-  constructor(env: BrokerEnv, slots: ReplicaSlots) {
+  constructor(env: BrokerEnv, slots: ReplicaSlots, acknowledged: AcknowledgedRecords) {
+    this.acknowledged = acknowledged
     this.env = env
     this.slots = slots
   }
@@ -56,10 +59,14 @@ export class Handovers {
     this.hasEnded = true
     this.pass?.cancel()
     this.pause?.cancel()
-    for (const { topic, partition, machine } of this.slots.all()) {
+    const unsafe = new Set<Uuid>()
+    for (const { topic, topicId, partition, machine, image, log } of this.slots.all()) {
       const { endangered } = machine
       if (endangered !== null) this.env.partitionLogger.warn({ topic, partition, ...endangered }, ENDANGERED)
+      const isReplicated = endangered === null && image.isr.includes(machine.brokerId)
+      if (!isReplicated && this.acknowledged.endOf(log) > machine.highWatermark) unsafe.add(topicId)
     }
+    if (this.isLeaving) this.acknowledged.retain(unsafe)
     this.env.partitionLogger.flush()
   }
 

@@ -3,6 +3,7 @@ import type { BatchOrigin, ProducerCheckResult } from '@millrace/transactions'
 import { isControl } from '@millrace/records'
 import type { PartitionInput } from '@millrace/replication'
 import type { FlushMode } from '@millrace/storage'
+import type { AcknowledgedRecords } from '../directories/acknowledged-records.ts'
 import type { BrokerCounters } from '../metrics.ts'
 import type { PendingReplicas } from '../turn.ts'
 import type { ProducedBatches } from '../types.ts'
@@ -26,6 +27,7 @@ export interface LeaderAppendsDeps {
   readonly world: World
   readonly flushMode: FlushMode
   readonly counters: BrokerCounters
+  readonly acknowledged: AcknowledgedRecords
   readonly responses: AppendResponses
   readonly pending: PendingReplicas
 }
@@ -186,6 +188,7 @@ export class LeaderAppends implements ProducedBatches {
 
   private acknowledged(endOffset: number): void {
     this.replica.machine.acknowledge(endOffset)
+    this.deps.acknowledged.add(this.replica.log, endOffset)
   }
 
   /** Schedules the held batches if the hold has ended. Call it after every step of the state machine. */

@@ -50,10 +50,11 @@ export class ReplicaFactory {
         lagTimeMaxUs: config.replicaLagTimeMaxMs * 1000,
         random: deps.world.random,
         isHighWatermarkFrozen: (): boolean => replica.pin?.hold.isActive === true,
-        isLeaving: (): boolean => deps.handovers.isLeaving,
+        isLeaving: (): boolean => deps.handovers.isLeaving || deps.fullDirectories.isHandingOver(directory),
       },
     )
     const replica = new BrokerReplica({ deps, owner, image, directory, log, machine, settings })
+    deps.acknowledged.opened(log)
     log.attach(replica)
     return replica
   }

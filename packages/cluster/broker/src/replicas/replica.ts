@@ -52,7 +52,10 @@ export interface ReplicaDeps extends LeaderAppendsDeps, FollowerAppendsDeps, Tra
   readonly directories: LogDirectories
   readonly streams: { send(replica: BrokerReplica, message: PartitionMessage): void }
   readonly handovers: { readonly isLeaving: boolean }
-  readonly fullDirectories: { writeRefused(replica: BrokerReplica, error: IoError): void }
+  readonly fullDirectories: {
+    writeRefused(replica: BrokerReplica, error: IoError): void
+    isHandingOver(directory: LogDirectory): boolean
+  }
   /** Called when a replica's role, leader or leader epoch may have changed, or it has gone out of service. */
   roleChanged(replica: BrokerReplica): void
 }
@@ -531,6 +534,8 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
     const { pin, log } = this
     const isPinned = pin?.generation === log.generation
     if (!this.replicated.truncate(truncateTo, restartAt)) return false
+    if (restartAt === null) this.deps.acknowledged.truncated(this, this.knownWatermark)
+    else this.deps.acknowledged.restarted(log)
     if (isPinned && restartAt === null && log.endOffset >= pin.endOffset) pin.generation = log.generation
     return true
   }

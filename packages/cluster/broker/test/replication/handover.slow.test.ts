@@ -1,5 +1,5 @@
 import { ErrorCode } from '@millrace/base'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
 import { FINALIZATION } from '../../../metadata/src/records/features.ts'
 import { batchOf, bigBatch } from '../cluster.ts'
 import { VirtualCluster } from '../virtual-cluster.ts'
@@ -132,6 +132,30 @@ it.each(['disk', 'link'])('a demoted leader whose %s takes 300 ms hands over wit
   await expectNothingLost(writes)
 })
 
+it('a shutdown loses nothing if the controller ignores handovers, as an older release does', async () => {
+  const writes = await Writes.to([1, 2, 3])
+  writes.cluster.controller.onAlter = ({ items }) => {
+    for (const item of items) Object.assign(item, { successor: null })
+    return null
+  }
+  writes.delay([2], 300)
+  await writes.run(500)
+  CHANGES.shutdown(writes)
+  await writes.run(2_000)
+  expect(writes.state.leader).toBe(2)
+  expect(new Set(writes.offsets).size).toBe(writes.offsets.length)
+})
+
+it('a leader with a full disk waits for followers that are behind', async () => {
+  const writes = await Writes.to([1, 2, 3])
+  writes.delay([2, 3], 1_500)
+  await writes.run(500)
+  vi.spyOn(writes.cluster.named(1, 't').directory, 'unwritableReason', 'get').mockReturnValue('full')
+  await writes.run(5_000)
+  expect(writes.state.isr).toEqual([2, 3])
+  await expectNothingLost(writes)
+})
+
 it('a cancelled reassignment keeps its new leader until it has handed over', async () => {
   const writes = await Writes.to([2, 3])
   writes.cluster.kill(4)
@@ -177,6 +201,24 @@ describe('an acks=1 backlog below min.insync.replicas', () => {
     expect(writes.state.elr).toEqual([2])
     await cluster.stop(1)
     await expectNothingLost(writes)
+  })
+
+  it.each(['stop', 'kill', 'fence'] as const)('is reported with its offsets if it is lost after a %s', async (how) => {
+    const { cluster } = await withBacklog()
+    if (how === 'fence') {
+      cluster.links('cut', 'b1', ['c0', 'b2'])
+      cluster.controller.fence(1)
+    } else await cluster[how](1)
+    cluster.start(2)
+    await cluster.pass(2_000)
+    if (how === 'fence') cluster.links('heal', 'b1', ['c0', 'b2'])
+    else cluster.start(1)
+    await cluster.until(() => cluster.controller.partition('t').isr.length === 2)
+    const warnings = (text: string) => cluster.log.lines.filter(({ event }) => event.startsWith(text))
+    const backlog = [{ level: 'warn', fields: { node: 1, topic: 't', firstOffset: 0, lastOffset: 39 } }]
+    expect(warnings('this leader stops before')).toMatchObject(how === 'stop' ? backlog : [])
+    expect(warnings('a truncation dropped')).toMatchObject(backlog)
+    expect(cluster.broker(1).status().counters.lostAcknowledgedRecords).toBe(40)
   })
 
   it('is copied before a reassignment completes', async () => {

@@ -1,5 +1,5 @@
 // The controller never replaces a running leader by plan, because only the leader knows which follower has the records
-// that were acknowledged with acks=1. The leader names its successor instead. See `Handover` in the replication package.
+// that were acknowledged with acks=1. The leader names its successor. See `Handover` in the replication package.
 import type { BrokerImage, ClusterImage, PartitionImage } from '../image/image.ts'
 import { isAbandoned, targetReplicas } from '../placement/reassignment.ts'
 import { supports } from '../records/levels.ts'

@@ -87,6 +87,7 @@ const KNOWN_ENTRIES: ReadonlySet<string> = new Set([
   'clock-checkpoint',
   'directory-stamp',
   'next-producer-id',
+  'acks-1-topics',
   'controllers.json',
   'quorum-identity.json',
   '__cluster_metadata',

@@ -178,6 +178,11 @@ const COUNTERS: readonly BrokerCounter[] = [
   counter('syncRounds', 'syncs_total', 'Synced writes, each for all appends since the last one.'),
   counter('isrChanges', 'isr_changes_total', 'Changes of the ISR of partitions that this broker led.'),
   counter('truncations', 'truncations_total', 'Truncations of logs that had diverged from their leader.'),
+  counter(
+    'lostAcknowledgedRecords',
+    'lost_acknowledged_records_total',
+    'Acknowledged records that truncations dropped.',
+  ),
   counter('quarantines', 'quarantines_total', 'Damaged logs that were quarantined.'),
   counter('stalledUs', 'stalled_seconds_total', 'Time for which the event loop was blocked.', 1e-6),
 ]

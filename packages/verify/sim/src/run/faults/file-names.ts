@@ -10,6 +10,7 @@ export const OWN_NAMES: readonly string[] = [
   'reserved-space',
   'directory-stamp',
   'next-producer-id',
+  'acks-1-topics',
   'broker-epoch',
   'meta.properties',
   'controllers.json',
