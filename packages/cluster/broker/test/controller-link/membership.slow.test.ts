@@ -67,6 +67,8 @@ class Member implements MembershipEvents {
     this.events.push(error.message)
   }
 
+  handoversRequested(): void {}
+
   mayShutDown(): void {
     this.events.push('may shut down')
   }
