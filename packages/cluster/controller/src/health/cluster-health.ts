@@ -1,5 +1,5 @@
 import { ErrorCode, HEALTH, RateLimitedLog, type Timer, type World } from '@millrace/base'
-import { avoidsLeadership, type ClusterImage, machineOf, metadataLevel, supports } from '@millrace/metadata'
+import { avoidsLeadership, type ClusterImage, isDemoted, machineOf, metadataLevel, supports } from '@millrace/metadata'
 import type { Heartbeat, HealthEvidence } from '@millrace/rpc'
 import { brokerConfigValue, parseBoolean, parseInteger, type Properties } from '@millrace/settings'
 import type { Proposals } from '../proposals.ts'
@@ -10,6 +10,8 @@ import type { HealthReport } from './report.ts'
 
 const SETTING = 'auto.demotion.enable'
 const TICK_MS = 200
+/** The interval between judgements while no suspect waits for a decision. */
+const CALM_TICK_MS = 1_000
 
 const EVENTS: Readonly<Record<DemotionChange['reason'], string>> = {
   sick: 'a slow broker was demoted: it hands over its leaderships and leaves the ISRs that can spare it; check its disk, CPU and network',
@@ -17,6 +19,7 @@ const EVENTS: Readonly<Record<DemotionChange['reason'], string>> = {
   recovered: 'a broker has passed its probation: it may lead partitions again',
   forgotten: 'a readmitted broker has stayed healthy: its probation time was reset',
   unhelpful: 'a demotion was undone, because other brokers are slow too: reduce the load or add brokers',
+  displaced: 'a demotion was ended early, because another machine is slow and only one can be demoted',
   forbidden: `a demotion was lifted, because ${SETTING} is false`,
 }
 
@@ -62,7 +65,7 @@ export class ClusterHealth {
     this.reports.set(brokerId, { brokerEpoch, evidence, receivedUs: world.clock.monotonicUs() })
     const delays = [evidence.disk, evidence.pauses, ...evidence.peers.flatMap(({ pings, acks }) => [pings, acks])]
     const hasDemotion = (image.brokers.get(brokerId)?.demotion ?? null) !== null
-    if (hasDemotion || delays.some(({ lastingMs }) => lastingMs >= HEALTH.slowMs)) this.wake()
+    if (hasDemotion || delays.some(({ lastingMs }) => lastingMs >= HEALTH.slowMs)) this.wake(TICK_MS)
   }
 
   /** Whether another broker reports that it cannot reach this one. */
@@ -84,20 +87,19 @@ export class ClusterHealth {
     this.timer?.cancel()
   }
 
-  private wake(): void {
-    this.timer ??= this.deps.world.timers.after(TICK_MS * 1000, () => this.tick())
+  private wake(delayMs: number): void {
+    this.timer ??= this.deps.world.timers.after(delayMs * 1000, () => this.tick(delayMs))
   }
 
-  private tick(): void {
+  private tick(elapsedMs: number): void {
     this.timer = null
     const situation = this.situation()
-    const { brokers, verdicts } = situation
-    if (
-      verdicts.some(({ suspect }) => suspect) ||
-      brokers.some(({ demotion }) => demotion !== null) ||
-      this.policy.isBackingOff
-    )
-      this.wake()
+    const { brokers, verdicts, overloaded } = situation
+    const isUrgent =
+      !overloaded && verdicts.some(({ id, suspect }) => suspect && !isDemoted(this.deps.image.brokers.get(id)))
+    if (isUrgent) this.wake(TICK_MS)
+    else if (overloaded || this.policy.isBackingOff || brokers.some(({ demotion }) => demotion !== null))
+      this.wake(CALM_TICK_MS)
     this.leaveDemotedMachine()
     for (const { id, cause, delayMs, notDemotedBecause } of this.describe(situation).brokers)
       if (notDemotedBecause !== null)
@@ -106,7 +108,8 @@ export class ClusterHealth {
           { broker: id, cause, delayMs, notDemotedBecause },
           `broker ${id} is slow, but was not demoted: run "millrace doctor"`,
         )
-    const change = this.isDeciding ? null : this.policy.step(situation, TICK_MS)
+    // A suspicion that is first seen after a calm tick has not lasted for all of that tick.
+    const change = this.isDeciding ? null : this.policy.step(situation, isUrgent ? TICK_MS : elapsedMs)
     if (change !== null) this.submit(change, situation)
   }
 

@@ -41,15 +41,19 @@ export function judge(brokers: readonly JudgedBroker[]): Judgement {
   const measured = brokers.map((broker) => measure(broker, testimonies.get(broker.id) ?? []))
   const slow = measured.filter(({ delayMs }) => delayMs >= HEALTH.slowMs)
   const overloaded = new Set(slow.map(({ machine }) => machine)).size > 1
-  const ranked = measured.toSorted((a, b) => a.worstMs - b.worstMs)
+  const ranked = measured.filter(({ evidence }) => evidence !== null).toSorted((a, b) => a.worstMs - b.worstMs)
+  // Only a lone slow machine is compared with its peers, so one list serves all brokers.
+  const slowMachine = overloaded ? undefined : slow[0]?.machine
+  const peers = ranked.filter(({ machine }) => machine !== slowMachine)
+  const peerDelayMs = peers[peers.length >> 1]?.worstMs ?? 0
+  const haveMostReported = peers.length * 2 > measured.filter(({ machine }) => machine !== slowMachine).length
   const verdicts = measured.map((broker): Verdict => {
     const { id, delayMs, worstMs, witnesses } = broker
-    const others = ranked.filter(({ machine }) => machine !== broker.machine)
-    const peers = others.filter(({ evidence }) => evidence !== null)
-    const peerDelayMs = peers[peers.length >> 1]?.worstMs ?? 0
-    const standsOut = peers.length * 2 > others.length && delayMs >= HEALTH.peerRatio * peerDelayMs
+    const standsOut = haveMostReported && delayMs >= HEALTH.peerRatio * peerDelayMs
     const suspect = delayMs >= HEALTH.slowMs && (overloaded || (standsOut && !isBusiest(broker, peers)))
-    const isWell = broker.evidence !== null && broker.hasWitness && worstMs <= HEALTH.slowMs / 2 + typical(peers)
+    // At full load, even the fastest peer has a delay.
+    const commonMs = ranked.find(({ machine }) => machine !== broker.machine)?.delayMs ?? 0
+    const isWell = broker.evidence !== null && broker.hasWitness && worstMs <= HEALTH.slowMs / 2 + commonMs
     return { id, suspect, cause: suspect ? broker.cause : null, delayMs, peerDelayMs, witnesses, isWell }
   })
   return { overloaded, verdicts }
@@ -96,11 +100,6 @@ function majority(testimonies: readonly Testimony[], delayOf: (testimony: Testim
   const machines = [...Map.groupBy(testimonies, ({ witness }) => witness.machine).values()]
   const delays = machines.map((own) => Math.max(...own.map(delayOf))).toSorted((a, b) => b - a)
   return delays[delays.length >> 1] ?? 0
-}
-
-/** Returns the delay that all of these brokers have, as at full load. */
-function typical(peers: readonly Measured[]): number {
-  return peers[0]?.delayMs ?? 0
 }
 
 /** Whether a broker writes so much more than all others that the load explains its delay, as when it catches up. */

@@ -19,7 +19,7 @@ export interface Situation extends Judgement {
 
 /** A new stage for the brokers of one machine. */
 export interface DemotionChange {
-  readonly reason: 'sick' | 'recovering' | 'recovered' | 'forgotten' | 'unhelpful' | 'forbidden'
+  readonly reason: 'sick' | 'recovering' | 'recovered' | 'forgotten' | 'unhelpful' | 'displaced' | 'forbidden'
   readonly brokerIds: readonly number[]
   readonly demotion: Demotion | null
 }
@@ -29,7 +29,10 @@ interface Durations {
   readonly stage: Demotion['stage'] | null
   suspectMs: number
   wellMs: number
+  absentMs: number
+  /** How long another machine has been about as slow, and how long none has. Both continue into the probation. */
   unhelpfulMs: number
+  helpfulMs: number
 }
 
 /** Turns verdicts into demotions and readmissions. It is pure: time passes only through `step`. */
@@ -70,11 +73,13 @@ export class DemotionPolicy {
       const demotion = (brokers.find(avoidsLeadership) ?? brokers[0])?.demotion ?? null
       if (demotion === null && !brokers.some(({ id }) => suspects.has(id))) continue
       const stage = demotion?.stage ?? null
-      const old = before.get(name)
-      const durations = old?.stage === stage ? old : { stage, suspectMs: 0, wellMs: 0, unhelpfulMs: old?.stage === 'demoted' ? old.unhelpfulMs : 0 }
+      const durations = durationsIn(stage, before.get(name))
       this.durations.set(name, durations)
       const machine = { brokers, demotion, durations }
-      change ??= this.demote(machine, situation, elapsedMs) ?? this.readmit(machine, situation, elapsedMs)
+      change ??=
+        this.demote(machine, situation, elapsedMs) ??
+        this.giveUp(machine, situation, elapsedMs) ??
+        this.readmit(machine, situation, elapsedMs)
     }
     return change
   }
@@ -98,6 +103,37 @@ export class DemotionPolicy {
     }
   }
 
+  /** Ends a demotion that has not helped, or that is no longer needed and keeps a sick machine from being demoted. */
+  private giveUp(
+    { brokers, demotion, durations }: Machine,
+    situation: Situation,
+    elapsedMs: number,
+  ): DemotionChange | null {
+    if (demotion === null || demotion.stage === 'readmitted') return null
+    const brokerIds = brokers.filter(avoidsLeadership).map(({ id }) => id)
+    const own = verdictsOn(brokers, situation)
+    const others = situation.verdicts.filter((verdict) => !own.includes(verdict))
+    durations.absentMs = own.length === 0 ? durations.absentMs + elapsedMs : 0
+    const isSpare = durations.wellMs > 0 || durations.absentMs >= HEALTH.longWindowMs
+    const isAllowed = ({ id }: Verdict): boolean =>
+      situation.brokers.some((broker) => broker.id === id && broker.forbidden === null)
+    const isBlocking = !situation.overloaded && others.some((other) => other.suspect && isAllowed(other))
+    if (isSpare && isBlocking && durations.helpfulMs >= HEALTH.longWindowMs)
+      return {
+        reason: 'displaced',
+        brokerIds,
+        demotion: { ...demotion, stage: 'readmitted', sinceMs: situation.wallMs },
+      }
+
+    const limitMs = Math.max(HEALTH.slowMs, this.demotedDelayMs / 2)
+    const isStillSlow = others.some(({ delayMs }) => delayMs >= limitMs)
+    durations.unhelpfulMs = isStillSlow ? durations.unhelpfulMs + elapsedMs : 0
+    if (!isStillSlow) durations.helpfulMs += elapsedMs
+    if (durations.unhelpfulMs < HEALTH.undoAfterMs) return null
+    this.backoffMs = exponentialBackoff(HEALTH.backoffMs, this.failures++)
+    return { reason: 'unhelpful', brokerIds, demotion: null }
+  }
+
   private readmit(
     { brokers, demotion, durations }: Machine,
     situation: Situation,
@@ -113,15 +149,8 @@ export class DemotionPolicy {
     if (demotion.stage === 'readmitted')
       return durations.wellMs < HEALTH.probationMs.max ? null : { reason: 'forgotten', brokerIds, demotion: null }
 
-    const limitMs = Math.max(HEALTH.slowMs, this.demotedDelayMs / 2)
-    const isStillSlow = situation.verdicts.some((verdict) => !own.includes(verdict) && verdict.delayMs >= limitMs)
-    durations.unhelpfulMs = isStillSlow ? durations.unhelpfulMs + elapsedMs : 0
-    if (durations.unhelpfulMs >= HEALTH.undoAfterMs) {
-      this.backoffMs = exponentialBackoff(HEALTH.backoffMs, this.failures++)
-      return { reason: 'unhelpful', brokerIds, demotion: null }
-    }
-
     if (durations.wellMs < demotion.probationMs) return null
+    if (durations.unhelpfulMs === 0) this.failures = 0
     const next = { ...demotion, sinceMs: situation.wallMs }
     return demotion.stage === 'demoted'
       ? { reason: 'recovering', brokerIds, demotion: { ...next, stage: 'probation' } }
@@ -134,6 +163,12 @@ interface Machine {
   readonly brokers: readonly PolicyBroker[]
   readonly demotion: Demotion | null
   readonly durations: Durations
+}
+
+function durationsIn(stage: Durations['stage'], old: Durations | undefined): Durations {
+  if (old?.stage === stage) return old
+  const { helpfulMs = 0, unhelpfulMs = 0 } = (stage === 'probation' ? old : undefined) ?? {}
+  return { stage, suspectMs: 0, wellMs: 0, absentMs: 0, helpfulMs, unhelpfulMs }
 }
 
 function verdictsOn(brokers: readonly PolicyBroker[], { verdicts }: Judgement): readonly Verdict[] {

@@ -13,7 +13,7 @@ export interface BrokerHealth {
   readonly cause: SlownessCause | null
   /** The average delay that the broker adds to a write. */
   readonly delayMs: number
-  /** The median delay of the brokers on other machines. */
+  /** The median delay of the brokers. If only one machine is slow, its brokers are left out. */
   readonly peerDelayMs: number
   /** The brokers that measured the delay. The list includes the suspect if its own measurements show the delay. */
   readonly witnesses: readonly number[]
