@@ -3,6 +3,7 @@ import { ErrorCode, OFFSETS_TOPIC } from '@millrace/base'
 import type { Random, Uuid } from '@millrace/base'
 import { describe, expect, inject, test } from 'vitest'
 import {
+  avoidsLeadership,
   createControllerMachine,
   createImage,
   isReassigning,
@@ -12,7 +13,7 @@ import {
   targetReplicas,
   UNASSIGNED,
 } from '../src/index.ts'
-import type { FollowedImage, PartitionImage, RegisterBroker } from '../src/index.ts'
+import type { BrokerImage, FollowedImage, PartitionImage, RegisterBroker } from '../src/index.ts'
 import { met } from './divided.ts'
 import { directory, Harness, plain } from './harness.ts'
 import { SeededRandom } from '../../runtime/src/random.ts'
@@ -59,13 +60,19 @@ class World {
   reportedBlank = -1
   readonly restarts: (() => void)[] = []
 
-  constructor(seed: number) {
+  /** Whether brokers get demoted. Such a cluster is finalized, has racks, and heals faster. */
+  readonly demotes: boolean
+  spared = 0
+
+  constructor(seed: number, { demotes }: { readonly demotes: boolean }) {
+    this.demotes = demotes
     this.random = new SeededRandom(`${seed}`)
     const pagecache = this.chance(0.3)
     this.harness = new Harness({
       'min.insync.replicas': String(1 + this.random.below(2)),
       'default.replication.factor': '3',
     })
+    if (demotes) this.harness.finalize()
     for (let id = 1; id <= 5; id++) {
       this.directories.set(id, this.chance(0.6) ? [directory(id), directory(id, 1)] : [directory(id)])
       this.modes.set(id, pagecache || this.chance(0.1) ? 'pagecache' : 'fsync')
@@ -98,6 +105,8 @@ class World {
     const actions: readonly [number, string, () => void][] = [
       [6, 'register', () => this.register()],
       [10, 'heartbeat', () => this.heartbeat()],
+      [this.demotes ? 8 : 0, 'demote', () => this.demote()],
+      [this.demotes ? 70 : 0, 'heal', () => this.heal()],
       [3, 'fence', () => this.harness.fence(1 + this.random.below(5))],
       [1, 'fence some', () => this.fenceSome()],
       [3, 'create', () => this.create()],
@@ -140,6 +149,7 @@ class World {
     const clean = this.chance(0.3)
     const lost = this.chance(0.1)
     const more: Partial<RegisterBroker> = { flushMode: this.modes.get(brokerId) as 'fsync' }
+    if (this.demotes) Object.assign(more, { rack: rackOf(brokerId) })
     if (clean && old !== undefined) Object.assign(more, { previousBrokerEpoch: old.epoch })
     if (lost) this.directories.set(brokerId, [directory(brokerId, this.random.below(3))])
     if (this.chance(0.1) && old !== undefined) Object.assign(more, { incarnationId: old.incarnationId })
@@ -172,9 +182,31 @@ class World {
     this.harness.heartbeat(brokerId, {
       wantFence: this.chance(0.05),
       wantShutdown: this.chance(0.05),
+      mayAwaitRelief: this.demotes && this.chance(0.8),
       offlineDirectories: offline,
       appliedIndex: this.chance(0.8) ? this.harness.index : 0,
     })
+  }
+
+  /** Brings a broker back or completes an ISR, because only a mostly healthy cluster can spare a replica. */
+  heal(): void {
+    const { harness } = this
+    for (const [id, directories] of this.directories) {
+      const broker = harness.image.brokers.get(id)
+      if (broker === undefined || broker.shuttingDown || broker.offlineDirectories.length > 0)
+        return void harness.register(id, { directories, rack: rackOf(id), flushMode: this.modes.get(id) as 'fsync' })
+      if (broker.fenced) return void harness.heartbeat(id)
+    }
+    this.alterIsr(1)
+  }
+
+  demote(): void {
+    const brokers = (): BrokerImage[] => [...this.harness.image.brokers.values()].filter(avoidsLeadership)
+    const id = (this.chance(0.5) ? brokers()[0]?.id : undefined) ?? 1 + this.random.below(5)
+    this.harness.demote([id], {
+      stage: this.pick(['demoted', 'demoted', 'probation', 'readmitted'] as const) ?? 'demoted',
+    })
+    must(brokers().length <= 1, 'at most one machine is demoted')
   }
 
   fenceSome(): void {
@@ -243,13 +275,13 @@ class World {
   /**
    * Makes a leader propose an ISR that adds caught-up followers and drops some members, sometimes with stale epochs.
    */
-  alterIsr(): void {
+  alterIsr(share = 0.6): void {
     const partition = this.pick(this.partitions().filter(({ leader }) => leader !== -1))
     if (partition === undefined) return
     const log = this.log(partition)
     const isr = partition.replicas.filter((id) => {
       if (id === partition.leader) return true
-      if (!this.chance(0.6)) return false
+      if (!this.chance(share)) return false
       return this.harness.image.brokers.has(id)
     })
     const stale = this.chance(0.1)
@@ -398,6 +430,10 @@ class World {
   }
 }
 
+function rackOf(brokerId: number): string {
+  return brokerId <= 3 ? 'a' : 'b'
+}
+
 function must(condition: unknown, what: string): void {
   if (condition !== true) throw new Error(`broken: ${what}`)
 }
@@ -501,6 +537,22 @@ function checkHistory(world: World, partition: PartitionImage): void {
   for (const [topicPartition, records] of log.held) log.held.set(topicPartition, Math.min(records, held))
 }
 
+/** Checks that a demotion keeps the ISR floor, and that a demoted broker is elected only as a last resort. */
+function checkDemotion(world: World, partition: PartitionImage, step: string): void {
+  const { image } = world.harness
+  const { isr, leader } = partition
+  const old = world.shadow.get(nameOf(partition))
+  const isAvoided = (id: number): boolean => avoidsLeadership(image.brokers.get(id))
+  if (leader !== old?.leader) must(!isAvoided(leader) || isr.every(isAvoided), 'a healthy replica leads if it can')
+  if (old === undefined || old.partitionEpoch === partition.partitionEpoch || isReassigning(old)) return
+  const offered = step === 'demote' ? old.isr : world.joined
+  if (offered.every((id) => isr.includes(id))) return
+  world.spared++
+  const racks = (ids: readonly number[]): number => new Set(ids.map((id) => image.brokers.get(id)?.rack)).size
+  must(isr.length >= Math.max(2, minInsyncReplicas(image, partition.topic)), 'the ISR keeps its floor')
+  must(racks(isr) >= Math.min(2, racks(offered)), 'the ISR keeps two racks')
+}
+
 /** Drops removed replicas from the model. If they held records, checks that a complete replica remains. */
 // oxlint-disable-next-line max-params -- a step of a partition.
 function checkRemoval(world: World, partition: PartitionImage, old: PartitionImage, removed: readonly number[]): void {
@@ -562,9 +614,11 @@ function checkCopies({ harness }: World): void {
 describe('a cluster with random requests and failures', () => {
   let begun = 0
   let moves = 0
+  let spared = 0
+  const runs = SEEDS.flatMap((seed) => [false, true].map((demotes) => [seed, demotes] as const))
 
-  test.each(SEEDS)('keeps its invariants and every acknowledged record (seed %i)', (seed) => {
-    const world = new World(seed)
+  test.each(runs)('keeps its invariants and every acknowledged record (seed %i, demotions: %s)', (seed, demotes) => {
+    const world = new World(seed, { demotes })
     const follower = new Follower()
     const trail: string[] = []
     expect(world.harness.image.clusterId).toBe('harness')
@@ -574,6 +628,7 @@ describe('a cluster with random requests and failures', () => {
         follower.follow(world)
         for (const partition of world.partitions()) {
           checkPartition(world, partition)
+          checkDemotion(world, partition, trail.at(-1) as string)
           checkHistory(world, partition)
         }
         if (step % 20 === 0) checkCopies(world)
@@ -581,6 +636,7 @@ describe('a cluster with random requests and failures', () => {
       }
       if (!VARIED.includes(seed)) return
       begun += world.begun
+      spared += world.spared
       moves += world.moves
     } catch (error) {
       throw new Error(`seed ${seed}, step ${trail.length}: ${trail.slice(-8).join(' ')}`, { cause: error })
@@ -589,6 +645,10 @@ describe('a cluster with random requests and failures', () => {
 
   test('included split decisions, rule 1 with exceptions, and controllers that completed a decision', () => {
     expect(Object.entries(met).filter(([, count]) => count === 0)).toEqual([])
+  })
+
+  test('included ISRs that spared a demoted replica', () => {
+    expect(spared).toBeGreaterThan(0)
   })
 
   test('included reassignments', () => {

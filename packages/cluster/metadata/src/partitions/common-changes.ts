@@ -32,8 +32,9 @@ function isOrdinary(partition: PartitionImage): boolean {
 
 /**
  * Returns the new ISR if the change qualifies for the fast path, or else null. A change qualifies if the partition has
- * a leader both before and after it, and no reassignment, stale replica, lost directory, full disk or demoted ISR member
- * is involved. `buildFastPathChange` then gives the same result as `buildGeneralChange` at a fraction of the cost.
+ * a leader both before and after it, and no reassignment, stale replica, lost directory, full disk or demoted ISR
+ * member is involved. `buildFastPathChange` then gives the same result as `buildGeneralChange` at a fraction of the
+ * cost.
  */
 export function fastPathIsr(
   partition: PartitionImage,
