@@ -4,8 +4,9 @@ import { checkResponse } from '../cluster/check-response.ts'
 import { SOFTWARE } from '../cluster/connection.ts'
 import { check } from '../options.ts'
 import { namedArguments, changeFields, OPTIONS, options as limits } from './arguments.ts'
-import type { AdminCalls, CallOptions } from './calls.ts'
+import type { AdminCall, AdminCalls, CallOptions } from './calls.ts'
 import type { ChangeOptions } from './topics.ts'
+import { describeCluster } from './brokers.ts'
 
 const { objectOf, oneOf, optional, recordOf, integerAtLeast } = argument
 
@@ -99,18 +100,33 @@ export class FeatureAdmin {
     check('admin.features.finalize', FEATURES.finalize, { options })
     const { validateOnly: _, ...callOptions } = options
     const feature = (await this.describe(callOptions)).find(({ name }) => name === METADATA_LEVEL_FEATURE)
-    const level = feature?.supported?.max
-    if (feature === undefined || level === undefined) throw notUpgradedError('a broker')
+    if (!feature?.supported) throw notUpgradedError('a broker')
+    // A broker that is not upgraded yet would report the cluster as finalized, so ask the others too.
+    const level = Math.max(feature.supported.max, ...(await this.calls.run(callOptions, supportedLevels)))
     await this.update({ [METADATA_LEVEL_FEATURE]: level }, options).catch((error: unknown) => {
       const isUnknown = String(error).includes(`"${METADATA_LEVEL_FEATURE}" does not exist`)
+      if (String(error).includes('supports the levels'))
+        throw notUpgradedError('the active controller', 'an earlier version')
       throw isUnknown ? notUpgradedError('the active controller') : error
     })
     return { previousLevel: feature.level, level }
   }
 }
 
-function notUpgradedError(node: string): MillraceError {
-  const message = `The cluster cannot be finalized, because ${node} runs Millrace 0.1 or another Kafka server.`
+/** Returns the newest metadata level of each broker that responds. */
+async function supportedLevels(call: AdminCall): Promise<readonly number[]> {
+  const { brokers } = await describeCluster(call)
+  const responses = await Promise.all(
+    brokers.map(({ id }) => call.sendToBroker(id, ApiVersionsApi, SOFTWARE).catch(() => null)),
+  )
+  return responses
+    .flatMap((response) => response?.supportedFeatures ?? [])
+    .filter(({ name }) => name === METADATA_LEVEL_FEATURE)
+    .map(({ maxVersion }) => maxVersion)
+}
+
+function notUpgradedError(node: string, software = 'Millrace 0.1 or another Kafka server'): MillraceError {
+  const message = `The cluster cannot be finalized, because ${node} runs ${software}.`
   return new MillraceError('REQUEST_REFUSED', message, {
     fix: 'Upgrade all nodes first. For Apache Kafka, use kafka-features.sh.',
   })

@@ -15,7 +15,7 @@ export type SlownessCause = 'disk' | 'pauses' | 'network' | 'unknown'
 
 /** The demotion of a broker, and what it costs. */
 export interface BrokerDemotion {
-  /** A `demoted` broker is outside the ISRs that can spare it. On `probation` it rejoins them, but does not lead yet. */
+  /** A `demoted` broker is outside the ISRs that can spare it. On `probation` it rejoins them, but does not lead. */
   readonly stage: 'demoted' | 'probation'
   /** Why the broker was demoted. A `manual` demotion lasts until the broker is promoted. */
   readonly cause: SlownessCause | 'manual'
