@@ -1,5 +1,12 @@
 export { BrokerDisks, type DiskMoveProgress, findDisk, planDiskDrain, planDiskMove } from './disks.ts'
-export { type AdminClient, type OngoingMove, type ClusterView, LONG_TIMEOUT, viewCluster } from './cluster-view.ts'
+export {
+  type AdminClient,
+  type OngoingMove,
+  type ClusterView,
+  LONG_TIMEOUT,
+  isCordoned,
+  viewCluster,
+} from './cluster-view.ts'
 export { cancelMoves, finishOngoing } from './ongoing.ts'
 export { checkUncordoned, cordon, cordonStates, uncordon } from './cordon.ts'
 export { planDrainOrThrow, drainWarnings, rejectHidden, rejectStuck } from './drain.ts'

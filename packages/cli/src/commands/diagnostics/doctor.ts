@@ -75,6 +75,8 @@ async function examine(
   const reports = httpAccess(connection).then(async (access) => fetchNodeReports(await httpEndpoints(client, access)))
   const settings = fetchSettings(client, running)
   const health = client.admin.health.describe()
+  const logDirs = client.admin.logDirs.describe()
+  const knownLogDirs = logDirs.catch(() => [])
   const knownHealth = health.catch(() => null)
   // Ignore failures, because free disk space can be checked without the settings and metrics.
   const ofDisks = async () => ({
@@ -85,10 +87,13 @@ async function examine(
     ['certificates', async () => certificatesAt(running.map(formatAddress), connection)],
     ['controllers', () => checkControllers(client.admin)],
     ['brokers', async () => checkBrokers(await health)],
-    ['partitions', async () => checkPartitions(client.admin, brokers, await knownHealth)],
+    [
+      'partitions',
+      async () => checkPartitions(client.admin, brokers, { health: await knownHealth, logDirs: await knownLogDirs }),
+    ],
     ['topics', async () => checkTopics(client.admin, await ofDisks())],
     ['versions', async () => checkVersions(await client.admin.features.describe())],
-    ['disks', async () => checkDisks(await client.admin.logDirs.describe(), await ofDisks())],
+    ['disks', async () => checkDisks(await logDirs, await ofDisks())],
     ['requests', async () => checkRequests(await reports, await knownHealth)],
     ['retries', async () => checkRetries(client, await reports, details)],
     ['bucket', async () => checkBucket(await ofDisks())],

@@ -16,7 +16,7 @@ const ADVICE: Readonly<Record<string, Advice>> = {
   foreign: {
     severity: 'problem',
     message: 'The cluster does not own the bucket, which has the data of another cluster',
-    fix: 'Continue that cluster with millrace restore, or set remote.log.storage.url to an empty prefix.',
+    fix: 'Continue that cluster with millrace restore in an empty cluster, or set remote.log.storage.url to an empty prefix.',
   },
   superseded: {
     severity: 'problem',
@@ -66,13 +66,17 @@ export function checkBucket({ settings, metrics }: BrokerReports): readonly Chec
 }
 
 /** Reports the age of the newest restore point. Returns nothing if the cluster has no bucket. */
-export function checkBackups({ settings }: BrokerReports): readonly CheckResult[] {
-  const status = parseBackupStatus(settings ?? new Map())
+export function checkBackups(reports: BrokerReports): readonly CheckResult[] {
+  const status = parseBackupStatus(reports.settings ?? new Map())
   if (status === null) return []
   const finding = diagnoseBackups(status)
+  // A cluster cannot take a restore point in a bucket that it does not own.
+  const isBlocked = checkBucket(reports).some(({ severity }) => severity !== 'ok')
+  const unlessBlocked = (fix: string | null): string | null =>
+    isBlocked ? 'Fix the problem with the bucket first.' : fix
   if (finding !== null)
-    return [{ check: 'backups', severity: finding.severity, message: finding.message, fix: finding.fix }]
+    return [{ check: 'backups', severity: finding.severity, message: finding.message, fix: unlessBlocked(finding.fix) }]
   if (status.pointAt !== null) return orOk('backups', [], backupText(status))
-  const fix = 'Wait for the first one, or run millrace backup now.'
+  const fix = unlessBlocked('Wait for the first one, or run millrace backup now.')
   return [{ check: 'backups', severity: 'warning', message: backupText(status), fix }]
 }

@@ -9,7 +9,8 @@ import { type CheckResult, orOk } from './check-result.ts'
 const TIMEOUT_MS = 3_000
 const DAY_MS = 86_400_000
 const SOON_DAYS = 30
-const NEW_CERTIFICATE = 'Issue a new certificate for the node, with millrace security init or your own CA.'
+const NEW_CERTIFICATE =
+  'Issue a new certificate for the node, with your own CA, or in the directory of the existing CA: millrace security init DIRECTORY'
 
 /** The certificate that a server presented in the handshake. */
 export interface PresentedCertificate {

@@ -8,6 +8,7 @@ import type {
   LogDir,
   TopicMetadata,
 } from '@millrace/client'
+import { isCordoned } from '@millrace/operations'
 import type { Finding } from '../finding.ts'
 import { diagnoseClosedTopics, parseBackupStatus } from '../judge/backups.ts'
 import { diagnoseBroker } from '../judge/brokers.ts'
@@ -46,11 +47,15 @@ const OWN_SETTINGS = [
 export async function checkPartitions(
   admin: Admin,
   brokers: readonly BrokerDescription[],
-  health: ClusterHealth | null = null,
+  {
+    health = null,
+    logDirs = [],
+  }: { readonly health?: ClusterHealth | null; readonly logDirs?: readonly LogDir[] } = {},
 ): Promise<readonly CheckResult[]> {
   const topics = await admin.listTopics()
   const minInSync = await readMinIsr(admin, topics)
-  const brokerSet = toBrokerSet(brokers, health)
+  const cordoned = new Set(brokers.map(({ id }) => id).filter((id) => isCordoned(logDirs, id)))
+  const brokerSet = { ...toBrokerSet(brokers, health), cordoned }
   const ofBrokers = brokers.flatMap(({ id, fenced }) =>
     diagnoseBroker({ id, isRunning: !fenced, directories: [], fullAtMs: null }, null, 0),
   )

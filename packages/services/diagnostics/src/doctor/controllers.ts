@@ -1,13 +1,13 @@
 import { ErrorCode } from '@millrace/base'
 import { type Admin, KafkaError, TimeoutError } from '@millrace/client'
-import { toleranceText, type QuorumStatus, readQuorumStatus } from '@millrace/operations'
+import { isUnresponsive, quorumMembers, type QuorumStatus, readQuorumStatus, toleranceText } from '@millrace/operations'
 import { type CheckResult, orOk } from './check-result.ts'
 
 /** Reports a cluster without an active controller, and voters that do not respond. */
 export async function checkControllers(admin: Admin): Promise<readonly CheckResult[]> {
   try {
     const votes = await readQuorumStatus(admin)
-    if (votes !== null) return diagnoseQuorum(votes)
+    if (votes !== null) return diagnoseQuorum(votes, await runningObservers(admin))
     return orOk('controllers', [], 'There are no voters to check: the brokers report no quorum, as in ZooKeeper mode.')
   } catch (error) {
     if (!isWithoutController(error)) throw error
@@ -22,13 +22,21 @@ export async function checkControllers(admin: Admin): Promise<readonly CheckResu
   }
 }
 
-export function diagnoseQuorum(votes: QuorumStatus): readonly CheckResult[] {
+/** The IDs of the controllers that are running without a vote. Kafka also lists brokers, but without an address. */
+async function runningObservers(admin: Admin): Promise<readonly number[]> {
+  return quorumMembers(await admin.quorum.describe())
+    .filter((member) => member.role === 'observer' && member.address !== null && !isUnresponsive(member))
+    .map(({ id }) => id)
+}
+
+/** Judges the voters. An observer with the ID of a silent voter is the replacement of that voter. */
+export function diagnoseQuorum(votes: QuorumStatus, observers: readonly number[] = []): readonly CheckResult[] {
   const { activeId, voters, silent, behind = [] } = votes
   const found = silent.map((id): CheckResult => ({
     check: 'controllers',
     severity: 'problem',
     message: `Controller ${id} is a voter, but does not respond. Of the ${voters.length} voters ${toleranceText(votes)}.`,
-    fix: `Start it, and check its log. If it is permanently lost, start a replacement with the same node.id, or remove it: millrace quorum remove-controller ${id}`,
+    fix: silentVoterFix(id, observers),
   }))
   for (const id of behind)
     found.push({
@@ -42,10 +50,24 @@ export function diagnoseQuorum(votes: QuorumStatus): readonly CheckResult[] {
       check: 'controllers',
       severity: 'warning',
       message: `${voters.length} voters tolerate no more failures than ${voters.length - 1}.`,
-      fix: 'Add one or remove one: millrace quorum add-controller, remove-controller',
+      fix: found.length > 0 ? 'Fix the other problems of the controllers first.' : evenVotersFix(votes, observers),
     })
   const all = voters.length === 1 ? 'It is the only voter' : `All ${voters.length} voters respond`
   return orOk('controllers', found, `Controller ${activeId} is active. ${all}: ${toleranceText(votes)}.`)
+}
+
+function silentVoterFix(id: number, observers: readonly number[]): string {
+  // A removal would also take the vote from the replacement, which has the same ID.
+  if (observers.includes(id)) return 'Wait: its replacement is running, and gets the vote when it has caught up.'
+  return `Start it, and check its log. If it is permanently lost, start a replacement with the same node.id, or remove it: millrace quorum remove-controller ${id}`
+}
+
+function evenVotersFix({ voters }: QuorumStatus, observers: readonly number[]): string {
+  const candidate = observers.find((id) => !voters.includes(id))
+  if (candidate !== undefined)
+    return `Controller ${candidate} is running without a vote. Unless it is being retired: millrace quorum add-controller ${candidate}`
+  if (voters.length === 2) return 'Start a third controller, and then add it: millrace quorum add-controller ID'
+  return 'Start and add another controller, or remove the one that you are replacing: millrace quorum remove-controller ID'
 }
 
 /**

@@ -1,4 +1,4 @@
-import { pluralize, durationText } from '@millrace/base'
+import { commandText, durationText, pluralize } from '@millrace/base'
 import type { BackupStatus, ConfigEntry } from '@millrace/client'
 import type { Finding } from '../finding.ts'
 
@@ -45,7 +45,10 @@ export function diagnoseClosedTopics(status: BackupStatus | null): readonly Find
         work: 'deletion',
         fix: 'Wait. If its broker has failed, the topic opens again as soon as there is an active controller.',
       },
-      undeleting: { work: 'undelete', fix: `Wait for it. If it was interrupted, run: millrace topic undelete ${name}` },
+      undeleting: {
+        work: 'undelete',
+        fix: `Wait for it. If it was interrupted, run: millrace topic undelete ${commandText(name)}`,
+      },
       restoring: {
         work: 'restore',
         fix: 'Wait for it. If it was interrupted, repeat "millrace restore --topic" without --at, or delete the topic.',

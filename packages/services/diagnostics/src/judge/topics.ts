@@ -11,6 +11,8 @@ export interface BrokerSet {
   readonly count: number
   /** The running brokers that are demoted. They have their own finding, which covers their out-of-sync replicas. */
   readonly demoted?: ReadonlySet<number>
+  /** The brokers that take no new replicas. */
+  readonly cordoned?: ReadonlySet<number>
   /** The planner that checks rack placement, or undefined if no broker has a rack. */
   readonly planner?: ReplicaPlanner
 }
@@ -110,10 +112,11 @@ function checkUnderReplicated({ name, partitions }: TopicFacts, { running, demot
 }
 
 /** Reports partitions with a single replica, unless the cluster has only one broker. */
-function checkSingleReplica({ name, partitions }: TopicFacts, { count }: BrokerSet): Finding | null {
+function checkSingleReplica(topic: TopicFacts, brokerSet: BrokerSet): Finding | null {
+  const { name, partitions } = topic
   const single = partitions.filter(({ replicas }) => replicas.length === 1)
   const [first] = single
-  if (first === undefined || count < 2) return null
+  if (first === undefined || brokerSet.count < 2) return null
   const brokers = [...new Set(single.flatMap(({ replicas }) => replicas))].toSorted((a, b) => a - b)
   const where = brokers.length === 1 ? `broker ${brokers[0]}` : 'a broker'
   return {
@@ -121,9 +124,17 @@ function checkSingleReplica({ name, partitions }: TopicFacts, { count }: BrokerS
     severity: 'warning',
     message: `Topic ${name} has only one replica: while ${where} is down its records cannot be read, and a disk failure loses them.`,
     brief: `one replica: lost with ${where}`,
-    fix: `Add replicas: millrace topic alter ${commandText(name)} --replication-factor ${Math.min(3, count)}`,
+    fix: moreReplicasFix(topic, brokerSet),
     ...baseFinding(name, first),
   }
+}
+
+/** Advises a replication factor that the available brokers can hold, and that `min.insync.replicas` allows. */
+function moreReplicasFix({ name, minInSync }: TopicFacts, { running, cordoned }: BrokerSet): string {
+  const factor = Math.min(3, [...running].filter((id) => cordoned?.has(id) !== true).length)
+  if (factor < 2) return 'Start or uncordon the other brokers, and then add replicas.'
+  const setting = (minInSync ?? 1) > factor ? ` --config min.insync.replicas=${factor - 1}` : ''
+  return `Add replicas: millrace topic alter ${commandText(name)} --replication-factor ${factor}${setting}`
 }
 
 /**

@@ -15,7 +15,7 @@ export function diagnoseUpgrade(features: readonly Feature[]): Finding | null {
     severity: 'warning',
     message: `The upgrade is not finalized, so a rollback is still possible. The cluster is at metadata level ${feature.level}, and upgraded nodes support level ${newest}.`,
     brief: 'the upgrade is not finalized',
-    fix: 'When all nodes are upgraded and you no longer need a rollback, run: millrace cluster finalize',
+    fix: 'When all nodes are upgraded and running, and you no longer need a rollback, run: millrace cluster finalize',
     subject: null,
     sinceMs: null,
     dueMs: null,

@@ -1,5 +1,6 @@
 import { type BrokerActivity, ErrorCode, getOrInsert, PRODUCE_PHASES } from '@millrace/base'
 import type { ConfigEntry, LogDir } from '@millrace/client'
+import { isCordoned } from '@millrace/operations'
 import type { DirectoryState } from '../snapshot.ts'
 import type { Series } from '../view.ts'
 import { parseSamples } from './metrics-text.ts'
@@ -19,6 +20,7 @@ export class BrokerTracker {
   readonly phaseSamples = new Map(PRODUCE_PHASES.map((phase) => [phase, new Samples(10_000)]))
   activity: BrokerActivity | null = null
   directories: readonly DirectoryState[] = []
+  isCordoned = false
   minFreeBytes = 0
   fullPaths: readonly string[] = []
   usedBytes: number | null = null
@@ -32,6 +34,7 @@ export class BrokerTracker {
 
   recordDirectories(logDirs: readonly LogDir[], atMs: number): void {
     this.directories = logDirs.map(directoryState)
+    this.isCordoned = isCordoned(logDirs, logDirs[0]?.broker ?? -1)
     const disks = distinctDisks(this.directories)
     this.usedBytes = total(disks.map(({ usedBytes }) => usedBytes))
     this.totalBytes = total(disks.map(({ totalBytes }) => totalBytes))

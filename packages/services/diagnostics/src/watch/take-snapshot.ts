@@ -36,7 +36,8 @@ export async function takeSnapshot(
 ): Promise<ClusterSnapshot> {
   const { cluster, memory, reported, missing = [] } = known
   const takenMs = world.wallMs()
-  const brokerSet = toBrokerSet(cluster.brokers, cluster.health)
+  const cordoned = new Set(cluster.running.filter((id) => cluster.trackers.get(id)?.isCordoned))
+  const brokerSet = { ...toBrokerSet(cluster.brokers, cluster.health), cordoned }
   const topics = await topicStates(known, brokerSet, slices)
   const brokers = await brokerStates(cluster, topics.values(), slices)
   const ofBrokers = brokers.flatMap((broker) => {

@@ -58,6 +58,14 @@ describe('the checks of a cluster', () => {
     ])
   })
 
+  it('advise no removal of a controller while its replacement joins', () => {
+    const fixes = (voters: number[], silent: number[], observers: number[]) =>
+      diagnoseQuorum({ activeId: 1, voters, silent }, observers).map(({ fix }) => fix?.match(/millrace .*/)?.[0])
+    expect(fixes([1, 2, 3], [3], [3])).toEqual([undefined])
+    expect(fixes([1, 2], [], [3])).toEqual(['millrace quorum add-controller 3'])
+    expect(fixes([1, 2, 3, 4], [3], [])).toEqual(['millrace quorum remove-controller 3', undefined])
+  })
+
   it('report partitions without a leader and with replicas out of sync', async () => {
     const partition = { partition: 0, leader: 1, replicas: [1, 2], isr: [1] }
     const topics = [

@@ -124,6 +124,16 @@ it.each([
   expect(findings).toMatchObject([{ kind, subject: { name: '2' } }])
 })
 
+it('blames a disk that stalls 3 s of every 5, although most of its fsyncs are fast', () => {
+  const fsyncs = (count: number, slow: number, meanMs: number) => [{ directory: '/data', count, slow, meanMs }]
+  const followers = [{ follower: 2, count: 600, slow: 350, meanMs: 900 }]
+  const findings = diagnoseRequests([
+    { ...HEALTHY, broker: 1, fsyncs: fsyncs(2_000, 0, 2), followers },
+    { ...HEALTHY, fsyncs: fsyncs(800, 6, 24) },
+  ])
+  expect(findings).toMatchObject([{ kind: 'slow-disk', fix: expect.not.stringContaining('millrace') }])
+})
+
 it('warns that the quota for a client without an id limits other clients too', () => {
   const traffic = [{ user: 'ANONYMOUS', clientId: '', topic: 't', bytesIn: 3.6e9, bytesOut: 0, fileBytesOut: 0 }]
   expect(texts({ phases: { ...HEALTHY.phases, disk: steady(170) }, traffic })).toEqual([

@@ -39,7 +39,7 @@ function row(broker: BrokerState, isController: boolean, nowMs: number): Markup 
     <th scope="row">
       <a href="${buildUrl(['brokers', String(id)])}">${id}</a>
       ${!isRunning && html`<span class="err is">stopped</span>`}
-      ${broker.demotion && html`<span class="warn is">${broker.demotion.stage}</span>`}
+      ${broker.demotion !== undefined && html`<span class="warn is">${broker.demotion.stage}</span>`}
       ${isController && html`<small class="wide">controller</small>`}
     </th>
     <td class="wide">${rack}</td>
