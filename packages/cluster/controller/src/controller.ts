@@ -37,7 +37,7 @@ export interface ControllerConfig {
    */
   readonly clusterFormed: (clusterId: Uuid) => void
   /** Called when this node has applied the cluster's upgrade finalization, and again after each restart. */
-  readonly finalized?: () => void
+  readonly finalized?: (level: number) => void
 }
 
 export type QuorumFactory = (world: World, config: QuorumConfig, listener: QuorumListener) => Quorum
@@ -212,7 +212,7 @@ class ControllerNode implements Controller, QuorumListener {
     const { finalizedLevel } = this.state.image
     if (finalizedLevel === this.reportedLevel) return
     this.reportedLevel = finalizedLevel
-    this.config.finalized?.()
+    if (finalizedLevel !== null) this.config.finalized?.(finalizedLevel)
   }
 
   takeSnapshot(): Iterable<Uint8Array> {

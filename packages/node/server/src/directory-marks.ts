@@ -55,14 +55,14 @@ export class DirectoryMarks {
   }
 
   /**
-   * Marks the metadata directory after an upgrade is finalized, so that Millrace 0.1 refuses the directory with a clear
-   * message. Safety does not depend on this mark, because 0.1 would stop at the first unknown record anyway.
+   * Marks the metadata directory after an upgrade is finalized, so that earlier versions refuse it with a clear
+   * message. Safety does not depend on this mark, because they would stop at the finalization record anyway.
    */
-  learnFinalization(): void {
+  learnFinalization(level: number): void {
     const { world, config, isRunning } = this.deps
     const { metadataDir: directory, nodeId } = config
     this.metadataDirWrite = this.metadataDirWrite
-      .then(() => (isRunning() ? markFinalized(world.disk, directory, nodeId) : undefined))
+      .then(() => (isRunning() ? markFinalized(world.disk, directory, { nodeId, level }) : undefined))
       .catch((error: unknown) => {
         world.log.warn({ directory, error }, `cannot mark ${directory} as finalized; the next start tries again`)
       })

@@ -7,10 +7,13 @@ import { parseProperties } from './properties.ts'
 export const META = 'meta.properties'
 const FORMAT = 'millrace-1'
 /**
- * The format name of a directory after an upgrade has been finalized. Millrace 0.1 does not know this format, so it
+ * The format name of a directory for each finalized metadata level. An earlier version does not know the format, so it
  * refuses the directory before opening anything. Its error quotes the name, which is worded to explain the refusal.
  */
-const FINALIZED_FORMAT = 'millrace-2 (finalized by Millrace 0.2)'
+const FINALIZED_FORMATS: ReadonlyMap<number, string> = new Map([
+  [9, 'millrace-2 (finalized by Millrace 0.2)'],
+  [10, 'millrace-3 (finalized by Millrace 0.3)'],
+])
 
 /** A log directory as it was recorded at the node's last startup. */
 export interface KnownDirectory {
@@ -26,8 +29,8 @@ export interface MetaProperties {
   readonly clusterId: Uuid | null
   /** All of the node's log directories, so that a missing one can be identified. Empty if the node has only one. */
   readonly known: readonly KnownDirectory[]
-  /** Whether this directory holds the metadata log, and an upgrade of the cluster has been finalized. */
-  readonly isFinalized?: boolean
+  /** The level at which the cluster was finalized, if this directory holds the metadata log. */
+  readonly finalizedLevel?: number
 }
 
 /**
@@ -49,10 +52,10 @@ function parseMeta(path: string, content: Uint8Array, nodeId: number): MetaPrope
       `The directory ${path} was formatted by Apache Kafka.`,
       'Millrace cannot use it. Set an empty directory in log.dirs, and copy the topics with a client or MirrorMaker.',
     )
-  const isFinalized = values.get('format') === FINALIZED_FORMAT
-  if (values.get('format') !== FORMAT && !isFinalized)
+  const finalizedLevel = [...FINALIZED_FORMATS].find(([, name]) => name === values.get('format'))?.[0]
+  if (values.get('format') !== FORMAT && finalizedLevel === undefined)
     throw foreignDirectoryError(
-      `The directory ${path} has the format ${values.get('format')}, but this version of Millrace reads only millrace-1 and millrace-2.`,
+      `The directory ${path} has the format ${values.get('format')}, but this version of Millrace reads only millrace-1 to millrace-3.`,
       'Start the version that formatted it.',
     )
   if (values.get('node.id') !== String(nodeId))
@@ -61,7 +64,12 @@ function parseMeta(path: string, content: Uint8Array, nodeId: number): MetaPrope
       'Correct node.id, or set another directory in log.dirs.',
     )
   if (!isUuid(directoryId) || (clusterId !== null && !isUuid(clusterId))) throw damagedError(path)
-  return { directoryId, clusterId, known: parseKnownDirectories(values), ...(isFinalized && { isFinalized }) }
+  return {
+    directoryId,
+    clusterId,
+    known: parseKnownDirectories(values),
+    ...(finalizedLevel !== undefined && { finalizedLevel }),
+  }
 }
 
 function damagedError(path: string): MillraceError {
@@ -91,7 +99,7 @@ export function foreignDirectoryError(message: string, fix: string): MillraceErr
 export async function writeMeta(disk: Disk, path: string, nodeId: number, meta: MetaProperties): Promise<void> {
   const lines = [
     '# Written by Millrace. Do not edit.',
-    `format=${meta.isFinalized === true ? FINALIZED_FORMAT : FORMAT}`,
+    `format=${FINALIZED_FORMATS.get(meta.finalizedLevel ?? 0) ?? FORMAT}`,
     'version=1',
     `node.id=${nodeId}`,
     `directory.id=${meta.directoryId}`,
@@ -108,9 +116,14 @@ export async function writeMeta(disk: Disk, path: string, nodeId: number, meta: 
  * Marks an upgrade as finalized in meta.properties. `path` is the directory that holds the metadata log. Do not call
  * this while another write to that file is in progress.
  */
-export async function markFinalized(disk: Disk, path: string, nodeId: number): Promise<void> {
+export async function markFinalized(
+  disk: Disk,
+  path: string,
+  { nodeId, level }: { readonly nodeId: number; readonly level: number },
+): Promise<void> {
   const meta = await readMeta(disk, path, nodeId)
-  if (meta !== null && meta.isFinalized !== true) await writeMeta(disk, path, nodeId, { ...meta, isFinalized: true })
+  if (meta !== null && level > (meta.finalizedLevel ?? 0))
+    await writeMeta(disk, path, nodeId, { ...meta, finalizedLevel: level })
 }
 
 /** Escapes a value for Java's properties format. */

@@ -381,7 +381,7 @@ class RunningNode implements Node {
         snapshotMaxBytes: config.number('metadata.log.max.record.bytes.between.snapshots'),
       },
       clusterFormed: (id) => this.directories.learnClusterId(id),
-      finalized: () => this.directories.learnFinalization(),
+      finalized: (level) => this.directories.learnFinalization(level),
       properties: config.properties,
       sessionTimeoutMs: config.number('broker.session.timeout.ms'),
     }

@@ -10,8 +10,10 @@ import {
 } from '@millrace/base'
 import { MemoryDisk, MemoryLogger, SeededRandom, SystemClock } from '@millrace/runtime'
 import { describe, expect, it } from 'vitest'
+import { NEWEST_LEVEL } from '@millrace/metadata'
 import { type WithTimeout, openDirectories } from '../src/directories.ts'
 import { withDiskTimeout } from '../src/node-directories.ts'
+import { markFinalized, readMeta, writeMeta } from '../src/meta-properties.ts'
 
 /** A world whose disk fails the sync of one directory with this code. */
 function worldWith(fault: { folder: string }, code: IoErrorCode): { readonly world: World; readonly disk: Disk } {
@@ -25,6 +27,18 @@ function worldWith(fault: { folder: string }, code: IoErrorCode): { readonly wor
 }
 
 describe('a directory of log.dirs', () => {
+  it('is marked by each finalization, and keeps its mark when an earlier one is replayed', async () => {
+    const { disk } = worldWith({ folder: '/nowhere' }, 'EIO')
+    await new Promise((done) => disk.mkdir('/data', done))
+    await writeMeta(disk, '/data', 1, { directoryId: 'JX-pjAWKqzwFEnvFUsAh0w', clusterId: null, known: [] })
+    const marks = []
+    for (const level of [9, NEWEST_LEVEL, 9]) {
+      await markFinalized(disk, '/data', { nodeId: 1, level })
+      marks.push((await readMeta(disk, '/data', 1))?.finalizedLevel)
+    }
+    expect(marks).toEqual([9, NEWEST_LEVEL, NEWEST_LEVEL])
+  })
+
   it('is offline if its disk hangs, and the others are used', async () => {
     const { world } = worldWith({ folder: '/nowhere' }, 'EIO')
     const never = new Promise(() => {})

@@ -106,7 +106,7 @@ export class FeatureAdmin {
     await this.update({ [METADATA_LEVEL_FEATURE]: level }, options).catch((error: unknown) => {
       const isUnknown = String(error).includes(`"${METADATA_LEVEL_FEATURE}" does not exist`)
       if (String(error).includes('supports the levels'))
-        throw notUpgradedError('the active controller', 'an earlier version')
+        throw notUpgradedError('the active controller', 'Millrace 0.2 or another earlier version')
       throw isUnknown ? notUpgradedError('the active controller') : error
     })
     return { previousLevel: feature.level, level }
