@@ -6,10 +6,12 @@ import {
   avoidsLeadership,
   createControllerMachine,
   createImage,
+  dueSuccessors,
   isReassigning,
   minInsyncReplicas,
   neededInSync,
   originalReplicas,
+  sparedReplicas,
   targetReplicas,
   UNASSIGNED,
 } from '../src/index.ts'
@@ -72,6 +74,7 @@ class World {
       'min.insync.replicas': String(1 + this.random.below(2)),
       'default.replication.factor': '3',
     })
+    this.harness.leadersHandOver = false
     if (demotes) this.harness.finalize()
     for (let id = 1; id <= 5; id++) {
       this.directories.set(id, this.chance(0.6) ? [directory(id), directory(id, 1)] : [directory(id)])
@@ -107,6 +110,7 @@ class World {
       [10, 'heartbeat', () => this.heartbeat()],
       [this.demotes ? 8 : 0, 'demote', () => this.demote()],
       [this.demotes ? 70 : 0, 'heal', () => this.heal()],
+      [this.dueHandovers().length > 0 ? 10 : 0, 'hand over', () => this.handOver()],
       [3, 'fence', () => this.harness.fence(1 + this.random.below(5))],
       [1, 'fence some', () => this.fenceSome()],
       [3, 'create', () => this.create()],
@@ -198,6 +202,19 @@ class World {
       if (broker.fenced) return void harness.heartbeat(id)
     }
     this.alterIsr(1)
+  }
+
+  dueHandovers(): (readonly [PartitionImage, successor: number])[] {
+    const { image } = this.harness
+    return this.partitions().flatMap((partition) => {
+      const [successor] = dueSuccessors(image, partition, sparedReplicas(image, partition)) ?? []
+      return successor === undefined ? [] : [[partition, successor] as const]
+    })
+  }
+
+  handOver(): void {
+    const due = this.pick(this.dueHandovers())
+    if (due !== undefined) this.harness.handOver(...due)
   }
 
   demote(): void {
@@ -471,13 +488,15 @@ function checkPartition(world: World, partition: PartitionImage): void {
     [...addingReplicas, ...removingReplicas].every((id) => replicas.includes(id)),
     'who comes or goes is a replica',
   )
-  must(!addingReplicas.some((id) => removingReplicas.includes(id)), 'no replica is both added and removed')
+  const abandoned = addingReplicas.filter((id) => removingReplicas.includes(id))
+  must(abandoned.length <= 1, 'only one replica, which had to hand over, is both added and removed')
   must(originalReplicas(partition).length > 0 && targetReplicas(partition).length > 0, 'a move has two ends')
   must(
     !isReassigning(partition) ||
       partition.leaderRecovery === 'recovering' ||
+      removingReplicas.includes(leader) ||
       !targetReplicas(partition).every((id) => isr.includes(id)),
-    'a move ends when the target is in sync',
+    'a move ends when the target is in sync and the leader has handed over',
   )
   must((leader === -1) === (isr.length === 0), 'there is no leader exactly if the ISR is empty')
   must(leader === -1 || isr.includes(leader), 'the leader is in sync')
@@ -545,7 +564,7 @@ function checkDemotion(world: World, partition: PartitionImage, step: string): v
   const isAvoided = (id: number): boolean => avoidsLeadership(image.brokers.get(id))
   if (leader !== old?.leader) must(!isAvoided(leader) || isr.every(isAvoided), 'a healthy replica leads if it can')
   if (old === undefined || old.partitionEpoch === partition.partitionEpoch || isReassigning(old)) return
-  const offered = step === 'demote' ? old.isr : world.joined
+  const offered = step === 'demote' || step === 'hand over' ? old.isr : world.joined
   if (offered.every((id) => isr.includes(id))) return
   world.spared++
   const racks = (ids: readonly number[]): number => new Set(ids.map((id) => image.brokers.get(id)?.rack)).size
