@@ -64,7 +64,7 @@ it.runIf(releases.includes(RELEASE_0_1))(
     const finalized = await start(released)
     expect(await restore(finalized)).toEqual(['b', 'c', 'd'])
     await upgradeNode(finalized, 1)
-    expect(await run(finalized, ['cluster', 'finalize'])).toContain('from 5 to 9')
+    expect(await run(finalized, ['cluster', 'finalize'])).toContain('from 5 to 10')
     await run(finalized, ['topic', 'alter', TOPIC, '--config', 'retention.ms=86400000'])
     await trimAndLose(finalized, 2)
 

@@ -273,7 +273,7 @@ describe.each(releases)('release %s', (release) => {
     for (const node of cluster.nodes) node.start(MILLRACE)
     await Promise.all(cluster.nodes.map((node) => node.listening()))
     expect(await view.inSync(TOPIC, 3)).toBeGreaterThan(0)
-    await expect.poll(() => finalize(), { timeout: 30_000 }).toMatchObject({ level: 9 })
+    await expect.poll(() => finalize(), { timeout: 30_000 }).toMatchObject({ level: 10 })
     await expectNothingLost()
   })
 })

@@ -27,7 +27,7 @@ export const PARTITIONER: argument.Validator = {
 }
 
 const MAX_SCRATCH_TEXT = 256
-/** A leader is slow if its latency exceeds both `SLOW_MS` and `SLOW_FACTOR` times that of the topic's fastest leader. */
+/** A leader is slow if its latency exceeds `SLOW_MS` and `SLOW_FACTOR` times that of the topic's fastest leader. */
 const SLOW_MS = 150
 const SLOW_FACTOR = 5
 
