@@ -17,13 +17,18 @@ const NO_DELAY: Delay = { lastingMs: 0, recentMs: 0 }
 export class DelayWindow {
   private readonly waits: Wait[] = []
   private beganMs: number | null = null
-  private wasSlow = false
+  private lastMs = 0
+
+  /** Whether the last wait was slow. */
+  get wasSlow(): boolean {
+    return this.lastMs >= HEALTH.slowMs
+  }
 
   get isWaiting(): boolean {
     return this.beganMs !== null
   }
 
-  /** Whether the last wait was slow. The owner then measures again at once, so that sparse traffic hides no delay. */
+  /** Whether the owner should measure again at once, so that sparse traffic hides no delay. */
   get needsSample(): boolean {
     return this.wasSlow && !this.isWaiting
   }
@@ -42,7 +47,7 @@ export class DelayWindow {
     const { beganMs, waits } = this
     if (beganMs === null) return
     this.beganMs = null
-    this.wasSlow = endedMs - beganMs >= HEALTH.slowMs
+    this.lastMs = endedMs - beganMs
     this.expire(endedMs)
     if (endedMs - beganMs >= NEGLIGIBLE_MS) waits.push({ beganMs, endedMs })
   }
@@ -50,7 +55,7 @@ export class DelayWindow {
   /** Discards the current wait. */
   cancel(): void {
     this.beganMs = null
-    this.wasSlow = false
+    this.lastMs = 0
   }
 
   /** The total length of the waits in the long window that took at least `minMs`. */

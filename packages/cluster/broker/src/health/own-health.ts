@@ -92,11 +92,14 @@ export class OwnHealth {
     if (directory.failure !== null || directory.logs.full) return waits.cancel()
     const lastMs = nowMs - elapsedMs
     const seenMs = waits.waitingMs(lastMs)
-    // After a pause, a call may look old only because its completion has not been read yet. It counts only if it was
-    // already slow, in which case the disk probably blocked the process.
-    if (elapsedMs - this.tickMs >= HEALTH.slowMs && seenMs < this.tickMs) return waits.cancel()
+    // After a pause, a call may look old only because its completion has not been read yet. But if the disk was already
+    // slow, a synchronous write probably blocked the process, so the whole pause counts as a wait for the disk.
+    const wasPaused = elapsedMs - this.tickMs >= HEALTH.slowMs
+    if (wasPaused && seenMs < this.tickMs && !waits.wasSlow) return waits.cancel()
+    if (wasPaused) waits.begin(lastMs)
     const ageMs = directory.logs.delay.oldestPendingUs / 1000
-    if (ageMs < waits.waitingMs(nowMs) - SAME_CALL_MS) waits.end(lastMs + Math.min(seenMs, elapsedMs / 2))
+    if (ageMs < waits.waitingMs(nowMs) - SAME_CALL_MS)
+      waits.end(wasPaused ? nowMs : lastMs + Math.min(seenMs, elapsedMs / 2))
     if (ageMs > 0) waits.begin(nowMs - ageMs)
     else if (waits.needsSample) {
       waits.begin(nowMs)

@@ -64,6 +64,19 @@ describe('a demoted node', () => {
     expect(cluster.demotion(1)).toMatchObject({ stage: 'demoted', probationMs: 30_000 })
   })
 
+  it('is found quickly if its slow disk also blocks its process', async () => {
+    const cluster = await new SickCluster().start()
+    const [sick] = cluster.standbys
+    await cluster.load([sick])
+    cluster.slowDisk(sick, 300)
+    await cluster.pass(500)
+    for (let block = 0; block < 5; block++) {
+      cluster.machine(sick).stall(300_000)
+      await cluster.pass(700)
+    }
+    expect(cluster.demotion(sick)?.cause).toBe('disk')
+  })
+
   it('is found among nine nodes, of which only some ping it', async () => {
     const cluster = await loaded({ size: 9 })
     await cluster.suffer(7, 'a slow link', 5_000)
