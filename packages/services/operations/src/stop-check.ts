@@ -7,7 +7,8 @@ import {
   type Shortfall,
   type StopVerdict,
 } from '@millrace/base'
-import { findAuthorizationError } from '@millrace/client'
+import { findAuthorizationError, type TopicPartition } from '@millrace/client'
+import { awaitBacklogs } from './backlog.ts'
 import { type AdminClient, pause } from './cluster-view.ts'
 import { type ReadEvidence, readStopEvidence } from './stop-evidence.ts'
 
@@ -41,10 +42,25 @@ export async function checkStop(
 ): Promise<StopCheck> {
   const deadlineMs = performance.now() + (options.waitMs ?? 0)
   for (;;) {
-    const check = judgeStop(await readStopEvidence(client.admin, nodes).catch(noEvidence), nodes, options)
+    const check = judgeStop(await settledEvidence(client, nodes, options).catch(noEvidence), nodes, options)
     if (check.canStop || check.isPermanent || performance.now() >= deadlineMs) return check
     options.waiting?.(check)
     await pause(client, POLL_MS)
+  }
+}
+
+/** Reads the evidence. If it allows the stop, also checks that the leaders' records reach their followers. */
+async function settledEvidence(
+  client: AdminClient,
+  nodes: readonly number[],
+  options: StopOptions,
+): Promise<ReadEvidence> {
+  const evidence = await readStopEvidence(client.admin, nodes)
+  const open = judgeStop(evidence, nodes, options).canStop ? await awaitBacklogs(client, evidence.backlogs) : []
+  if (open.length === 0) return evidence
+  return {
+    ...evidence,
+    unknown: [`The followers of ${namesText(open)} have not confirmed all of their leader's records.`],
   }
 }
 
@@ -52,7 +68,7 @@ function noEvidence(error: Error): ReadEvidence {
   const denial = findAuthorizationError(error)
   if (denial !== null) throw denial
   const unknown = [`The state of the cluster cannot be read: ${error.message}`]
-  return { runningBrokers: new Set(), voters: [], partitions: [], unknown }
+  return { runningBrokers: new Set(), voters: [], partitions: [], unknown, backlogs: [] }
 }
 
 /** Applies `canStop` to evidence that may be incomplete. */
@@ -77,12 +93,15 @@ export function judgeStop(evidence: ReadEvidence, nodes: readonly number[], opti
 
 /** Returns sentences that say what would suffer, and why. */
 export function stopEffects({ quorum, partitions, unknown }: StopCheck): readonly string[] {
-  const groups = [...Map.groupBy(partitions, partitionEffect)].map(([effect, group]) => {
-    const names = group.slice(0, MAX_NAMES).map(partitionName)
-    if (group.length > MAX_NAMES) names.push(`${group.length - MAX_NAMES} more`)
-    return `${pluralize(group.length, 'partition')} ${effect}: ${listText(names)}.`
-  })
+  const groups = [...Map.groupBy(partitions, partitionEffect)].map(
+    ([effect, group]) => `${pluralize(group.length, 'partition')} ${effect}: ${namesText(group)}.`,
+  )
   return [...(quorum === null ? [] : [quorumEffect(quorum)]), ...groups, ...unknown]
+}
+
+function namesText(partitions: readonly TopicPartition[]): string {
+  const names = partitions.slice(0, MAX_NAMES).map(partitionName)
+  return listText(partitions.length > MAX_NAMES ? [...names, `${partitions.length - MAX_NAMES} more`] : names)
 }
 
 function quorumEffect({ needed, remaining, missing }: Shortfall): string {

@@ -8,6 +8,7 @@ import {
   toChunks,
 } from '@millrace/base'
 import type { Admin, ConfigEntry, LogDir, TopicMetadata } from '@millrace/client'
+import type { Backlog } from './backlog.ts'
 import { succeededItems } from './cluster-view.ts'
 import { describeQuorum, type QuorumStatus, toQuorumStatus, voterHealth } from './quorum.ts'
 
@@ -35,6 +36,8 @@ export interface ClusterNodes {
 export interface ReadEvidence extends StopEvidence {
   /** A sentence for each fact that could not be established. */
   readonly unknown: readonly string[]
+  /** The uncommitted records of the partitions that the stopping nodes lead. */
+  readonly backlogs: readonly Backlog[]
 }
 
 /** Lists the brokers and controllers by ID. Throws if there is no active controller. */
@@ -74,7 +77,19 @@ export async function readStopEvidence(admin: Admin, stopping: readonly number[]
   const affected = topics.filter(({ partitions }) =>
     partitions.some(({ replicas }) => replicas.some((id) => stopping.includes(id))),
   )
-  return { runningBrokers, voters: voterHealth(quorum), partitions: await readPartitions(admin, affected), unknown }
+  const backlogs = leaderBacklogs(affected, logDirs).filter(({ broker }) => stopping.includes(broker))
+  const partitions = await readPartitions(admin, affected)
+  return { runningBrokers, voters: voterHealth(quorum), partitions, unknown, backlogs }
+}
+
+function leaderBacklogs(topics: readonly TopicMetadata[], logDirs: readonly LogDir[]): readonly Backlog[] {
+  const partitionsOf = new Map(topics.map(({ name, partitions }) => [name, partitions]))
+  return logDirs.flatMap(({ broker, replicas }) =>
+    replicas
+      .filter(({ lag, moving }) => lag > 0 && !moving)
+      .filter(({ topic, partition }) => partitionsOf.get(topic)?.[partition]?.leader === broker)
+      .map(({ topic, partition, lag }) => ({ topic, partition, broker, lag })),
+  )
 }
 
 /** Says why the topic listing may lack replicas of a broker. Log directories list their replicas regardless of ACLs. */
