@@ -27,15 +27,16 @@ async function shell(command: string, env = process.env): Promise<string> {
 }
 
 /** Writes to each partition at a fixed rate, without waiting for earlier sends, until `signal` is aborted. */
-async function write(client: Client, acks: 1 | 'all', signal: AbortSignal) {
-  const topic = `acks-${acks}`
+async function write(client: Client, { name, acks }: { name: string; acks: 1 | 'all' }, signal: AbortSignal) {
+  const topic = `${name}-acks-${acks}`
   await using producer = client.producer({ acks })
-  const result = { topic, acknowledged: [] as string[], failures: [] as string[], longestMs: 0 }
+  const result = { topic, acknowledged: [] as string[], failures: [] as string[], longestMs: 0, longestAt: '' }
   const sends: Promise<unknown>[] = []
   const send = async (partition: number, value: string): Promise<void> => {
     const beganMs = performance.now()
     await producer.send({ topic, partition, value })
-    result.longestMs = Math.max(result.longestMs, performance.now() - beganMs)
+    const waitMs = performance.now() - beganMs
+    if (waitMs > result.longestMs) Object.assign(result, { longestMs: waitMs, longestAt: new Date().toISOString() })
     result.acknowledged.push(value)
   }
   for (; !signal.aborted; await sleep(SEND_INTERVAL_MS))
@@ -92,12 +93,35 @@ async function startReleased(file: string, directory: string) {
   await shell(`${compose} build && docker tag ${RELEASED_IMAGE} ${PROJECT} && ${compose} up -d --no-build --wait`, env)
   return {
     connection: { ...(config !== undefined && (await connectionOptions(config))), bootstrap },
-    upgrade: () =>
-      shell(`millrace cluster restart --compose deploy/${file} --compose ${overlay} --to-version ${VERSION}`, env),
+    restart: (args = '') =>
+      shell(`millrace cluster restart --compose deploy/${file} --compose ${overlay} ${args}`, env),
   }
 }
 
-describe.skipIf(!succeeds('info') || !releases.includes(LAST_RELEASE))('an upgrade under load', () => {
+/** Runs a restart under load, checks that no send fails, prints the figures, and returns the lost records by `acks`. */
+async function underLoad(client: Client, name: string, restart: () => Promise<string>) {
+  for (const topic of [`${name}-acks-1`, `${name}-acks-all`]) {
+    await client.admin.createTopic({ name: topic, partitions: PARTITIONS, replicationFactor: 3 })
+    await settle(client, topic)
+  }
+  const stop = new AbortController()
+  const writing = Promise.all(([1, 'all'] as const).map((acks) => write(client, { name, acks }, stop.signal)))
+  expect(await restart().finally(() => stop.abort())).toContain('Restarted 3 nodes.')
+  const losses: string[][] = []
+  for (const { topic, acknowledged, failures, longestMs, longestAt } of await writing) {
+    const stored = await readValues(client, topic)
+    const lost = acknowledged.filter((value) => !stored.has(value))
+    process.stdout.write(
+      `${topic}: ${acknowledged.length} acknowledged, ${failures.length} failed, ${lost.length} lost, longest wait ${Math.round(longestMs)} ms until ${longestAt}\n`,
+    )
+    expect(acknowledged.length).toBeGreaterThan(0)
+    expect(failures).toEqual([])
+    losses.push(lost)
+  }
+  return { one: losses[0], all: losses[1] }
+}
+
+describe.skipIf(!succeeds('info') || !releases.includes(LAST_RELEASE))('under load', () => {
   let directory: string
 
   beforeAll(async () => {
@@ -111,27 +135,17 @@ describe.skipIf(!succeeds('info') || !releases.includes(LAST_RELEASE))('an upgra
     rmSync(directory, { recursive: true, force: true })
   })
 
-  it.for(['compose.yaml', 'compose.secure.yaml'])('of %s loses nothing', { timeout: TIMEOUT_MS }, async (file) => {
-    const { connection, upgrade } = await startReleased(file, join(directory, file))
-    await using client = createClient(connection)
-    for (const name of ['acks-1', 'acks-all']) {
-      await client.admin.createTopic({ name, partitions: PARTITIONS, replicationFactor: 3 })
-      await settle(client, name)
-    }
-    const stop = new AbortController()
-    const writing = Promise.all([write(client, 1, stop.signal), write(client, 'all', stop.signal)])
-    const output = await upgrade().finally(() => stop.abort())
-    process.stdout.write(output)
-    expect(output).toContain('Restarted 3 nodes.')
-    for (const { topic, acknowledged, failures, longestMs } of await writing) {
-      const stored = await readValues(client, topic)
-      const lost = acknowledged.filter((value) => !stored.has(value))
-      process.stdout.write(
-        `${file}, ${topic}: ${acknowledged.length} acknowledged, ${failures.length} failed, ${lost.length} lost, longest wait ${Math.round(longestMs)} ms\n`,
-      )
-      expect(acknowledged.length).toBeGreaterThan(0)
-      expect.soft({ failures, lost }).toEqual({ failures: [], lost: [] })
-    }
-    expect(await upgrade()).toContain('Restarted 0 nodes.')
-  })
+  it.for(['compose.yaml', 'compose.secure.yaml'])(
+    '%s is upgraded and restarted',
+    { timeout: TIMEOUT_MS },
+    async (file) => {
+      const { connection, restart } = await startReleased(file, join(directory, file))
+      await using client = createClient(connection)
+      const upgrade = (): Promise<string> => restart(`--to-version ${VERSION}`)
+      // A 0.2 leader acknowledges acks=1 records until it learns that it was replaced, so their loss is only printed.
+      expect((await underLoad(client, `${file}-upgrade`, upgrade)).all).toEqual([])
+      expect(await upgrade()).toContain('Restarted 0 nodes.')
+      expect(await underLoad(client, `${file}-restart`, restart)).toEqual({ one: [], all: [] })
+    },
+  )
 })

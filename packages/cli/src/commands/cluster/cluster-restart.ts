@@ -37,6 +37,14 @@ export async function restartCluster(ids: readonly number[], options: RestartOpt
   })
 }
 
+function warnOfOldLeaders(states: ReadonlyMap<Machine, MachineState>): void {
+  const old = [...states].filter(([, state]) => runsVersion(state, '0.2')).flatMap(([{ ids }]) => ids)
+  if (old.length > 0)
+    note(
+      `Version 0.2, on ${nodesText(old)}, can lose the records that it acknowledges with acks=1 in the moment that its leaderships move. Records with acks=all are safe.`,
+    )
+}
+
 class ClusterRestart {
   private readonly client: Client
   private readonly commands: RestartCommands
@@ -59,6 +67,7 @@ class ClusterRestart {
     await this.rejectDowntime(machines)
     const states = new Map<Machine, MachineState>()
     for (const machine of machines) states.set(machine, await readMachine(admin, machine))
+    warnOfOldLeaders(states)
     const marker = new RestartMarker([clusterId, template, ids])
     const sinceMs = resume ? marker.read() : null
     if (sinceMs !== null && version === null)
