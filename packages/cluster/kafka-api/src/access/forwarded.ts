@@ -144,8 +144,8 @@ interface AlteredResource extends Pick<AlterConfigsRequest['resources'][number],
 }
 
 /**
- * Checks a group's new dead letter topic. Brokers write dead letters without checking ACLs, so whoever chooses the topic
- * must be allowed to write to it or to configure it. Kafka has no such rule, so only strict guards enforce it.
+ * Checks a group's new dead letter topic. Brokers write dead letters without checking ACLs, so whoever chooses the
+ * topic must be allowed to write to it or to configure it. Kafka has no such rule, so only strict guards enforce it.
  */
 function deadLetterError(
   { resourceType, resourceName: group, configs }: AlteredResource,

@@ -122,7 +122,8 @@ export class TierRetention {
   /**
    * Whether the wall clock is probably wrong, because it makes the oldest segment look long overdue for deletion. With
    * a correct clock, an earlier leader would have deleted that segment already, unless retention was lowered or the
-   * cluster was down. In a restored log the records' own time counts too, because the new cluster uploads the log's tail.
+   * cluster was down. In a restored log the records' own time counts too, because the new cluster uploads the log's
+   * tail.
    */
   private distrustsWallClock(oldest: Expirable | null): boolean {
     if (oldest === null || !this.led.isClockNew()) return false
