@@ -110,6 +110,7 @@ export class ModelLeader {
         return this.bases.findLast((base) => base <= end) ?? 0
       },
       isClockNew: () => false,
+      wasRestored: () => false,
       ageMs: (timestamp) => world.nowUs / 1000 - timestamp,
       nowUs: () => world.nowUs,
     }
