@@ -162,9 +162,6 @@ class BrokerNode implements Broker, BrokerInspection {
     const heartbeatSoon = (): void => membership.heartbeatSoon()
     const disks = (this.disks = new Disks(env, { directories, clock, heartbeatSoon }))
     const lag = new EventLoopLag(host, counters)
-    const tasks = new PeriodicTasks(env, { clock, directories, lag, membership, slots, ticks })
-    const expediteRetention = (): void => tasks.expediteRetention()
-    this.fullDirectories = new FullDirectories({ world, image, directories, slots, expediteRetention, heartbeatSoon })
     const tiering = (this.tiering = createTiering({ world, config, clock, membership, slots, directories }))
     this.backups = tiering && new Backups(world, { config, clock, membership, slots, requests, tiering })
 
@@ -173,7 +170,10 @@ class BrokerNode implements Broker, BrokerInspection {
     const producerIds = createProducerIds(world, membership, tiering)
     const rebalanced = (rebalance: Rebalance): void => this.lags.rebalanced(rebalance)
     this.coordinators = new Coordinators(env, { controller: membership, requests, replicas, producerIds, rebalanced })
-    const { groups, transactions, verifier, shareStates, sharePartitions } = this.coordinators
+    const { groups, transactions, verifier, hanging, shareStates, sharePartitions } = this.coordinators
+    const tasks = new PeriodicTasks(env, { clock, directories, hanging, lag, membership, slots, ticks })
+    const expediteRetention = (): void => tasks.expediteRetention()
+    this.fullDirectories = new FullDirectories({ world, image, directories, slots, expediteRetention, heartbeatSoon })
     this.lags = new LagService({ world, config, membership, slots, groups, shareStates })
 
     // The replicas.
@@ -190,6 +190,7 @@ class BrokerNode implements Broker, BrokerInspection {
       streams,
       verifier,
       acknowledged: disks.acknowledged,
+      hanging,
       handovers,
       ticks,
       pending,

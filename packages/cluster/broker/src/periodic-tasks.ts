@@ -12,6 +12,7 @@ import type { EventLoopLag } from './event-loop-lag.ts'
 import type { ReplicaSlots } from './replicas/replica-slots.ts'
 import type { ReplicaTicks } from './replicas/replica-ticks.ts'
 import { brokerProperties } from './replicas/topic-settings.ts'
+import type { HangingTransactions } from './transactions/hanging-transactions.ts'
 import { LongTransactions } from './transactions/long-transactions.ts'
 
 const LEADERLESS_CHECK_US = 5_000_000
@@ -27,6 +28,7 @@ const TICKS_PER_DISK_CHECK = 10
 interface PeriodicTasksDeps {
   readonly clock: TrustedClock
   readonly directories: LogDirectories
+  readonly hanging: HangingTransactions
   readonly lag: EventLoopLag
   readonly membership: Membership
   readonly slots: ReplicaSlots
@@ -79,7 +81,10 @@ export class PeriodicTasks {
     this.every('producers', () => LIMITS.producerExpiryIntervalUs, expireProducers)
     const logLeaderless = (): void => this.runPass('leaderless report', this.logLeaderless())
     this.every('leaderless', () => LEADERLESS_CHECK_US, logLeaderless)
-    const checkTransactions = (): void => this.longTransactions.check(this.deps.slots.all(), this.properties)
+    const checkTransactions = (): void => {
+      this.longTransactions.check(this.deps.slots.all(), this.properties)
+      this.deps.hanging.check(this.deps.slots.all(), this.properties)
+    }
     this.every('transactions', () => TRANSACTIONS_CHECK_US, checkTransactions)
   }
 

@@ -254,6 +254,11 @@ export class ProducerStates {
     if (this.stagedTable.size > 0) this.stagedTable.clear()
   }
 
+  /** Whether the producer has staged batches. */
+  hasStaged(producerId: number): boolean {
+    return this.stagedTable.rowOf(producerId) >= 0
+  }
+
   /**
    * Frees the undo state below the high watermark `offset`, which no truncation will need. Calling this is optional.
    */

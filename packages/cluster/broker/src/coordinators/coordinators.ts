@@ -6,8 +6,10 @@ import type { ProducerIdBlocks } from '../controller-link/producer-id-blocks.ts'
 import type { BrokerEnv } from '../env.ts'
 import { DeadLetterWriter } from '../share/dead-letters/dead-letter-writer.ts'
 import { LeaderSharePartitions } from '../share/share-partitions.ts'
-import { writeMarkers } from '../transactions/marker-requests.ts'
+import { HangingTransactions } from '../transactions/hanging-transactions.ts'
+import { writeMarker, writeMarkers } from '../transactions/marker-requests.ts'
 import { MarkerWriter } from '../transactions/marker-writer.ts'
+import { findOutcomes, TransactionOutcomesApi } from '../transactions/outcome-requests.ts'
 import { addPartitions } from '../transactions/partition-requests.ts'
 import { TransactionVerifier } from '../transactions/transaction-verifier.ts'
 import type { Transactions } from '../transactions/types.ts'
@@ -39,6 +41,7 @@ export class Coordinators {
   readonly groups: GroupCoordinator
   readonly transactions: TransactionCoordinator
   readonly verifier: TransactionVerifier
+  readonly hanging: HangingTransactions
 
   constructor(env: BrokerEnv, { controller, requests, replicas, producerIds, rebalanced }: CoordinatorsDeps) {
     const { world, config } = env
@@ -59,6 +62,13 @@ export class Coordinators {
     this.transactions = new TransactionCoordinator({ broker, producerIds, markers, endTransactions })
     requests.serve(AddPartitionsToTxnApi, (request, respond) => addPartitions(this.transactions, request, respond))
     requests.serve(WriteTxnMarkersApi, endTransactions)
+    requests.serve(TransactionOutcomesApi, (request, respond) => findOutcomes(this.transactions, request, respond))
+    this.hanging = new HangingTransactions({
+      world,
+      image,
+      requests,
+      writeMarker: (replica, marker, done) => writeMarker({ replicas, groups: this.groups }, replica, marker, done),
+    })
     this.verifier = new TransactionVerifier(world, requests, (id) => this.transactions.coordinatorPartition(id))
   }
 

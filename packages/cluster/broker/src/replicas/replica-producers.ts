@@ -95,6 +95,24 @@ export class ReplicaProducers implements BatchObserver, LargeState {
     return this.states.transactionStart(producer) >= 0
   }
 
+  /** Returns the producer if it has an open transaction, or else null. */
+  openTransaction(producer: number): ProducerView | null {
+    return this.hasOpenTransaction(producer) ? this.states.producer(producer) : null
+  }
+
+  /** Yields the producers whose open transaction begins below this offset, oldest first. */
+  *openBelow(offset: number): Iterable<ProducerView> {
+    for (const producer of this.all()) {
+      if (producer.txnStartOffset < 0 || producer.txnStartOffset >= offset) return
+      yield producer
+    }
+  }
+
+  /** Whether `check` has accepted batches of the producer that are not written yet. */
+  hasStaged(producer: number): boolean {
+    return this.states.hasStaged(producer)
+  }
+
   /** Forgets the batches that `check` accepted but that will not be written. */
   dropStaged(): void {
     this.states.dropStaged()

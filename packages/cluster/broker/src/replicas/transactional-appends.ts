@@ -2,6 +2,7 @@ import { ErrorCode, type World } from '@millrace/base'
 import { encodeMarker, producerEpoch, producerId } from '@millrace/records'
 import type { ProducerIdentity } from '@millrace/transactions'
 import type { BrokerCounters } from '../metrics.ts'
+import type { HangingTransactions } from '../transactions/hanging-transactions.ts'
 import type { TransactionVerifier } from '../transactions/transaction-verifier.ts'
 import type {
   CoordinatedTransactions,
@@ -22,6 +23,7 @@ export interface TransactionalAppendsDeps {
    * themselves, it also adds the partition.
    */
   readonly verifier: TransactionVerifier
+  readonly hanging: HangingTransactions
 }
 
 /** The pending verification of one producer's transaction with its coordinator, and the callbacks that wait for it. */
@@ -115,8 +117,21 @@ export class TransactionalAppends implements ReplicaTransactions, CoordinatedTra
   private requestVerification(verification: PendingVerification): void {
     const { topic, partition } = this.replica
     const { producer, transaction } = verification
-    const completed = (error: ErrorCode): void => this.completed(verification, error)
+    const completed = (error: ErrorCode): void => this.verified(verification, error)
     this.deps.verifier.verify({ ...transaction, ...producer, topic, partition, completed })
+  }
+
+  /**
+   * If the coordinator confirms a transaction while one of an earlier epoch is open here, that one has lost its marker.
+   * It must end first, or its records would share the outcome of the new one.
+   */
+  private verified(verification: PendingVerification, error: ErrorCode): void {
+    const { replica } = this
+    const { producer } = verification
+    const open = replica.producers.openTransaction(producer.producerId)
+    const done = (): void => this.completed(verification, error)
+    if (error !== ErrorCode.NONE || open === null || open.producerEpoch >= producer.producerEpoch) done()
+    else this.deps.hanging.endPrevious(replica, open, done)
   }
 
   private completed(verification: PendingVerification, error: ErrorCode): void {

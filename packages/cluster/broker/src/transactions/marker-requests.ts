@@ -44,7 +44,7 @@ export function writeMarkers(
 }
 
 // oxlint-disable-next-line max-params -- the partition, the marker and the callback.
-function writeMarker(
+export function writeMarker(
   { replicas, groups }: MarkerRequestDeps,
   { topic, partition }: { readonly topic: string; readonly partition: number },
   marker: TransactionMarker,

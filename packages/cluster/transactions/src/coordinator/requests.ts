@@ -67,7 +67,19 @@ export interface RetireProducer {
   readonly reply: Reply<{ readonly error: ErrorCode }>
 }
 
+/** How a transaction ended. `pending`: its marker is still to come. `forgotten`: it has ended, but how is unknown. */
+export type TransactionOutcome = 'pending' | 'committed' | 'aborted' | 'forgotten'
+
+/** A partition leader's request for the outcome of a transaction that is open in its log. */
+export interface FindOutcome extends TransactionalProducer {
+  readonly kind: 'findOutcome'
+  readonly topic: string
+  readonly partition: number
+  readonly reply: Reply<TransactionOutcome>
+}
+
 export type TransactionRequest =
+  | FindOutcome
   | RetireProducer
   | InitProducer
   | AddPartitions

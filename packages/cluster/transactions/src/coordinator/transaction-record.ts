@@ -1,6 +1,7 @@
 import type { CoordinatorRecord } from '@millrace/base'
 import {
   array,
+  bool,
   decodeFrom,
   decodeVersioned,
   encodeTo,
@@ -37,6 +38,7 @@ const KEY = record({ type: 0, name: 'transaction', versions: [0, 0], fields: { t
 /** The first tag of Millrace's own tagged fields. It is far above Kafka's tags, which start at 0. */
 const OWN_TAG = 10_000
 const NOT_RECORDED = -2
+const NO_RUNS = Object.freeze([])
 
 /** A value of `__transaction_state`, in Kafka's format. Version 1 is written; Kafka reads it since 3.5. */
 const VALUE = message({
@@ -73,12 +75,18 @@ const VALUE = message({
      * its own clock. This is a Millrace extension, which Kafka ignores.
      */
     openMs: ignorable(tagged(OWN_TAG + 1, 1, int32, 0)),
+    /** The runs of recent transactions with the same outcome, oldest first. This is a Millrace extension too. */
+    outcomes: ignorable(
+      tagged(OWN_TAG + 2, 1, array(struct({ firstEpoch: int16, lastEpoch: int16, commit: bool })), NO_RUNS),
+    ),
+    /** The first producer epoch whose transactions are all in `outcomes`. */
+    outcomesFrom: ignorable(tagged(OWN_TAG + 3, 1, int32, NOT_RECORDED)),
   },
 })
 const WRITTEN_VERSION = 1
 
 type StoredState = TypeOf<typeof VALUE>
-type OwnField = 'replacedEpoch' | 'openMs'
+type OwnField = 'replacedEpoch' | 'openMs' | 'outcomes' | 'outcomesFrom'
 
 /** The stored state of a transactional ID. Records from older releases lack Millrace's own fields. */
 export type TransactionState = Omit<StoredState, OwnField> & Partial<Pick<StoredState, OwnField>>
@@ -113,7 +121,13 @@ export function encodeTransactionRecord({ transactionalId, state }: TransactionR
   if (state === null) return { key: key.bytes(), value: null }
   return {
     key: key.bytes(),
-    value: encodeVersioned(VALUE, WRITTEN_VERSION, { replacedEpoch: NOT_RECORDED, openMs: 0, ...state }),
+    value: encodeVersioned(VALUE, WRITTEN_VERSION, {
+      replacedEpoch: NOT_RECORDED,
+      openMs: 0,
+      outcomes: NO_RUNS,
+      outcomesFrom: NOT_RECORDED,
+      ...state,
+    }),
   }
 }
 
@@ -126,7 +140,11 @@ export function decodeTransactionRecord(key: Uint8Array, value: Uint8Array | nul
   const { transactionalId } = decodeFrom(KEY, 0, reader)
   reader.expectEnd()
   if (value === null) return { transactionalId, state: null }
-  const { replacedEpoch, openMs, ...state } = decodeVersioned(VALUE, value).value
-  const own = { ...(replacedEpoch !== NOT_RECORDED && { replacedEpoch }), ...(openMs > 0 && { openMs }) }
+  const { replacedEpoch, openMs, outcomes, outcomesFrom, ...state } = decodeVersioned(VALUE, value).value
+  const own = {
+    ...(replacedEpoch !== NOT_RECORDED && { replacedEpoch }),
+    ...(openMs > 0 && { openMs }),
+    ...(outcomesFrom !== NOT_RECORDED && { outcomes, outcomesFrom }),
+  }
   return { transactionalId, state: { ...state, ...own } }
 }

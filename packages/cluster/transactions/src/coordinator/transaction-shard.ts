@@ -1,9 +1,11 @@
 import { assert, type Decision, DecisionBuilder, ErrorCode, type Reply } from '@millrace/base'
 import type { InitProducerIdResult, ProducerIdentity } from '../producer-ids.ts'
 import { IdExpiry } from './id-expiry.ts'
+import { nextHistory } from './outcomes.ts'
 import type {
   AddPartitions,
   EndTransaction,
+  FindOutcome,
   InitProducer,
   MarkersWritten,
   RetireProducer,
@@ -130,6 +132,9 @@ class Shard implements TransactionShard {
       case 'retireProducer':
         out.respond(request.transactionalId, request.reply, { error: this.retire(request, out) })
         break
+      case 'findOutcome':
+        this.findOutcome(request, out)
+        break
       case 'markersWritten':
         this.markersWritten(request, out)
     }
@@ -193,7 +198,8 @@ class Shard implements TransactionShard {
     const { producerId = log.producerId, producerEpoch = log.producerEpoch } = change
     assert(producerId !== log.producerId || producerEpoch >= log.producerEpoch, 'a producer epoch decreases')
     const previousProducerId = log.producerId
-    out.record({ transactionalId, state: { ...log, previousProducerId, lastUpdateMs: out.dateMs, ...change } })
+    const state = { ...log, previousProducerId, lastUpdateMs: out.dateMs, ...change }
+    out.record({ transactionalId, state: Object.assign(state, nextHistory(log, state)) })
   }
 
   // InitProducerId
@@ -419,6 +425,19 @@ class Shard implements TransactionShard {
     const next = nextProducerId === -1 ? {} : { producerId: nextProducerId, producerEpoch: 0, nextProducerId: -1 }
     this.transitionTo(transaction, { ...ended, ...next }, out)
     for (const request of transaction.waiting.splice(0)) this.handlePartitions(request, out)
+  }
+
+  /**
+   * Before it reports a transaction as finished, the coordinator writes its state again. A coordinator that has been
+   * replaced cannot commit that record, so its outdated state cannot end a transaction that is in progress.
+   */
+  private findOutcome(request: FindOutcome, out: TransactionDecisionBuilder): void {
+    const { transactionalId, producerId, reply } = request
+    const transaction = this.all.get(transactionalId)
+    if (transaction?.producerId !== producerId) return out.respond(transactionalId, reply, 'pending')
+    const outcome = transaction.outcome(request)
+    if (outcome !== 'pending') out.record({ transactionalId, state: transaction.log })
+    out.respond(transactionalId, reply, outcome)
   }
 
   private checkOpen(transaction: Transaction, out: TransactionDecisionBuilder): void {

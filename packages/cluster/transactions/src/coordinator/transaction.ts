@@ -1,6 +1,13 @@
 import { assert, ErrorCode } from '@millrace/base'
 import { LAST_EPOCH, type ProducerIdentity } from '../producer-ids.ts'
-import type { AddPartitions, TransactionStateName, TransactionView } from './requests.ts'
+import { outcomeInEpoch } from './outcomes.ts'
+import type {
+  AddPartitions,
+  FindOutcome,
+  TransactionOutcome,
+  TransactionStateName,
+  TransactionView,
+} from './requests.ts'
 import { type TransactionPartitions, type TransactionState, TransactionStatus } from './transaction-record.ts'
 
 const NAMES: Record<TransactionStatus, TransactionStateName> = {
@@ -116,6 +123,13 @@ export class Transaction implements TransactionView {
   has(topic: string, partition: number): boolean {
     this.members ??= new Map(this.partitions.map((entry) => [entry.topic, new Set(entry.partitions)]))
     return this.members.get(topic)?.has(partition) ?? false
+  }
+
+  /** Returns the outcome of the transaction that wrote to a partition in this producer epoch. */
+  outcome({ topic, partition, producerEpoch }: FindOutcome): TransactionOutcome {
+    const openEpoch = this.producerEpoch - Number(this.isEnding && !this.keepsEpoch)
+    const isPending = this.has(topic, partition) && producerEpoch >= openEpoch
+    return isPending ? 'pending' : outcomeInEpoch(this.current, producerEpoch)
   }
 
   /** The partitions of a request that are not in the transaction. */

@@ -81,6 +81,19 @@ export class TransactionCoordinator implements Transactions {
     return views
   }
 
+  /** Finds the transactional IDs of producers. `searched` lists the loaded partitions of `__transaction_state`. */
+  findProducers(producerIds: ReadonlySet<number>): { searched: number[]; ids: ReadonlyMap<number, string> } {
+    const searched: number[] = []
+    const ids = new Map<number, string>()
+    for (const { machine, replica } of this.runtime.shards()) {
+      if (machine === null || !this.runtime.isServing()) continue
+      searched.push(replica.partition)
+      for (const { producerId, transactionalId } of machine.transactions())
+        if (producerIds.has(producerId)) ids.set(producerId, transactionalId)
+    }
+    return { searched, ids }
+  }
+
   view(transactionalId: string): TransactionView | ErrorCode {
     const shard = this.runtime.shardFor(transactionalId)
     if (typeof shard === 'number') return shard
