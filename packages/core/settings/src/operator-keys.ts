@@ -11,6 +11,11 @@ export const STRICT_GUARDS = 'strict.guards.enable'
 
 /** The broker settings for logs, displayed names and guards. */
 export const OPERATOR_KEYS: Readonly<Record<string, Declared>> = {
+  'auto.create.cluster.enable': [
+    boolean,
+    'true',
+    'Whether controllers whose directories are all empty create a new cluster. Set it to false after the first start, so that a node without its disk exits instead.',
+  ],
   'cluster.name': [
     text,
     null,

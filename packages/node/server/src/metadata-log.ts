@@ -1,6 +1,7 @@
-import type { DirEntry, Disk, MillraceError, World } from '@millrace/base'
+import type { DirEntry, Disk, Logger, MillraceError, World } from '@millrace/base'
 import { readControllers } from '@millrace/broker'
 import { type QuorumConfig, readIdentity } from '@millrace/controller'
+import { brokerConfigValue, hasStrictGuards, parseBoolean, type Properties } from '@millrace/settings'
 import { type FormattedDirectory, METADATA_LOG } from './directories.ts'
 import { fromCallback } from './from-callback.ts'
 import { foreignDirectoryError, readMeta } from './meta-properties.ts'
@@ -45,21 +46,49 @@ export async function findMetadataLog({ disk, log }: World, config: NodeConfig):
  */
 export type ClusterEvidence = Required<Pick<QuorumConfig, 'bootstrapBlocker' | 'known'>>
 
+/** What is known about a node apart from the contents of its directories. */
+interface NodeSetup {
+  readonly properties: Properties
+  readonly missingMounts: readonly string[]
+}
+
 export async function findClusterEvidence(
-  disk: Disk,
+  { disk, log }: World,
   directories: readonly FormattedDirectory[],
+  setup: NodeSetup,
 ): Promise<ClusterEvidence> {
   const paths = directories.filter(({ failure }) => failure === null).map(({ path }) => path)
   const known = await new Promise<ClusterEvidence['known']>((resolve) => readControllers(disk, paths, resolve))
-  return { known, bootstrapBlocker: await bootstrapBlocker(disk, directories) }
+  if (directories.some(({ clusterId }) => clusterId !== null)) return { known, bootstrapBlocker: null }
+  return { known, bootstrapBlocker: (await bootstrapBlocker(disk, directories)) ?? missingDiskError(setup, log) }
+}
+
+/** Returns an error if the directories seem to be empty only because the node lacks its disk, and otherwise null. */
+function missingDiskError({ properties, missingMounts: [mount] }: NodeSetup, log: Logger): MillraceError | null {
+  if (!parseBoolean(brokerConfigValue(properties, 'auto.create.cluster.enable')))
+    return foreignDirectoryError(
+      'This node would create a new cluster, because its directories are empty, but auto.create.cluster.enable is false.',
+      'Mount its disk, or correct log.dirs. For a new cluster, start it once with --override auto.create.cluster.enable=true.',
+    )
+  if (mount === undefined) return null
+  const problem = `${mount} is listed in /etc/fstab and is not mounted`
+  if (hasStrictGuards(properties))
+    return foreignDirectoryError(
+      `This node would create a new cluster, but ${problem}.`,
+      'Mount the disk, or remove its line from /etc/fstab.',
+    )
+  log.warn(
+    { mount },
+    `this node starts with empty directories and may create a new cluster, but ${problem}: stop the node and mount the disk. With strict.guards.enable=true, it would refuse`,
+  )
+  return null
 }
 
 /**
  * Checks whether it is safe to bootstrap a new cluster. Returns an error if a directory holds partitions or is
- * unreadable, and otherwise null. The check is skipped if any directory already has a cluster ID.
+ * unreadable, and otherwise null.
  */
 async function bootstrapBlocker(disk: Disk, directories: readonly FormattedDirectory[]): Promise<MillraceError | null> {
-  if (directories.some(({ clusterId }) => clusterId !== null)) return null
   for (const { path, failure } of directories) {
     if (failure !== null)
       return foreignDirectoryError(

@@ -72,6 +72,8 @@ export interface StartOptions {
    * immediately, instead of first waiting to see whether other nodes contact it.
    */
   readonly isNew?: boolean
+  /** The mount points above the node's directories that should be mounted but are not. */
+  readonly missingMounts?: readonly string[]
   /** Opens a client for the source cluster of a migration. By default, it uses `migration.source.config`. */
   readonly openSource?: () => Promise<Client>
   /** Runs the console and the schema registry in a separate process. By default, they run in the node's process. */
@@ -142,12 +144,12 @@ class RunningNode implements Node {
     this.nodeHttp = new NodeHttp({ world, nodeId, at: peer.advertised, answer: (path) => this.debug.serveNode(path) })
   }
 
-  async start({ isNew = false, ...options }: StartOptions): Promise<void> {
+  async start({ isNew = false, missingMounts = [], ...options }: StartOptions): Promise<void> {
     const { config, world } = this
     // Write the cluster ID to any directory that was newly added to log.dirs.
     if (this.directories.clusterId !== null) this.directories.learnClusterId(this.directories.clusterId)
     if (config.controller) {
-      const evidence = await findClusterEvidence(world.disk, this.directories.all)
+      const evidence = await findClusterEvidence(world, this.directories.all, { ...config, missingMounts })
       this.controller = createController(
         this.worldFor('controller'),
         this.controllerConfig({ ...evidence, isNew }),

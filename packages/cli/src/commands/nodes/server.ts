@@ -4,6 +4,7 @@ import { type Node, type NodeConfig, NodeLog, startNode } from '@millrace/server
 import { removeNodeFiles } from '../../dev/node-files.ts'
 import { UsageError } from '../../failure.ts'
 import { fitInto, memoryLimit } from '../../memory.ts'
+import { missingMounts } from '../../missing-mounts.ts'
 import { invalidSettings, nodeSettings, type SettingsOptions } from '../../node-settings.ts'
 import type { NodeReply, NodeRequest } from '../../nodes/node-process.ts'
 import { raiseOpenFiles } from '../../open-files.ts'
@@ -54,6 +55,7 @@ export async function server(options: ServerOptions): Promise<void> {
   node = await startNode(world, config, {
     lock: lockDirectory,
     log: nodeLog,
+    missingMounts: missingMounts([config.metadataDir, ...config.logDirs]),
     isNew: options.temporary !== undefined,
     ...(hasServices && {
       supervisor: (await import('../../services/launch.ts')).superviseServices(nodeLog.logger('services'), memory),
