@@ -52,8 +52,8 @@ interface ChangedReplica {
 /**
  * The replicas that have something to do at the end of this turn.
  *
- * All writers that a disk refuses wait in one queue, whatever their role. A writer keeps its place until it has written,
- * and new writers go behind it. So each waits for at most one write of every other.
+ * All writers that a disk refuses wait in one queue, whatever their role. A writer keeps its place until it has
+ * written, and new writers go behind it. So each waits for at most one write of every other.
  */
 export class PendingReplicas {
   private readonly schedule: () => void

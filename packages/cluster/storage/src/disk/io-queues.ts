@@ -26,7 +26,9 @@ const CLASSES = {
   metadata: { weight: 0, threads: 6 },
   /** Calls that close files. No caller waits for them, so they can pile up on a slow disk. */
   close: { weight: 0, threads: 6 },
-  /** The removal of deleted segments and partitions. One such call can take seconds, so no other work shares its queue. */
+  /**
+   * The removal of deleted segments and partitions. One such call can take seconds, so no other work shares its queue.
+   */
   removal: { weight: 0, threads: 3 },
 } as const
 

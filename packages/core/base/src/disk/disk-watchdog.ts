@@ -81,8 +81,9 @@ interface PendingCall {
 }
 
 /**
- * Detects hanging calls to the disk of a log directory or of the metadata log. The disk counts as stalled while any call
- * is overdue. If only background calls are in flight and none completes, a cheap call checks whether the disk responds.
+ * Detects hanging calls to the disk of a log directory or of the metadata log. The disk counts as stalled while any
+ * call is overdue. If only background calls are in flight and none completes, a cheap call checks whether the disk
+ * responds.
  *
  * Time is measured in timer ticks, so a process pause counts as a single tick.
  */
