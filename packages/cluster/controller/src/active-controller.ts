@@ -137,7 +137,8 @@ export class ActiveController {
     const isFinalized =
       parseBoolean(brokerConfigValue(properties, 'finalize.new.cluster')) &&
       nodesBelow(this.image, quorum.controllerLevels, NEWEST_LEVEL).length === 0
-    this.proposals.submit({ kind: 'formCluster', clusterId, isFinalized }, () => {})
+    const start = { term: this.term, index: quorum.status.commitIndex }
+    this.proposals.submit({ kind: 'formCluster', clusterId, isFinalized, start }, () => {})
     this.liveness.start(this.deps.previousLeader)
     this.leaderless.start()
     this.balance.start()

@@ -43,9 +43,12 @@ export class BrokerSessions implements SessionHandler {
   private readonly byBroker = new Map<number, BrokerSession>()
   /** Brokers that were reported to the others as lost, and have not registered again. They may be fenced by now. */
   private readonly reportedLost = new Set<number>()
+  /** Whether this controller took over existing metadata, which may come from a backup. */
+  private readonly hasInherited: boolean
 
   constructor(deps: BrokerSessionsDeps) {
     this.deps = deps
+    this.hasInherited = deps.committed.image.clusterId !== null
   }
 
   open(hello: Hello, stream: PeerStream): BrokerSession {
@@ -99,7 +102,7 @@ export class BrokerSessions implements SessionHandler {
 
   register(session: BrokerSession, frame: Register): void {
     const { proposals, machine, quorum, committed } = this.deps
-    if (hasUnknownEntry(frame, quorum, committed.history)) return this.refuseDiverged(session, frame)
+    if (hasUnknownEntry(frame, quorum, committed)) return this.refuseDiverged(session, frame)
     const known = machine.image.brokers.get(frame.brokerId)
     if (known?.incarnationId !== frame.incarnationId || (frame.nextProducerId ?? 0) > machine.image.nextProducerId)
       return proposals.enqueue(() => this.decideRegistration(session, frame))
@@ -253,7 +256,9 @@ export class BrokerSessions implements SessionHandler {
 
   allocateProducerIds(session: BrokerSession, frame: Frame<'allocateProducerIds'>): void {
     const { requestId, brokerEpoch } = frame
-    this.deps.proposals.submit({ kind: 'allocateProducerIds', brokerId: session.brokerId, brokerEpoch }, (response) => {
+    const { world, proposals } = this.deps
+    const request = { brokerId: session.brokerId, brokerEpoch, wallMs: this.hasInherited ? world.clock.wallMs() : 0 }
+    proposals.submit({ kind: 'allocateProducerIds', ...request }, (response) => {
       const { error, first, count } = response ?? { error: ErrorCode.NOT_CONTROLLER, first: -1, count: 0 }
       session.send({ kind: 'producerIds', requestId, error, first, count })
     })

@@ -1,9 +1,8 @@
 import { crc32 } from 'node:zlib'
 import { LIMITS, type Logger, type PeerStream } from '@millrace/base'
 import { type Register, withoutCompression } from '@millrace/rpc'
-import { supports } from '@millrace/metadata'
+import { isOutsideTerms, supports } from '@millrace/metadata'
 import type { CommittedMetadata } from './committed-metadata.ts'
-import type { History } from './history.ts'
 import type { Quorum } from './quorum/types.ts'
 import type { SharedSnapshot } from './shared-snapshot.ts'
 
@@ -134,7 +133,7 @@ export class MetadataFeed {
  *
  * We also compare checksums, because a lost entry's index and term may have been reused for a different entry.
  */
-export function hasUnknownEntry(frame: Register, quorum: Quorum, history: History): boolean {
+export function hasUnknownEntry(frame: Register, quorum: Quorum, { history, image }: CommittedMetadata): boolean {
   const { appliedIndex, appliedTerm, appliedChecksum } = frame
   const { commitIndex, term } = quorum.status
   if (appliedIndex < 0) return false
@@ -142,6 +141,7 @@ export function hasUnknownEntry(frame: Register, quorum: Quorum, history: Histor
   // healthy broker can be past that entry if it loaded another controller's snapshot.
   if (appliedIndex > commitIndex) return true
   if (appliedTerm === null) return false
+  if (isOutsideTerms(image, { index: appliedIndex, term: appliedTerm, termId: frame.appliedTermId })) return true
   const entry = history.at(appliedIndex)
   const ownTerm = entry?.term ?? quorum.raft?.termAt(appliedIndex) ?? null
   if (ownTerm === null ? appliedTerm > term : appliedTerm !== ownTerm) return true

@@ -1,6 +1,6 @@
-import { ErrorCode } from '@millrace/base'
+import { ErrorCode, overrideLimits } from '@millrace/base'
 import { createImage } from '@millrace/metadata'
-import { describe, expect, test } from 'vitest'
+import { describe, expect, test, vi } from 'vitest'
 import { MetadataLoader } from '../../broker/src/controller-link/metadata-loader.ts'
 import { Cluster, FakeBroker } from './cluster.ts'
 
@@ -16,13 +16,17 @@ function positionOf(broker: FakeBroker, { log, time }: Cluster): MetadataLoader[
 }
 
 /** Starts a controller with one broker, and creates these topics. */
-function after(topics: readonly string[]): { cluster: Cluster; position: MetadataLoader['position'] } {
-  const { cluster, brokers } = Cluster.led([1])
+function after(
+  topics: readonly string[],
+  properties: Record<string, string> = {},
+): { cluster: Cluster; position: MetadataLoader['position'] } {
+  const { cluster, brokers } = Cluster.led([1], properties)
   const [broker] = brokers as [FakeBroker]
   for (const name of topics) broker.createTopic(name, [[1]])
   return { cluster, position: positionOf(broker, cluster) }
 }
 
+const FINALIZED = { 'finalize.new.cluster': 'true' }
 const REFUSED = { kind: 'registrationRefused', error: ErrorCode.INCONSISTENT_CLUSTER_ID, retriable: false }
 
 describe('a broker with an entry that the controllers have lost', () => {
@@ -68,4 +72,50 @@ describe('a broker is not refused', () => {
     cluster.time.pass(20)
     expect(broker.frames.map(({ kind }) => kind)).toEqual(['notLeader'])
   })
+})
+
+function failOver(cluster: Cluster): void {
+  cluster.quorum.follow(null)
+  cluster.quorum.lead()
+  cluster.time.pass(20)
+}
+
+describe('when the entries are gone from the log', () => {
+  /** Registers a broker at this position after a failover and many changes, and returns the kind of the answer. */
+  function answerTo(cluster: Cluster, position: MetadataLoader['position']): string | undefined {
+    using _limits = overrideLimits({ metadataHistoryBytes: 1, metadataHistoryPartitionBytes: 1 })
+    failOver(cluster)
+    for (let id = 10; id < 20; id++) cluster.broker(id).join()
+    return cluster.broker(2).join(position).frames[0]?.kind
+  }
+
+  test('a broker beyond the end of its term is refused', () => {
+    expect(answerTo(after([], FINALIZED).cluster, after(['lost'], FINALIZED).position)).toBe(REFUSED.kind)
+  })
+
+  test('a broker of a lost term is refused although the number of the term was used again', () => {
+    const { cluster: lost } = after(['lost'], FINALIZED)
+    failOver(lost)
+    expect(answerTo(after([], FINALIZED).cluster, positionOf(lost.broker(3).join(), lost))).toBe(REFUSED.kind)
+  })
+
+  test('a broker that is only behind is accepted', () => {
+    const { cluster } = after(['kept'], FINALIZED)
+    failOver(cluster)
+    expect(answerTo(cluster, positionOf(cluster.broker(3).join(), cluster))).toBe('registered')
+  })
+})
+
+test('a restored controller skips the producer IDs that it has forgotten, even if no broker remembers them', () => {
+  const firstIdAt = (time: string): number => {
+    const { cluster } = after([])
+    vi.spyOn(cluster.time, 'wallMs').mockReturnValue(Date.parse(time))
+    failOver(cluster)
+    const broker = cluster.broker(2).join()
+    broker.send({ kind: 'allocateProducerIds', requestId: 1, brokerEpoch: broker.epoch })
+    cluster.time.pass(20)
+    return broker.last('producerIds')?.first ?? -1
+  }
+  expect(firstIdAt('2027-03-01T10:01Z') - firstIdAt('2027-03-01T10:00Z')).toBe(60_000)
+  expect(firstIdAt('2999-01-01')).toBe(0)
 })

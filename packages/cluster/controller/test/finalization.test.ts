@@ -19,7 +19,7 @@ test('nodes announce the newest level as their protocol version', () => {
 })
 
 test.each([
-  { outdated: [], level: NEWEST_LEVEL, names: ['finalizedLevel', 'backupDefault', 'loginSecret'] },
+  { outdated: [], level: NEWEST_LEVEL, names: ['finalizedLevel', 'backupDefault', 'loginSecret', 'controllerTerm'] },
   { outdated: [101], level: 1, names: [] },
 ])('a new cluster with the outdated controllers $outdated starts at level $level', ({ outdated, level, names }) => {
   const { quorum, time, controller } = new Cluster({ 'finalize.new.cluster': 'true' })

@@ -62,6 +62,7 @@ export abstract class SimpleBroker {
       appliedIndex: this.image.index === 0 ? -1 : this.image.index,
       appliedTerm: null,
       appliedChecksum: null,
+      appliedTermId: null,
       nextProducerId: null,
       tierLocation: '',
       version: 1,

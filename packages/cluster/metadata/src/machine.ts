@@ -1,5 +1,7 @@
 import { ErrorCode, LIMITS } from '@millrace/base'
-import { brokerConfigValue, firstProducerId, parseBoolean, parseInteger } from '@millrace/settings'
+import { brokerConfigValue, parseBoolean, parseInteger } from '@millrace/settings'
+import { termRecords } from './controller-terms.ts'
+import { producerIdFloor } from './producer-id-floor.ts'
 import {
   fenceBroker,
   fenceBrokers,
@@ -184,16 +186,22 @@ function* partsToWrite<R>(image: ClusterImage, parts: SplitDecision<R>): SplitDe
 
 /**
  * Initializes a new cluster by writing its id and the state that all nodes must share from the start. For an existing
- * cluster, only adds the SCRAM salt secret, which is missing if an older release created the cluster.
+ * cluster, records the new term, and adds the SCRAM salt secret if an older release created the cluster without one.
  */
 function formCluster(
   { state, config }: MachineContext,
-  { clusterId, isFinalized = false }: RequestOf<'formCluster'>,
+  { clusterId, isFinalized = false, start }: RequestOf<'formCluster'>,
 ): Decision<ResponseOf<'formCluster'>> {
   if (state.clusterId !== null && state.clusterId !== clusterId)
     return { records: [], response: { error: ErrorCode.INCONSISTENT_CLUSTER_ID, message: null } }
   const secret = loginSecret(state) === null ? [newLoginSecret(config.random)] : []
-  if (state.clusterId !== null) return { records: secret, response: succeeded }
+  if (state.clusterId !== null) {
+    const recordsTerm = start !== undefined && supports(metadataLevel(state), 'controllerTerms')
+    return {
+      records: [...secret, ...(recordsTerm ? termRecords(state, start, config.random) : [])],
+      response: succeeded,
+    }
+  }
   const name = 'min.insync.replicas'
   const records: MetadataRecord[] = [
     ...(isFinalized ? [FINALIZATION] : []),
@@ -209,10 +217,10 @@ function formCluster(
 /** Gives the broker a block of producer ids that no other broker gets. */
 function allocateProducerIds(
   { state }: MachineContext,
-  { brokerId, brokerEpoch }: RequestOf<'allocateProducerIds'>,
+  { brokerId, brokerEpoch, wallMs }: RequestOf<'allocateProducerIds'>,
 ): Decision<ResponseOf<'allocateProducerIds'>> {
   const error = epochError(state.brokers.get(brokerId), brokerEpoch)
-  const first = Math.max(state.nextProducerId, firstProducerId(state.configs({ kind: 'broker', name: '' })))
+  const first = producerIdFloor(state, wallMs)
   if (error !== ErrorCode.NONE) return { records: [], response: { error, message: null, first: -1, count: 0 } }
   const nextProducerId = first + PRODUCER_ID_BLOCK
   return {

@@ -200,7 +200,15 @@ export interface QuotaChange {
 /** Every request that the controller's state machine handles, with its response. */
 export interface Requests {
   /** The first request in a new cluster. */
-  formCluster: { request: { readonly clusterId: string; readonly isFinalized?: boolean }; response: Outcome }
+  formCluster: {
+    request: {
+      readonly clusterId: string
+      readonly isFinalized?: boolean
+      /** The Raft term that the controller begins, and the index of a committed entry in it. */
+      readonly start?: { readonly term: number; readonly index: number }
+    }
+    response: Outcome
+  }
   createTopics: {
     request: { readonly topics: readonly NewTopic[]; readonly validateOnly: boolean }
     response: readonly NewTopicResult[]
@@ -399,7 +407,8 @@ export interface Requests {
   }
   restoreMetadata: { request: RestoreStep; response: Outcome }
   allocateProducerIds: {
-    request: { readonly brokerId: number; readonly brokerEpoch: number }
+    /** `wallMs` is set if the metadata may come from a backup; see `producerIdFloor`. */
+    request: { readonly brokerId: number; readonly brokerEpoch: number; readonly wallMs?: number }
     response: Outcome & { readonly first: number; readonly count: number }
   }
 }

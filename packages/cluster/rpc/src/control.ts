@@ -133,6 +133,8 @@ export const Register = proto('Register', {
   /** The bucket and prefix of `remote.log.storage.url`; empty without one. */
   tierLocation: field(17, string),
   disks: optional(20, BrokerDisks),
+  /** The ID of the latest controller term in the broker's metadata. Older releases do not send it. */
+  appliedTermId: optional(25, string),
 })
 export type Register = TypeOf<typeof Register>
 

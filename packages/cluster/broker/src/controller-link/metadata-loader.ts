@@ -1,6 +1,12 @@
 import { crc32 } from 'node:zlib'
 import { LIMITS, type Logger, type Steps, TurnBudget, type World } from '@millrace/base'
-import { applyCost, type FollowedImage, MetadataDecodeError, type SnapshotLoader } from '@millrace/metadata'
+import {
+  applyCost,
+  type FollowedImage,
+  latestTermId,
+  MetadataDecodeError,
+  type SnapshotLoader,
+} from '@millrace/metadata'
 import { type ControllerFrame, decompressMetadata, type Register, RpcDecodeError } from '@millrace/rpc'
 import { MetadataDelta } from './metadata-delta.ts'
 
@@ -83,9 +89,15 @@ export class MetadataLoader {
    * The position in the metadata log from which the controller should resume sending. The term and checksum let the
    * controller verify that the entries we have applied match its own log.
    */
-  get position(): Pick<Register, 'appliedIndex' | 'appliedTerm' | 'appliedChecksum'> {
-    if (this.broken || this.image.index === 0) return { appliedIndex: -1, appliedTerm: null, appliedChecksum: null }
-    return { appliedIndex: this.image.index, appliedTerm: this.term, appliedChecksum: this.checksum }
+  get position(): Pick<Register, 'appliedIndex' | 'appliedTerm' | 'appliedChecksum' | 'appliedTermId'> {
+    if (this.broken || this.image.index === 0)
+      return { appliedIndex: -1, appliedTerm: null, appliedChecksum: null, appliedTermId: null }
+    return {
+      appliedIndex: this.image.index,
+      appliedTerm: this.term,
+      appliedChecksum: this.checksum,
+      appliedTermId: latestTermId(this.image),
+    }
   }
 
   /**

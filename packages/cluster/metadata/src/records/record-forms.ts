@@ -28,7 +28,7 @@ function field<K extends string, V>(prefix: string, name: K, parse: (text: strin
 }
 
 /** The tables that exist in Millrace 0.1. Newer tables get rows only in a finalized cluster. */
-type OldTable = Exclude<TableName, 'topicDeletion' | 'undeletedTopic' | 'recoverableTopic'>
+type OldTable = Exclude<TableName, 'topicDeletion' | 'undeletedTopic' | 'recoverableTopic' | 'controllerTerm'>
 
 const FORMS: { readonly [N in OldTable]: SettingForm<TableRows[N]> } = {
   backupDefault: field('founding:backups', 'coversAllTopics', (text) => text === 'true'),

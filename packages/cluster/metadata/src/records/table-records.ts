@@ -57,6 +57,8 @@ export const TABLE_RECORDS = [
   table(39, 'undeletedTopic', { incarnation: int32 }),
   // The key is the name of a deleted topic that restore points may still have.
   table(45, 'recoverableTopic', { deletedMs: float64 }),
+  // The key is a random ID. `index` is that of an entry at the start of the term.
+  table(42, 'controllerTerm', { term: int64, index: int64 }),
 ] as const
 
 type TableSchema = (typeof TABLE_RECORDS)[number]

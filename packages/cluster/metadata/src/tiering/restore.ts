@@ -1,5 +1,5 @@
 import { pluralize, ErrorCode, isInternalTopic, SCHEMAS_TOPIC } from '@millrace/base'
-import { firstProducerId } from '@millrace/settings'
+import { producerIdFloor } from '../producer-id-floor.ts'
 import { FEATURES } from '../records/features.ts'
 import type { ClusterImage, ConfigResource } from '../image/image.ts'
 import type { MachineContext } from '../context.ts'
@@ -73,10 +73,7 @@ export function* restoredClusterRecords(
   for (const [user, row] of lost.table('removedUser')) yield rowRecord('removedUser', user, row)
   // Without a snapshot, the highest used producer ID is unknown. The Unix time in milliseconds (over 10^12) is large
   // enough to serve as an upper bound.
-  const used =
-    lost.clusterId === null
-      ? Math.floor(nowMs)
-      : Math.max(lost.nextProducerId, firstProducerId(lost.configs(CLUSTER_WIDE)))
+  const used = lost.clusterId === null ? Math.floor(nowMs) : producerIdFloor(lost, nowMs)
   // Skip the IDs by setting `producer.id.first`. Unlike an allocation record, the setting also makes brokers discard
   // the ID blocks that they already hold.
   yield configRecord(CLUSTER_WIDE, 'producer.id.first', String(used + laterOwners * PRODUCER_ID_GAP))
