@@ -1,5 +1,5 @@
 import { ErrorCode, overrideLimits } from '@millrace/base'
-import { createImage } from '@millrace/metadata'
+import { createImage, NEWEST_LEVEL } from '@millrace/metadata'
 import { describe, expect, test, vi } from 'vitest'
 import { MetadataLoader } from '../../broker/src/controller-link/metadata-loader.ts'
 import { Cluster, FakeBroker } from './cluster.ts'
@@ -16,17 +16,13 @@ function positionOf(broker: FakeBroker, { log, time }: Cluster): MetadataLoader[
 }
 
 /** Starts a controller with one broker, and creates these topics. */
-function after(
-  topics: readonly string[],
-  properties: Record<string, string> = {},
-): { cluster: Cluster; position: MetadataLoader['position'] } {
-  const { cluster, brokers } = Cluster.led([1], properties)
+function after(topics: readonly string[]): { cluster: Cluster; position: MetadataLoader['position'] } {
+  const { cluster, brokers } = Cluster.led([1])
   const [broker] = brokers as [FakeBroker]
   for (const name of topics) broker.createTopic(name, [[1]])
   return { cluster, position: positionOf(broker, cluster) }
 }
 
-const FINALIZED = { 'finalize.new.cluster': 'true' }
 const REFUSED = { kind: 'registrationRefused', error: ErrorCode.INCONSISTENT_CLUSTER_ID, retriable: false }
 
 describe('a broker with an entry that the controllers have lost', () => {
@@ -81,28 +77,43 @@ function failOver(cluster: Cluster): void {
 }
 
 describe('when the entries are gone from the log', () => {
-  /** Registers a broker at this position after a failover and many changes, and returns the kind of the answer. */
-  function answerTo(cluster: Cluster, position: MetadataLoader['position']): string | undefined {
+  function join(cluster: Cluster, id: number, position = {}): FakeBroker {
+    const broker = cluster.broker(id)
+    broker.open({ version: NEWEST_LEVEL })
+    broker.register({ version: NEWEST_LEVEL, ...position })
+    cluster.time.pass(20)
+    return broker
+  }
+
+  const finalized = (): Cluster => Cluster.led([], { 'finalize.new.cluster': 'true' }).cluster
+
+  /** Gives a broker the metadata of `source`, and registers it with `target` after a failover and many changes. */
+  function register(source: Cluster, target: Cluster): unknown {
+    const position = positionOf(join(source, 1), source)
     using _limits = overrideLimits({ metadataHistoryBytes: 1, metadataHistoryPartitionBytes: 1 })
-    failOver(cluster)
-    for (let id = 10; id < 20; id++) cluster.broker(id).join()
-    return cluster.broker(2).join(position).frames[0]?.kind
+    failOver(target)
+    for (let id = 10; id < 20; id++) join(target, id)
+    return join(target, 2, position).frames[0]
   }
 
   test('a broker beyond the end of its term is refused', () => {
-    expect(answerTo(after([], FINALIZED).cluster, after(['lost'], FINALIZED).position)).toBe(REFUSED.kind)
+    expect(register(finalized(), finalized())).toMatchObject(REFUSED)
   })
 
   test('a broker of a lost term is refused although the number of the term was used again', () => {
-    const { cluster: lost } = after(['lost'], FINALIZED)
+    const lost = finalized()
+    // Both clusters have the same seed, so this one must draw other random numbers first.
+    const broker = join(lost, 3)
+    broker.heartbeat()
+    broker.createTopic('lost', [[3]])
     failOver(lost)
-    expect(answerTo(after([], FINALIZED).cluster, positionOf(lost.broker(3).join(), lost))).toBe(REFUSED.kind)
+    expect(register(lost, finalized())).toMatchObject(REFUSED)
   })
 
   test('a broker that is only behind is accepted', () => {
-    const { cluster } = after(['kept'], FINALIZED)
+    const cluster = finalized()
     failOver(cluster)
-    expect(answerTo(cluster, positionOf(cluster.broker(3).join(), cluster))).toBe('registered')
+    expect(register(cluster, cluster)).toMatchObject({ kind: 'registered' })
   })
 })
 

@@ -57,12 +57,21 @@ const TABLE = [
       deleteProtection: 'topics with delete.protection',
       undelete: 'undeleted topics',
     },
-    records: ['finalizedLevel', 'logStart', ...TABLE_NAMES.filter((name) => name !== 'recoverableTopic' && name !== 'controllerTerm')],
+    records: [
+      'finalizedLevel',
+      'logStart',
+      ...TABLE_NAMES.filter((name) => name !== 'recoverableTopic' && name !== 'controllerTerm'),
+    ],
   },
   {
     level: 10,
     version: '0.3',
-    features: { handover: 'handovers', demotion: 'demoted brokers', deletionGuards: 'guards for deleted topics', controllerTerms: 'recorded controller terms' },
+    features: {
+      handover: 'handovers',
+      demotion: 'demoted brokers',
+      deletionGuards: 'guards for deleted topics',
+      controllerTerms: 'recorded controller terms',
+    },
     records: ['brokerDemotion', 'brokerAwaitsRelief', 'recoverableTopic', 'controllerTerm'],
   },
 ] as const satisfies readonly Level[]
