@@ -14,6 +14,7 @@ export type Page =
   | 'restart'
   | 'upgrade'
   | 'failures'
+  | 'slow-brokers'
   | 'topics-and-groups'
   | 'security'
   | 'users-and-acls'

@@ -1,6 +1,7 @@
 // Events that kill, restart, upgrade, drain or replace nodes.
 import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { connect } from 'node:tls'
 import { expect } from 'vitest'
 import { MILLRACE } from '../../harness/cluster/node-program.ts'
@@ -12,6 +13,8 @@ import { CERTIFICATES_AND_USERS } from '../manual/security-procedures.ts'
 import { type Site, TOPIC } from '../manual/site.ts'
 import { SPARE, until } from './deployment.ts'
 import type { ShopEvent } from './event.ts'
+
+const PAUSE_MS = 1_500
 
 /** Carries out a procedure of the manual that restarts nodes. */
 async function carryOut(site: Site, procedures: readonly Procedure[], name: string): Promise<void> {
@@ -63,6 +66,25 @@ async function startSpare(site: Site): Promise<void> {
   await until('the new broker', async () => idsOf((await site.client.admin.describeCluster()).brokers).includes(SPARE))
 }
 
+/** Resolves when broker 2 is demoted and out of the write path, and orders flow without it. */
+async function workWithoutDemoted(site: Site): Promise<void> {
+  const { admin } = site.client
+  await until('the demotion of broker 2', async () => {
+    const broker = (await admin.health.describe())?.brokers.find(({ id }) => id === 2)
+    const { partitions } = await admin.describeTopic(TOPIC)
+    return broker?.demotion?.stage === 'demoted' && partitions.every(({ isr }) => !isr.includes(2))
+  })
+  await site.more()
+}
+
+async function pauseRepeatedly(node: NodeProcess, signal: AbortSignal): Promise<void> {
+  while (!signal.aborted)
+    for (const name of ['SIGSTOP', 'SIGCONT'] as const) {
+      await node.kill(name)
+      await sleep(PAUSE_MS)
+    }
+}
+
 export const UPGRADE: ShopEvent = {
   name: 'upgrade',
   exclusive: ['node'],
@@ -77,6 +99,33 @@ export const UPGRADE: ShopEvent = {
 export const NODE_EVENTS: readonly ShopEvent[] = [
   killed('broker-killed', async ({ client }) => (await client.admin.describeTopic(TOPIC)).partitions[0]?.leader),
   killed('controller-killed', async ({ client }) => (await client.admin.quorum.describe()).leaderId),
+  {
+    name: 'broker-sick',
+    exclusive: ['node'],
+    run: async ({ site }) => {
+      const cure = new AbortController()
+      const pauses = pauseRepeatedly(site.node(2), cure.signal)
+      try {
+        await workWithoutDemoted(site)
+      } finally {
+        cure.abort()
+        await pauses
+      }
+      await site.whole()
+      // Ending the probation lets the next event begin with three equal brokers.
+      await site.client.admin.health.promote([2])
+    },
+  },
+  {
+    name: 'broker-demoted',
+    exclusive: ['node'],
+    run: async ({ site }) => {
+      await site.run('slow-brokers', 'millrace cluster demote 2')
+      await workWithoutDemoted(site)
+      await site.run('slow-brokers', 'millrace cluster promote 2')
+      await site.whole()
+    },
+  },
   procedureEvent('rolling-restart', RESTARTS, 'restart one node after the other, as in an upgrade'),
   procedureEvent('disk-replaced', DISKS, 'replace a disk'),
   procedureEvent('disk-from-backup', DISKS, 'restore a log directory from a backup'),
