@@ -18,7 +18,7 @@ function recordsOf(end: (second: number) => number): Map<string, Sent> {
 
 it('an outage counts against the share only from 15 s on, and a missing record is lost', () => {
   const records = recordsOf((second) => Math.max(second, 17))
-  const figures = computeFigures(records, FAULT, new Set(records.keys().drop(1)))
+  const figures = computeFigures(records, FAULT, new Set([...records.keys()].slice(1)))
   expect(figures).toEqual({ timelyPercent: 90, healMs: 17_000, pauseMs: 17_000, failed: 0, lost: 1 })
 })
 

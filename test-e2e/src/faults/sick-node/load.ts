@@ -80,9 +80,9 @@ export class Load {
 
   /** Whether all records that were due before this time have an outcome. */
   isSettled(beforeUs: number): boolean {
-    return this.records
-      .values()
-      .every((records) => records.values().every((sent) => sent.outcome !== 'info' || sent.invokedUs >= beforeUs))
+    return [...this.records.values()].every((records) =>
+      [...records.values()].every((sent) => sent.outcome !== 'info' || sent.invokedUs >= beforeUs),
+    )
   }
 
   stop(): void {

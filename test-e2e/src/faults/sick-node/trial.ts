@@ -154,7 +154,7 @@ export class Trial {
       if (demotion === null) continue
       const { stage, cause, sinceMs } = demotion
       // A probation continues a demotion, which the polls may have missed.
-      if (stage === 'probation' && this.demoted.values().some((seen) => seen.node === node)) continue
+      if (stage === 'probation' && [...this.demoted.values()].some((seen) => seen.node === node)) continue
       this.demoted.set(`${node} ${sinceMs}`, { node, cause, afterMs: sinceMs - startedMs })
     }
   }
