@@ -77,6 +77,11 @@ async function workWithoutDemoted(site: Site): Promise<void> {
   await site.more()
 }
 
+/** Only one machine can be demoted, and an earlier event may have left one demoted or on probation. */
+function promoteAll({ client }: Site): Promise<void> {
+  return client.admin.health.promote([1, 2, 3])
+}
+
 async function pauseRepeatedly(node: NodeProcess, signal: AbortSignal): Promise<void> {
   while (!signal.aborted)
     for (const name of ['SIGSTOP', 'SIGCONT'] as const) {
@@ -103,6 +108,7 @@ export const NODE_EVENTS: readonly ShopEvent[] = [
     name: 'broker-sick',
     exclusive: ['node'],
     run: async ({ site }) => {
+      await promoteAll(site)
       const cure = new AbortController()
       const pauses = pauseRepeatedly(site.node(2), cure.signal)
       try {
@@ -112,14 +118,14 @@ export const NODE_EVENTS: readonly ShopEvent[] = [
         await pauses
       }
       await site.whole()
-      // Ending the probation lets the next event begin with three equal brokers.
-      await site.client.admin.health.promote([2])
+      await promoteAll(site)
     },
   },
   {
     name: 'broker-demoted',
     exclusive: ['node'],
     run: async ({ site }) => {
+      await promoteAll(site)
       await site.run('slow-brokers', 'millrace cluster demote 2')
       await workWithoutDemoted(site)
       await site.run('slow-brokers', 'millrace cluster promote 2')
