@@ -31,6 +31,15 @@ describe('millrace chaos', () => {
     expect(await cluster.client.admin.groups.list()).toEqual([])
   })
 
+  it('fails if the writes of an existing cluster stay slower than the goal', async () => {
+    await using cluster = await createTestCluster({ nodes: 3 })
+    const login = await cluster.addApplication({ kind: 'chaos' })
+    const limits = ['--latency-goal', '1ms', '--max-recovery', '0', '--out', join(directory, 'slow')]
+    const { code, stdout } = await runProcess(['chaos', ...connectTo(login), '-m', '0.05', ...limits])
+    expect(stdout).toMatch(/^latency .*^slow writes from .*^slow-recovery: /ms)
+    expect(code).toBe(1)
+  })
+
   it.each(aclsFor({ user: 'chaos', kind: 'chaos' }))(
     'names the missing ACL $operation on a $resourceType',
     async (missing) => {
