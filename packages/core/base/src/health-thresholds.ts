@@ -45,6 +45,9 @@ export const HEALTH = {
   /** A suspect has at least this delay, and at least `peerRatio` times the delay of its peers. */
   slowMs: 150,
   peerRatio: 5,
+  /** A delay below this that no other broker has seen must last `marginalForMs`, because bursts of I/O cause it too. */
+  marginalMs: 250,
+  marginalForMs: 5_000,
   /** Load explains the delay of a broker that writes at least this much, and `busyRatio` times as much as any other. */
   busyBytesPerSecond: 4 * 1024 * 1024,
   busyRatio: 2,

@@ -92,7 +92,7 @@ export class DemotionPolicy {
     const candidates = brokers.filter((broker) => !isDemoted(broker) && this.obstacle(broker, situation) === null)
     const verdict = verdictsOn(candidates, situation).find(({ suspect }) => suspect)
     durations.suspectMs = verdict === undefined ? 0 : durations.suspectMs + elapsedMs
-    if (verdict === undefined || durations.suspectMs <= HEALTH.reportMs) return null
+    if (verdict === undefined || durations.suspectMs <= confirmationMs(verdict)) return null
     this.demotedDelayMs = verdict.delayMs
     const { first, max } = HEALTH.probationMs
     const probationMs = Math.min(max, Math.max(first, 2 * (demotion?.probationMs ?? 0)))
@@ -163,6 +163,12 @@ interface Machine {
   readonly brokers: readonly PolicyBroker[]
   readonly demotion: Demotion | null
   readonly durations: Durations
+}
+
+/** How long a suspicion must last before the broker is demoted. */
+function confirmationMs({ id, delayMs, witnesses }: Verdict): number {
+  const isMarginal = delayMs < HEALTH.marginalMs && witnesses.every((witness) => witness === id)
+  return isMarginal ? HEALTH.marginalForMs : HEALTH.reportMs
 }
 
 function durationsIn(stage: Durations['stage'], old: Durations | undefined): Durations {

@@ -4,6 +4,7 @@ import { DemotionPolicy, type PolicyBroker, type Situation } from '../../src/hea
 /** A policy whose changes take effect at once. Brokers 1 and 1001 share a machine. */
 class Scenario {
   readonly policy = new DemotionPolicy()
+  delayMs = 400
   brokers: readonly PolicyBroker[] = [1, 1001, 2, 3].map((id) => ({
     id,
     machine: String(id % 1000),
@@ -20,7 +21,15 @@ class Scenario {
       .filter(({ id }) => !absent.includes(id))
       .map(({ id }) => {
         const suspect = slow.includes(id)
-        return { id, suspect, cause: null, delayMs: suspect ? 400 : 0, peerDelayMs: 0, witnesses: [], isWell: !suspect }
+        return {
+          id,
+          suspect,
+          cause: null,
+          delayMs: suspect ? this.delayMs : 0,
+          peerDelayMs: 0,
+          witnesses: [],
+          isWell: !suspect,
+        }
       })
     return { brokers: this.brokers, verdicts, overloaded: slow.length > 1, wallMs: 0 }
   }
@@ -79,6 +88,13 @@ it.each([
   scenario.pass(1, [2])
   scenario.pass(40, [], absent)
   expect(scenario.pass(2, [3], absent)).toEqual(['displaced 2', 'sick 3'])
+})
+
+it('a small delay that no other broker has seen must outlast a burst of I/O', () => {
+  const scenario = new Scenario()
+  scenario.delayMs = 180
+  expect([...scenario.pass(4, [2]), ...scenario.pass(1)]).toEqual([])
+  expect(scenario.pass(6, [2])).toEqual(['sick 2'])
 })
 
 it('the setting lifts an automatic demotion, and nothing lifts a manual one', () => {
