@@ -2,6 +2,7 @@ import { overrideLimits } from '@millrace/base'
 import { beforeEach, describe, expect, it, vi } from 'vitest'
 import { DEFAULT_LOG_CONFIG, type LogDirectoryOptions, type PartitionLog } from '../../src/index.ts'
 import type { LogDeps } from '../../src/log/log-deps.ts'
+import type { SegmentedLog } from '../../src/log/partition-log.ts'
 import { batchAt, openDirectory, Reports, TOPIC_ID } from '../log-fixture.ts'
 import { SimWorld } from '../sim-world.ts'
 
@@ -172,5 +173,5 @@ it('large appends and checkpoints do not wait for the slow removal of deleted pa
     expect(commitUs(bulk, 4000)).toBeLessThan(SECOND / 2)
     world.run(SECOND / 2)
   }
-  expect(bulk.recoveryPoint).toBeGreaterThan(0)
+  expect((bulk as SegmentedLog).recoveryPoint).toBeGreaterThan(0)
 })
