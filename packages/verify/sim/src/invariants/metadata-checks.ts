@@ -10,6 +10,7 @@ import {
   type PartitionImage,
 } from '@millrace/metadata'
 import { assertInvariant } from './assert-invariant.ts'
+import { checkFloor, checkOneDemotion, removableByDemotion } from './demotion-checks.ts'
 import { checkFormats, checkSameState } from './level-checks.ts'
 
 /** Called for each partition that a committed entry created or changed. `old` is null for a new partition. */
@@ -59,7 +60,9 @@ export class MetadataChecks {
     this.countParts(kind, payload)
     if (kind !== 'data') return
     const changes = this.image.apply(index, payload)
-    checkFormats(this.image, decodeBatch(payload))
+    const records = decodeBatch(payload)
+    checkFormats(this.image, records)
+    checkOneDemotion(this.image)
     this.counts.decisions++
     const deleted: Uuid[] = []
     for (const topic of changes.deletedTopics) {
@@ -73,6 +76,9 @@ export class MetadataChecks {
     )
     this.changes.push({ index, partitions, deleted, brokers: changes.brokers })
     this.takeBrokers(index, changes)
+    for (const id of removableByDemotion(this.image, records))
+      for (const now of partitions)
+        if (this.partitions.asOf(partitionIdKey(now), index)?.isr.includes(id) === true) checkFloor(this.image, now, id)
     for (const partition of partitions) this.takePartition(index, partition)
     for (const id of changes.brokers)
       for (const partition of this.image.partitionsOf(id)) {

@@ -13,6 +13,8 @@ import type { RunReport } from './report.ts'
 import { RestoresRun } from './scenarios/restores-run.ts'
 import type { ScenarioName } from './scenarios/scenarios.ts'
 import { SchedulesRun } from './scenarios/schedules-run.ts'
+import type { ScenarioDeps, ScenarioRun } from './scenarios/scenario-run.ts'
+import { SickRun } from './scenarios/sick-run.ts'
 import { Simulation } from './simulation.ts'
 import { tableValues } from './plan/small-limits.ts'
 import { UndeletesRun } from './scenarios/undeletes-run.ts'
@@ -38,40 +40,23 @@ export async function runPlan(plan: Plan, options: RunOptions = {}): Promise<Run
 }
 
 async function simulationOf(plan: Plan): Promise<Simulation> {
-  const { restores, undeletes, schedules, streams, keepUp } = plan
+  const { restores, undeletes, schedules, streams, keepUp, sick } = plan
+  const drivenBy = (newRun: (deps: ScenarioDeps) => ScenarioRun): Simulation =>
+    new Simulation(plan, async () => undefined, (_, deps) => newRun(deps))
+  if (sick !== undefined) return drivenBy((deps) => new SickRun(sick, deps))
   if ((plan.tiered ?? restores ?? undeletes ?? schedules ?? streams) !== undefined) await preloadModules()
   if (restores !== undefined)
-    return new Simulation(
-      plan,
-      async () => undefined,
-      (_, deps) => new RestoresRun(plan, restores, deps),
-    )
+    return drivenBy((deps) => new RestoresRun(plan, restores, deps))
   if (undeletes !== undefined)
-    return new Simulation(
-      plan,
-      async () => undefined,
-      (_, deps) => new UndeletesRun(plan, undeletes, deps),
-    )
+    return drivenBy((deps) => new UndeletesRun(plan, undeletes, deps))
   if (schedules !== undefined)
-    return new Simulation(
-      plan,
-      async () => undefined,
-      (_, deps) => new SchedulesRun(schedules, deps),
-    )
+    return drivenBy((deps) => new SchedulesRun(schedules, deps))
   if (streams !== undefined) {
     const { StreamsRun } = await import('./scenarios/streams-run.ts')
-    return new Simulation(
-      plan,
-      async () => undefined,
-      (_, deps) => new StreamsRun(plan, streams, deps),
-    )
+    return drivenBy((deps) => new StreamsRun(plan, streams, deps))
   }
   if (keepUp !== undefined)
-    return new Simulation(
-      plan,
-      async () => undefined,
-      (_, deps) => new KeepUpRun(keepUp, deps),
-    )
+    return drivenBy((deps) => new KeepUpRun(keepUp, deps))
   if ((plan.lasting ?? plan.consumers ?? plan.queues ?? plan.tiered) !== undefined)
     return new Simulation(plan, async () => undefined)
   if (plan.hasOperators === true) {
@@ -86,11 +71,7 @@ async function simulationOf(plan: Plan): Promise<Simulation> {
     )
   const { busyDisks } = plan
   if (busyDisks !== undefined)
-    return new Simulation(
-      plan,
-      async () => undefined,
-      (_, deps) => new BusyDisksRun(busyDisks, deps),
-    )
+    return drivenBy((deps) => new BusyDisksRun(busyDisks, deps))
   if (plan.holdsBack === true) return new Simulation(plan, heldBackWork(plan.seed))
   if (plan.isMoving !== true) return new Simulation(plan)
   await preloadModules()

@@ -164,8 +164,8 @@ export class Simulation implements NodeWatcher {
   }
 
   private async phases(): Promise<void> {
-    const { queues, tiered, restores, undeletes, schedules, streams, hasOperators } = this.plan
-    if ((queues ?? tiered ?? restores ?? undeletes ?? schedules ?? streams ?? hasOperators) !== undefined)
+    const { queues, tiered, restores, undeletes, schedules, streams, sick, hasOperators } = this.plan
+    if ((queues ?? tiered ?? restores ?? undeletes ?? schedules ?? streams ?? sick ?? hasOperators) !== undefined)
       this.scenarioRun = this.selectScenarioRun()
     this.cluster.startAll()
     this.nemesis.start()

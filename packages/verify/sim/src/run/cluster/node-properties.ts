@@ -45,7 +45,7 @@ export function formatProperties(
     'offsets.topic.replication.factor': String(replicas),
     'changes.topic.enable': 'false',
     ...(budget === undefined ? {} : { 'queued.max.request.bytes': String(budget) }),
-    ...(plan.hasOperators === true && { 'broker.rack': `rack-${id % 3}` }),
+    ...(node.rack !== undefined && { 'broker.rack': node.rack }),
     ...plan.properties,
   }
   const logDirs = changes.logDirs(id)

@@ -10,6 +10,7 @@ import type { QueuesPlan } from '../../workload/queues/plan.ts'
 import type { SchedulesPlan } from '../../workload/schedules/plan.ts'
 import type { StreamsPlan } from '../../workload/streams/plan.ts'
 import type { Action } from './action.ts'
+import type { MaintenancePlan, SickPlan } from './degraded.ts'
 
 /** Faults of a whole node. They hit either the active controller or another broker. */
 export const NODE_FAULTS = [
@@ -128,6 +129,7 @@ export interface NodePlan {
   readonly id: number
   readonly broker: boolean
   readonly controller: boolean
+  readonly rack?: string
   /** The node's clock drift in parts per million, and the initial error of its wall clock. */
   readonly driftPpm: number
   readonly wallOffsetMs: number
@@ -202,6 +204,10 @@ export interface Plan {
   readonly movesBetweenDisks?: true
   /** Workloads that compete for speed-limited disks. */
   readonly busyDisks?: BusyDisksPlan
+  /** A node that is sick, or only looks so. */
+  readonly sick?: SickPlan
+  /** An operator who works on a degraded cluster. */
+  readonly maintenance?: MaintenancePlan
   /** A share group workload. */
   readonly queues?: QueuesRunPlan
   /** Tiered topics and their bucket. */

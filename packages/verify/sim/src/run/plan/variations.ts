@@ -5,6 +5,7 @@ import { withLastingFault } from '../scenarios/lasting-plan.ts'
 import { FAULTLESS_DISK, FAULTLESS_NETWORK } from './faultless.ts'
 import { withWrongClocks } from '../scenarios/clocks-plan.ts'
 import { withBusyDisks } from '../scenarios/busy-disks-plan.ts'
+import { withMaintenance, withSickNode } from '../scenarios/degraded-plans.ts'
 import { withDamagedFiles } from '../faults/damaged-files.ts'
 import { withDiskMoves } from '../operations/disk-moves.ts'
 import { withDividedDecisions } from '../faults/divided-decisions.ts'
@@ -82,6 +83,8 @@ const SCENARIO_VARIATIONS: Partial<Record<ScenarioName, Variation>> = {
   'damaged-files': withDamagedFiles,
   'restored-backups': (plan) => withRestores(withTopics(plan, { replicas: 3, minInSync: 2 })),
   'busy-disks': withBusyDisks,
+  sick: withSickNode,
+  maintenance: withMaintenance,
   'held-back': (plan) => ({ ...withoutFaultsAndClients(plan), holdsBack: true }),
   offsets: (plan) => ({
     ...withoutFaultsAndClients(plan),
@@ -167,7 +170,8 @@ function withOperators(plan: Plan): Plan {
   const clients = { count: 2, topics, rates: { thinkMeanUs: 200_000, adminMeanUs: 0, groups: 0 } }
   // Keep the default response budget: a small one could not hold the settings of several topics.
   const limits = { responseBudgetBytes: LIMIT_TABLE.responseBudgetBytes.value }
-  return { ...until(plan, 25 * S), clients, limits, disk: FAULTLESS_DISK, hasOperators: true }
+  const nodes = plan.nodes.map((node) => ({ ...node, rack: `rack-${node.id % 3}` }))
+  return { ...until(plan, 25 * S), nodes, clients, limits, disk: FAULTLESS_DISK, hasOperators: true }
 }
 
 /** Enables a balancer that reacts quickly enough to start and cancel moves during a fault. */

@@ -323,6 +323,8 @@ const SCENARIOS = {
   'damaged-files': none,
   'lasting-fault': none,
   'busy-disks': none,
+  sick: none,
+  maintenance: none,
   'held-back': none,
   offsets: none,
   consumers: none,

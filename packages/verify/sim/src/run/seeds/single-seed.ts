@@ -64,7 +64,7 @@ export async function shrinkSeed(seed: number, scenario?: ScenarioName): Promise
 
 /** Describes a plan in a few lines. */
 export function describePlan(plan: Plan): string {
-  const nodes = plan.nodes.map(({ id, broker, controller }) => `${id}${broker ? 'b' : ''}${controller ? 'c' : ''}`)
+  const nodes = plan.nodes.map(({ id, broker, controller, rack }) => `${id}${broker ? 'b' : ''}${controller ? 'c' : ''}${rack === undefined ? '' : `@${rack}`}`)
   const topics = plan.clients.topics.map(
     ({ name, partitions, replicas, minInSync }) =>
       `${name} (${partitions} partitions, ${replicas} replicas, min.insync.replicas ${minInSync})`,
@@ -85,6 +85,8 @@ export function describePlan(plan: Plan): string {
     ...(plan.restores === undefined ? [] : [`restores ${JSON.stringify(plan.restores)}`]),
     ...(plan.schedules === undefined ? [] : [`schedules ${JSON.stringify(plan.schedules)}`, describeClocks(plan)]),
     ...(plan.streams === undefined ? [] : [`streams ${JSON.stringify(plan.streams)}`]),
+    ...(plan.sick === undefined ? [] : [`sick ${JSON.stringify(plan.sick)}`]),
+    ...(plan.maintenance === undefined ? [] : [`maintenance ${JSON.stringify(plan.maintenance)}`]),
     ...(plan.limits === undefined ? [] : [describeLimits(plan.limits)]),
     `network ${JSON.stringify(plan.network)}`,
     `disk ${JSON.stringify(plan.disk)}`,

@@ -1,0 +1,64 @@
+// The plans of the scenarios in which one node is degraded: `sick` and `maintenance`.
+import type { SteadyTopic } from '../../workload/steady-writer.ts'
+
+export const SICKNESSES = ['slow-disk', 'disk-stalls', 'pauses', 'slow-link', 'link-flaps'] as const
+
+export interface Sickness {
+  readonly kind: (typeof SICKNESSES)[number]
+  /** The added latency, or the length of each stall, pause or outage. */
+  readonly delayMs: number
+  /** The time between two episodes. If absent, the sickness has no breaks. */
+  readonly healthyMs?: number
+}
+
+export interface DegradedPlan {
+  /** Whether the degraded node is the active controller. */
+  readonly isController: boolean
+  readonly topics: readonly SteadyTopic[]
+}
+
+export const OUTAGES = ['vanished', 'pair-cut'] as const
+/** The conditions under which no broker may be demoted. */
+export const HARMLESS = ['hot-partition', 'one-pause', 'rolling-restart', 'distant'] as const
+
+/** The failure of another node while the sick one is demoted. */
+export interface SecondFailure {
+  readonly fault: 'kill' | 'powerCut' | 'pause' | 'stop' | Sickness
+  readonly position: number
+  /** The time from the demotion to the failure. If null, the failure follows the measurement of the latency. */
+  readonly afterMs: number | null
+}
+
+export interface SickPlan extends DegradedPlan {
+  readonly condition: Sickness | (typeof OUTAGES)[number] | (typeof HARMLESS)[number]
+  readonly second: SecondFailure | null
+}
+
+export const DEGRADATIONS = ['stopped', 'killed', 'slow', 'stalled-disk', 'stalled-metadata-disk', 'behind'] as const
+
+export type MaintenanceAction =
+  | 'restart'
+  | 'reassign'
+  | 'cancel'
+  | 'elect'
+  | 'demote'
+  | 'promote'
+  | 'removeVoter'
+  | 'addVoter'
+  | 'revertPolicy'
+  | 'revertMinimum'
+
+export interface MaintenanceStep {
+  readonly action: MaintenanceAction
+  /** The node that the action concerns, as in `SteadyTopic.positions`. */
+  readonly position: number
+  /** The index of the topic that the action concerns. */
+  readonly topic: number
+}
+
+export interface MaintenancePlan extends DegradedPlan {
+  readonly degradation: (typeof DEGRADATIONS)[number]
+  /** How long the node is degraded before the first step. */
+  readonly degradedMs: number
+  readonly steps: readonly MaintenanceStep[]
+}
