@@ -113,6 +113,8 @@ function simulations(seed: number): readonly Search[] {
     scenario('real-clients', ['sim', 'client'], 60),
     scenario('consumers', ['sim', 'client'], 60),
     scenario('keep-up', ['sim', 'client', 'keep-up'], 60),
+    scenario('sick', ['sim', 'controller', 'broker'], 60),
+    scenario('maintenance', ['sim', 'controller', 'replication', 'operations'], 60),
     scenario('busy-disks', ['sim', 'storage'], 60),
     scenario('tiered', ['sim', 'tiering'], 60),
     scenario('restores', ['sim', 'tiering', 'server'], 60),

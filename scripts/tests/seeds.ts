@@ -23,6 +23,8 @@ const RUNS: readonly (Omit<ManyOptions, 'seconds'> & { readonly first: number })
   { scenario: 'undeletes', first: 1, count: 10 },
   { scenario: 'disks', first: 1, count: 17 },
   { scenario: 'busy-disks', first: 1, count: 10 },
+  { scenario: 'sick', first: 1, count: 21 },
+  { scenario: 'maintenance', first: 1, count: 24 },
   { scenario: 'clocks', first: 1, count: 12 },
   { scenario: 'operators', first: 1, count: 12 },
   { scenario: 'streams', first: 1, count: 21 },

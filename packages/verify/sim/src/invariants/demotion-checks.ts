@@ -1,5 +1,11 @@
 // A model of the limits on demotions. It shares no code with the product's rules. Each simulated node is a machine.
-import { type BrokerImage, type ClusterImage, type MetadataRecord, minInsyncReplicas, type PartitionImage } from '@millrace/metadata'
+import {
+  type BrokerImage,
+  type ClusterImage,
+  type MetadataRecord,
+  minInsyncReplicas,
+  type PartitionImage,
+} from '@millrace/metadata'
 import { assertInvariant } from './assert-invariant.ts'
 
 /** The brokers that are demoted or on probation. */
@@ -13,7 +19,11 @@ export function checkOneDemotion(image: ClusterImage): void {
 }
 
 /** Whether an ISR has its minimum and two machines without broker `id`, and two racks if it has them with it. */
-export function keepsFloor(image: ClusterImage, { topic, isr }: Pick<PartitionImage, 'topic' | 'isr'>, id: number): boolean {
+export function keepsFloor(
+  image: ClusterImage,
+  { topic, isr }: Pick<PartitionImage, 'topic' | 'isr'>,
+  id: number,
+): boolean {
   const rest = isr.filter((member) => member !== id)
   const racks = (ids: readonly number[]): number => new Set(ids.map((member) => image.brokers.get(member)?.rack)).size
   return rest.length >= Math.max(2, minInsyncReplicas(image, topic)) && racks(rest) >= Math.min(2, racks([...rest, id]))
@@ -34,7 +44,11 @@ export function checkFloor(image: ClusterImage, partition: PartitionImage, id: n
  * entry demotes them, or changes the state of other brokers. Any other entry may report that their replica has failed.
  */
 export function removableByDemotion(image: ClusterImage, records: readonly MetadataRecord[]): number[] {
-  const changed = records.flatMap(({ name, value }) => (name === 'brokerChange' || name === 'registerBroker' ? value.brokerId : []))
+  const changed = records.flatMap(({ name, value }) =>
+    name === 'brokerChange' || name === 'registerBroker' ? value.brokerId : [],
+  )
   if (changed.length === 0 && !records.some(({ name }) => name === 'brokerDemotion')) return []
-  return demotedBrokers(image).flatMap(({ id, fullDirectories }) => (changed.includes(id) || fullDirectories.length > 0 ? [] : id))
+  return demotedBrokers(image).flatMap(({ id, fullDirectories }) =>
+    changed.includes(id) || fullDirectories.length > 0 ? [] : id,
+  )
 }

@@ -40,23 +40,27 @@ export async function runPlan(plan: Plan, options: RunOptions = {}): Promise<Run
 }
 
 async function simulationOf(plan: Plan): Promise<Simulation> {
-  const { restores, undeletes, schedules, streams, keepUp, sick } = plan
+  const { restores, undeletes, schedules, streams, keepUp, sick, maintenance } = plan
   const drivenBy = (newRun: (deps: ScenarioDeps) => ScenarioRun): Simulation =>
-    new Simulation(plan, async () => undefined, (_, deps) => newRun(deps))
+    new Simulation(
+      plan,
+      async () => undefined,
+      (_, deps) => newRun(deps),
+    )
+  if (maintenance !== undefined) {
+    const { MaintenanceRun } = await import('./scenarios/maintenance-run.ts')
+    return drivenBy((deps) => new MaintenanceRun(maintenance, deps))
+  }
   if (sick !== undefined) return drivenBy((deps) => new SickRun(sick, deps))
   if ((plan.tiered ?? restores ?? undeletes ?? schedules ?? streams) !== undefined) await preloadModules()
-  if (restores !== undefined)
-    return drivenBy((deps) => new RestoresRun(plan, restores, deps))
-  if (undeletes !== undefined)
-    return drivenBy((deps) => new UndeletesRun(plan, undeletes, deps))
-  if (schedules !== undefined)
-    return drivenBy((deps) => new SchedulesRun(schedules, deps))
+  if (restores !== undefined) return drivenBy((deps) => new RestoresRun(plan, restores, deps))
+  if (undeletes !== undefined) return drivenBy((deps) => new UndeletesRun(plan, undeletes, deps))
+  if (schedules !== undefined) return drivenBy((deps) => new SchedulesRun(schedules, deps))
   if (streams !== undefined) {
     const { StreamsRun } = await import('./scenarios/streams-run.ts')
     return drivenBy((deps) => new StreamsRun(plan, streams, deps))
   }
-  if (keepUp !== undefined)
-    return drivenBy((deps) => new KeepUpRun(keepUp, deps))
+  if (keepUp !== undefined) return drivenBy((deps) => new KeepUpRun(keepUp, deps))
   if ((plan.lasting ?? plan.consumers ?? plan.queues ?? plan.tiered) !== undefined)
     return new Simulation(plan, async () => undefined)
   if (plan.hasOperators === true) {
@@ -70,8 +74,7 @@ async function simulationOf(plan: Plan): Promise<Simulation> {
       (_, deps) => new OffsetsRun(deps),
     )
   const { busyDisks } = plan
-  if (busyDisks !== undefined)
-    return drivenBy((deps) => new BusyDisksRun(busyDisks, deps))
+  if (busyDisks !== undefined) return drivenBy((deps) => new BusyDisksRun(busyDisks, deps))
   if (plan.holdsBack === true) return new Simulation(plan, heldBackWork(plan.seed))
   if (plan.isMoving !== true) return new Simulation(plan)
   await preloadModules()

@@ -22,6 +22,7 @@ import { Backups } from './faults/backups.ts'
 import { Cluster } from './cluster/cluster.ts'
 import { type ScenarioRun, createScenarioRun } from './scenarios/scenario-run.ts'
 import { addForeignFile, checkForeignFiles } from './faults/foreign-files.ts'
+import { demotionRequest } from './operations/demotions.ts'
 import { DiskOperator, unfinishedDiskMove } from './operations/disk-moves.ts'
 import { leftoverDirectory } from './checks/leftover-directories.ts'
 import { RunDriver } from './run-driver.ts'
@@ -178,6 +179,8 @@ export class Simulation implements NodeWatcher {
     if (disks !== null) this.workload.operate(() => disks.next(this.invariants.image, this.schedule.nowUs))
     if (this.plan.finalizesAtUs !== undefined)
       this.workload.operate(() => finalizeRequest(this.plan, this.invariants.image, this.schedule.nowUs))
+    if (this.plan.demotions !== undefined)
+      this.workload.operate(() => demotionRequest(this.plan, this.invariants.image, this.schedule.nowUs))
     this.watchRecovery()
     await this.driver.drive(this.plan.horizonUs)
     this.nemesis.freeze()

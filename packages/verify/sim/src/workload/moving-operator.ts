@@ -1,4 +1,5 @@
-import type { Draw } from '@millrace/base'
+import { type Draw, MillraceError } from '@millrace/base'
+import { BatchError, ConnectionError, KafkaError, TimeoutError } from '@millrace/client'
 import {
   type AdminClient,
   awaitMoves,
@@ -27,6 +28,11 @@ export interface OperatorDeps {
   /** The lowest throttle for a command that starts now, in bytes per second. */
   readonly lowRate: () => number
   readonly trace: (who: string, text: string) => void
+}
+
+/** Whether a command may fail with this error. Any other error is a bug or an invariant violation. */
+export function isCommandFailure(error: unknown): boolean {
+  return [MillraceError, BatchError, ConnectionError, KafkaError, TimeoutError].some((type) => error instanceof type)
 }
 
 /** Moves partitions using the real code of the CLI and the console, and submits the results for checking. */

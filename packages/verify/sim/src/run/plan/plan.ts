@@ -200,6 +200,8 @@ export interface Plan {
   readonly killsBetweenParts?: true
   /** When an operator starts finalizing the upgrade. If absent, the cluster starts finalized. */
   readonly finalizesAtUs?: number
+  /** The periods for which an operator demotes brokers. */
+  readonly demotions?: readonly { readonly node: number; readonly fromUs: number; readonly toUs: number }[]
   /** Whether an operator moves replicas between the disks of each broker. */
   readonly movesBetweenDisks?: true
   /** Workloads that compete for speed-limited disks. */

@@ -7,6 +7,7 @@ import { withWrongClocks } from '../scenarios/clocks-plan.ts'
 import { withBusyDisks } from '../scenarios/busy-disks-plan.ts'
 import { withMaintenance, withSickNode } from '../scenarios/degraded-plans.ts'
 import { withDamagedFiles } from '../faults/damaged-files.ts'
+import { withDemotions } from '../operations/demotions.ts'
 import { withDiskMoves } from '../operations/disk-moves.ts'
 import { withDividedDecisions } from '../faults/divided-decisions.ts'
 import { withForeignFiles } from '../faults/foreign-files.ts'
@@ -36,6 +37,7 @@ const RANDOM_PLAN_VARIATIONS: readonly (readonly [percent: number, Variation])[]
   [20, withDividedDecisions],
   [25, withBalancer],
   [40, withFinalization],
+  [40, withDemotions],
 ]
 
 /** Half of the `disks` plans apply one of these variations in addition to their replica moves. */

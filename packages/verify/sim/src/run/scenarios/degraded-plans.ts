@@ -38,7 +38,16 @@ export function withSickNode({ seed }: Plan): Plan {
   const kind = SICKNESSES.find((sickness) => sickness === name)
   const hot = name === 'hot-partition' && { intervalUs: 40_000, recordBytes: 16_000 }
   // In a third of the plans, this is the only partition.
-  const first = { ...drawTopic(draw, nodes, 0), positions: draw.pick([[0, 1, 2], [0, 2, 1], [1, 0, 2]]), minInSync: draw.pick([1, 2, 2]), ...hot }
+  const first = {
+    ...drawTopic(draw, nodes, 0),
+    positions: draw.pick([
+      [0, 1, 2],
+      [0, 2, 1],
+      [1, 0, 2],
+    ]),
+    minInSync: draw.pick([1, 2, 2]),
+    ...hot,
+  }
   const others = Array.from({ length: draw.between(0, 2) }, (_, at) => drawTopic(draw, nodes, at + 1))
   const sick = {
     condition: kind === undefined ? (name as SickPlan['condition']) : drawSickness(draw, kind),
@@ -54,7 +63,11 @@ export function withMaintenance({ seed }: Plan): Plan {
   const plan = drawCluster(draw, seed)
   const nodes = plan.nodes.length
   // Without the degraded node, the high watermark of this topic stands still while its log grows.
-  const positions = draw.pick([[0, 1], [1, 0], [1, 0, 2]])
+  const positions = draw.pick([
+    [0, 1],
+    [1, 0],
+    [1, 0, 2],
+  ])
   const topics: SteadyTopic[] = [
     { name: 'topic-0', positions, minInSync: positions.length, acks: 1, intervalUs: 150_000, recordBytes: 400 },
     { ...drawTopic(draw, nodes, 1), acks: draw.pick([1, -1]) },
@@ -70,7 +83,12 @@ export function withMaintenance({ seed }: Plan): Plan {
     ...plan,
     properties: { ...plan.properties, 'log.cleaner.backoff.ms': '500', 'log.cleaner.io.max.bytes.per.second': '10000' },
     // With a small window, a backlog of some kilobytes takes as many round trips as one of gigabytes in production.
-    limits: { ...plan.limits, replicationWindowBytes: 2_048, replicationFrameBytes: 1_024, replicationPieceBytes: 1_024 },
+    limits: {
+      ...plan.limits,
+      replicationWindowBytes: 2_048,
+      replicationFrameBytes: 1_024,
+      replicationPieceBytes: 1_024,
+    },
     maintenance: { degradation, degradedMs: draw.between(500, 8_000), isController: draw.chance(30), topics, steps },
   }
 }
@@ -105,12 +123,25 @@ function drawCluster(draw: Draw, seed: number): Plan {
 function drawTopic(draw: Draw, nodes: number, index: number): SteadyTopic {
   const positions = shuffled(draw, nodes).slice(0, draw.pick([2, 3, 3, 4]))
   const minInSync = draw.between(1, Math.min(3, positions.length))
-  return { name: `topic-${index}`, positions, minInSync, acks: -1, intervalUs: draw.between(200_000, 500_000), recordBytes: 0 }
+  return {
+    name: `topic-${index}`,
+    positions,
+    minInSync,
+    acks: -1,
+    intervalUs: draw.between(200_000, 500_000),
+    recordBytes: 0,
+  }
 }
 
 function drawSecondFailure(draw: Draw, nodes: number): SecondFailure {
   return {
-    fault: draw.pick(['kill', 'powerCut', 'pause', 'stop', drawSickness(draw, draw.pick(['slow-disk', 'slow-link']))] as const),
+    fault: draw.pick([
+      'kill',
+      'powerCut',
+      'pause',
+      'stop',
+      drawSickness(draw, draw.pick(['slow-disk', 'slow-link'])),
+    ] as const),
     position: draw.between(1, nodes - 1),
     afterMs: draw.chance(50) ? null : draw.between(0, draw.pick([5, 500, 3_000])),
   }

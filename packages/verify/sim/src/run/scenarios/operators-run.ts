@@ -1,9 +1,8 @@
-import { Draw, MillraceError } from '@millrace/base'
-import { BatchError, ConnectionError, KafkaError, TimeoutError } from '@millrace/client'
+import { Draw } from '@millrace/base'
 import { SimClock } from '@millrace/sim-world'
 import { assertInvariant } from '../../invariants/assert-invariant.ts'
 import { MoveChecks } from '../../invariants/move-checks.ts'
-import { type Command, MovingOperator, type OperatorDeps } from '../../workload/moving-operator.ts'
+import { type Command, isCommandFailure, MovingOperator, type OperatorDeps } from '../../workload/moving-operator.ts'
 import { ClientProcess } from '../../workload/programs/client-process.ts'
 import { hostOf } from '../plan/action.ts'
 import { whyNotConverged } from '../checks/convergence.ts'
@@ -12,8 +11,6 @@ import { asViolation } from '../cluster/exits.ts'
 import type { Plan, TopicPlan } from '../plan/plan.ts'
 
 const S = 1_000_000
-/** The errors that a command may fail with. Any other error is a bug or an invariant violation. */
-const FAILURES = [MillraceError, BatchError, ConnectionError, KafkaError, TimeoutError]
 const WEIGHTS: Record<Command, number> = { drain: 6, reassign: 8, balance: 2, cancel: 3, cordon: 1, uncordon: 3 }
 
 /**
@@ -125,7 +122,7 @@ export class OperatorsRun implements ScenarioRun {
       .then(
         () => 'succeeds',
         (error: unknown) => {
-          if (!FAILURES.some((type) => error instanceof type)) throw error
+          if (!isCommandFailure(error)) throw error
           this.deps.trace(process.name, String(error))
           return 'fails'
         },

@@ -70,8 +70,9 @@ export class SickRun implements ScenarioRun {
       const whyNot = () => (this.faulty.size > 1 ? null : `broker ${victim} is not demoted`)
       await driver.waitUntil('sick-is-demoted', whyNot, HEALED_US + second.afterMs * 1_000)
     } else {
-      const spared = load.writers.filter(({ partition: { topic, replicas } }) =>
-        !replicas.includes(victim) || keepsFloor(invariants.image, { topic, isr: replicas }, victim),
+      const spared = load.writers.filter(
+        ({ partition: { topic, replicas } }) =>
+          !replicas.includes(victim) || keepsFloor(invariants.image, { topic, isr: replicas }, victim),
       )
       await this.checkLatency(spared, sickness.kind === 'link-flaps' ? 97 : 99)
       this.checkLeadsNothing()
@@ -100,7 +101,10 @@ export class SickRun implements ScenarioRun {
     await load.inject(`network partition between ${hostOf(victim)} and ${hostOf(peer)}`, () =>
       this.repairs.push(cutLinks(this.deps.network, hostOf(victim), [hostOf(peer)])),
     )
-    await this.checkLatency(this.writableWithout(victim).filter((writer) => this.writableWithout(peer).includes(writer)), 99)
+    await this.checkLatency(
+      this.writableWithout(victim).filter((writer) => this.writableWithout(peer).includes(writer)),
+      99,
+    )
   }
 
   private async runHarmless(condition: (typeof HARMLESS)[number]): Promise<void> {
@@ -154,7 +158,11 @@ export class SickRun implements ScenarioRun {
     const { condition, second } = this.plan
     const demoted = demotedBrokers(image)
     for (const { id, demotion } of demoted)
-      assertInvariant(this.faulty.has(id), 'no-false-demotion', () => `broker ${id} is healthy, but has the demotion ${JSON.stringify(demotion)}`)
+      assertInvariant(
+        this.faulty.has(id),
+        'no-false-demotion',
+        () => `broker ${id} is healthy, but has the demotion ${JSON.stringify(demotion)}`,
+      )
     // A node that is steadily slow misses no timeout, so only its demotion removes it from an ISR.
     if (typeof condition === 'object' && condition.healthyMs === undefined && this.faulty.size === 1)
       for (const { partition } of this.load.writers) checkFloor(image, partition, this.victim)
@@ -177,13 +185,16 @@ export class SickRun implements ScenarioRun {
   private async checkLatency(writers: readonly SteadyWriter[], percent: number): Promise<void> {
     const fromUs = this.deps.schedule.nowUs + HEALED_US
     await this.load.pass(HEALED_US + MEASURED_US + FAST_US)
-    const measured = writers.flatMap(({ writes }) => writes).filter(({ dueUs }) => dueUs >= fromUs && dueUs < fromUs + MEASURED_US)
+    const measured = writers
+      .flatMap(({ writes }) => writes)
+      .filter(({ dueUs }) => dueUs >= fromUs && dueUs < fromUs + MEASURED_US)
     const slow = measured.filter(({ dueUs, ackedUs }) => ackedUs - dueUs > FAST_US)
     this.paths['write measured beside a sick node'] = measured.length
     assertInvariant(
       100 * slow.length <= (100 - percent) * measured.length,
       'writes-are-fast',
-      () => `${slow.length} of ${measured.length} writes were slow, such as ${JSON.stringify(slow[0])}; ${writers.map(describeWriter).join(', ')}`,
+      () =>
+        `${slow.length} of ${measured.length} writes were slow, such as ${JSON.stringify(slow[0])}; ${writers.map(describeWriter).join(', ')}`,
     )
   }
 }

@@ -24,7 +24,10 @@ export class SteadyLoad {
     this.deps = deps
     const bootstrap = deps.cluster.nodes.map(({ machine }) => ({ host: machine.host, port: 9092 }))
     const epochMs = new SimClock({ nowUs: 0 }).wallMs()
-    this.machines = new Machines({ env: deps, bootstrap, epochMs, trace: (who, text) => deps.trace.add(who, text) }, WRITE_TIMEOUT_MS)
+    this.machines = new Machines(
+      { env: deps, bootstrap, epochMs, trace: (who, text) => deps.trace.add(who, text) },
+      WRITE_TIMEOUT_MS,
+    )
   }
 
   get counts(): { readonly acked: number } {
@@ -104,10 +107,13 @@ export class SteadyLoad {
     const read = new Set<string>()
     const assign = this.writers.map(({ topic }) => ({ topic: topic.name }))
     await this.command(async (client) => {
-      for await (const { value, offset } of client.consumer({ assign, until: 'end' })) read.add(`${decodeValue(value)}@${offset}`)
+      for await (const { value, offset } of client.consumer({ assign, until: 'end' }))
+        read.add(`${decodeValue(value)}@${offset}`)
     })
     for (const { topic, acknowledgements } of this.writers) {
-      const lost = acknowledgements.filter((ack) => !read.has(`${ack.name}@${ack.offset}`) && !(topic.acks === 1 && mayBeLost(ack)))
+      const lost = acknowledgements.filter(
+        (ack) => !read.has(`${ack.name}@${ack.offset}`) && !(topic.acks === 1 && mayBeLost(ack)),
+      )
       assertInvariant(
         lost.length === 0,
         'acked-is-kept',

@@ -64,7 +64,10 @@ export async function shrinkSeed(seed: number, scenario?: ScenarioName): Promise
 
 /** Describes a plan in a few lines. */
 export function describePlan(plan: Plan): string {
-  const nodes = plan.nodes.map(({ id, broker, controller, rack }) => `${id}${broker ? 'b' : ''}${controller ? 'c' : ''}${rack === undefined ? '' : `@${rack}`}`)
+  const nodes = plan.nodes.map(
+    ({ id, broker, controller, rack }) =>
+      `${id}${broker ? 'b' : ''}${controller ? 'c' : ''}${rack === undefined ? '' : `@${rack}`}`,
+  )
   const topics = plan.clients.topics.map(
     ({ name, partitions, replicas, minInSync }) =>
       `${name} (${partitions} partitions, ${replicas} replicas, min.insync.replicas ${minInSync})`,
@@ -87,6 +90,7 @@ export function describePlan(plan: Plan): string {
     ...(plan.streams === undefined ? [] : [`streams ${JSON.stringify(plan.streams)}`]),
     ...(plan.sick === undefined ? [] : [`sick ${JSON.stringify(plan.sick)}`]),
     ...(plan.maintenance === undefined ? [] : [`maintenance ${JSON.stringify(plan.maintenance)}`]),
+    ...(plan.demotions === undefined ? [] : [`manual demotions ${JSON.stringify(plan.demotions)}`]),
     ...(plan.limits === undefined ? [] : [describeLimits(plan.limits)]),
     `network ${JSON.stringify(plan.network)}`,
     `disk ${JSON.stringify(plan.disk)}`,

@@ -1,0 +1,27 @@
+import { Draw } from '@millrace/base'
+import type { ClusterImage } from '@millrace/metadata'
+import { AlterDemotionApi } from '@millrace/protocol'
+import { SeededRandom } from '@millrace/runtime'
+import { type AdminRequest, adminRequest } from '../../workload/administrator.ts'
+import type { Plan } from '../plan/plan.ts'
+
+const S = 1_000_000
+
+/** Has an operator demote brokers during the faults. The periods may overlap, which the controller must refuse. */
+export function withDemotions(plan: Plan): Plan {
+  const draw = new Draw(new SeededRandom(`demotions/${plan.seed}`))
+  const demotions = Array.from({ length: draw.between(1, 4) }, () => {
+    const fromUs = draw.between(0, plan.horizonUs)
+    const node = draw.pick(plan.nodes.filter(({ broker }) => broker)).id
+    return { node, fromUs, toUs: Math.min(plan.horizonUs, fromUs + draw.between(S, 20 * S)) }
+  })
+  return { ...plan, demotions }
+}
+
+/** Returns the request of `millrace cluster demote` or `promote`, which the operator repeats until it takes effect. */
+export function demotionRequest({ demotions = [] }: Plan, image: ClusterImage, nowUs: number): AdminRequest | null {
+  const wanted = demotions.filter(({ fromUs, toUs }) => fromUs <= nowUs && nowUs < toUs).map(({ node }) => node)
+  const actual = [...image.brokers.values()].filter(({ demotion }) => demotion?.cause === 'manual').map(({ id }) => id)
+  const id = actual.find((node) => !wanted.includes(node)) ?? wanted.find((node) => !actual.includes(node))
+  return id === undefined ? null : adminRequest(AlterDemotionApi, { brokerIds: [id], demoted: wanted.includes(id) })
+}
