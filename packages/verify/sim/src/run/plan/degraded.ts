@@ -32,6 +32,8 @@ export interface SecondFailure {
 export interface SickPlan extends DegradedPlan {
   readonly condition: Sickness | (typeof OUTAGES)[number] | (typeof HARMLESS)[number]
   readonly second: SecondFailure | null
+  /** Whether the run waits for the end of the probation, which triples its length. If not, an operator ends it. */
+  readonly awaitsReadmission: boolean
 }
 
 export const DEGRADATIONS = ['stopped', 'killed', 'slow', 'stalled-disk', 'stalled-metadata-disk', 'behind'] as const

@@ -54,6 +54,7 @@ export function withSickNode({ seed }: Plan): Plan {
     isController: draw.chance(40),
     second: kind !== undefined && draw.chance(85) ? drawSecondFailure(draw, nodes) : null,
     topics: [first, ...others],
+    awaitsReadmission: kind !== undefined && draw.chance(20),
   }
   return { ...plan, sick }
 }

@@ -10,7 +10,7 @@ import { FOR_EVER_US, injectSickness } from '../faults/sickness.ts'
 import { hostOf } from '../plan/action.ts'
 import type { MaintenancePlan, MaintenanceStep } from '../plan/degraded.ts'
 import type { ScenarioDeps, ScenarioRun } from './scenario-run.ts'
-import { SteadyLoad } from './steady-load.ts'
+import { disableAutoDemotion, SteadyLoad } from './steady-load.ts'
 
 const S = 1_000_000
 /** After an action, the quorum and the partitions that worked before must work again within this time. */
@@ -226,6 +226,7 @@ export class MaintenanceRun implements ScenarioRun {
     await load.pass(S)
     this.endCrash()
     await this.insist(async (admin) => {
+      await disableAutoDemotion(admin)
       for (const { id } of demotedBrokers(invariants.image)) await admin.health.promote([id])
       const { voters } = await admin.quorum.describe()
       for (const id of this.directoryIds.keys())

@@ -5,7 +5,7 @@ import { cutLinks, FOR_EVER_US, injectSickness } from '../faults/sickness.ts'
 import { hostOf } from '../plan/action.ts'
 import type { HARMLESS, SecondFailure, Sickness, SickPlan } from '../plan/degraded.ts'
 import type { ScenarioDeps, ScenarioRun } from './scenario-run.ts'
-import { describeWriter, SteadyLoad } from './steady-load.ts'
+import { describeWriter, disableAutoDemotion, SteadyLoad } from './steady-load.ts'
 
 const S = 1_000_000
 /** Writes must be fast again this long after a sickness has begun. */
@@ -140,6 +140,7 @@ export class SickRun implements ScenarioRun {
     })
     await load.awaitWrites('liveness', load.writers)
     load.stop()
+    if (!this.plan.awaitsReadmission) await load.command((_, process) => disableAutoDemotion(process.client().admin))
     const whyNot = (): string | null => {
       const [broker] = demotedBrokers(invariants.image)
       return broker === undefined ? null : `broker ${broker.id} has the demotion ${JSON.stringify(broker.demotion)}`

@@ -1,5 +1,5 @@
 import { Draw, sum } from '@millrace/base'
-import type { Client } from '@millrace/client'
+import type { Admin, Client } from '@millrace/client'
 import type { PartitionImage } from '@millrace/metadata'
 import { SimClock } from '@millrace/sim-world'
 import { assertInvariant } from '../../invariants/assert-invariant.ts'
@@ -121,6 +121,11 @@ export class SteadyLoad {
       )
     }
   }
+}
+
+/** Lifts automatic demotions without a probation. */
+export function disableAutoDemotion({ configs }: Admin): Promise<void> {
+  return configs.alter([{ type: 'broker', name: '', changes: { 'auto.demotion.enable': 'false' } }])
 }
 
 export function describeWriter({ topic, partition: { leader, replicas, isr } }: SteadyWriter): string {
