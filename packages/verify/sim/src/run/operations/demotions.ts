@@ -2,7 +2,7 @@ import { Draw } from '@millrace/base'
 import type { ClusterImage } from '@millrace/metadata'
 import { AlterDemotionApi } from '@millrace/protocol'
 import { SeededRandom } from '@millrace/runtime'
-import { type AdminRequest, adminRequest } from '../../workload/administrator.ts'
+import type { AdminRequest } from '../../workload/administrator.ts'
 import type { Plan } from '../plan/plan.ts'
 
 const S = 1_000_000
@@ -23,5 +23,8 @@ export function demotionRequest({ demotions = [] }: Plan, image: ClusterImage, n
   const wanted = demotions.filter(({ fromUs, toUs }) => fromUs <= nowUs && nowUs < toUs).map(({ node }) => node)
   const actual = [...image.brokers.values()].filter(({ demotion }) => demotion?.cause === 'manual').map(({ id }) => id)
   const id = actual.find((node) => !wanted.includes(node)) ?? wanted.find((node) => !actual.includes(node))
-  return id === undefined ? null : adminRequest(AlterDemotionApi, { brokerIds: [id], demoted: wanted.includes(id) })
+  if (id === undefined) return null
+  const request = { brokerIds: [id], demoted: wanted.includes(id) }
+  // The version is fixed, because brokers advertise this API only to Millrace's client.
+  return { send: (connection, ended) => connection.request(AlterDemotionApi, 0, request, ended) }
 }

@@ -272,7 +272,8 @@ function drawProperties(draw: Draw): Readonly<Record<string, string>> {
   const sessionMs = draw.pick([2_000, 4_000, 9_000])
   return {
     'flush.mode': draw.chance(90) ? 'fsync' : 'pagecache',
-    'broker.session.timeout.ms': String(sessionMs),
+    // The default stays unset, because only then is a vanished machine fenced before its session ends.
+    ...(sessionMs !== 9_000 && { 'broker.session.timeout.ms': String(sessionMs) }),
     'broker.heartbeat.interval.ms': String(Math.floor(sessionMs / 4)),
     'controller.quorum.election.timeout.ms': String(draw.pick([500, 1_000, 2_000, 5_000])),
     'replica.lag.time.max.ms': String(draw.pick([1_500, 4_000, 10_000])),

@@ -80,6 +80,8 @@ export function withMaintenance({ seed }: Plan): Plan {
     topic: draw.pick([0, 0, 1, 2]),
   }))
   const degradation = DEGRADATIONS[seed % DEGRADATIONS.length] as MaintenancePlan['degradation']
+  // A rolling restart goes on with the next node while the previous one is catching up.
+  if (degradation === 'behind' && draw.chance(50)) steps.unshift({ action: 'restart', position: 1, topic: 0 })
   return {
     ...plan,
     properties: { ...plan.properties, 'log.cleaner.backoff.ms': '500', 'log.cleaner.io.max.bytes.per.second': '10000' },
@@ -110,7 +112,7 @@ function drawCluster(draw: Draw, seed: number): Plan {
   return {
     seed,
     nodes,
-    properties: { 'log.dir.min.free.bytes': '1048576' },
+    properties: { 'log.dir.min.free.bytes': '1048576', 'log.segment.delete.delay.ms': '0' },
     limits: { journalGrowthBytes: 65_536 },
     clients: { count: 0, topics: [] },
     network: FAULTLESS_NETWORK,

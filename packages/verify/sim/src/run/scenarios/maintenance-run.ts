@@ -15,7 +15,7 @@ import { disableAutoDemotion, SteadyLoad } from './steady-load.ts'
 const S = 1_000_000
 /** After an action, the quorum and the partitions that worked before must work again within this time. */
 const HARMLESS_US = 15 * S
-const STOP_ATTEMPTS = 3
+const STOP_ATTEMPTS = 6
 
 /** An operator works on a cluster in which one node is degraded. Each action must be refused or harmless. */
 export class MaintenanceRun implements ScenarioRun {
@@ -96,8 +96,7 @@ export class MaintenanceRun implements ScenarioRun {
     writer: SteadyWriter,
   ): Promise<boolean> {
     const { topic, replicas, leader } = writer.partition
-    const reassign = (to: readonly number[] | null) =>
-      this.attempt((admin) => admin.reassign(topic, [{ partition: 0, replicas: to }]))
+    const reassign = (to: readonly number[] | null) => (admin: Admin) => admin.reassign(topic, [{ partition: 0, replicas: to }])
     const setMinimum = (count: number) => (admin: Admin) =>
       admin.alterTopicConfigs(topic, { 'min.insync.replicas': String(count) })
     // The node becomes the preferred leader. If it is a new replica, it replaces the current leader.
@@ -107,11 +106,9 @@ export class MaintenanceRun implements ScenarioRun {
     )
     switch (action) {
       case 'reassign':
-        return reassign(target)
+        return this.attempt(reassign(target))
       case 'cancel':
-        // A move to the degraded node lasts long enough to be cancelled.
-        await reassign([...new Set([this.load.nodeAt(0), ...target])].slice(0, target.length))
-        return reassign(null)
+        return this.attempt((admin) => reassign(target)(admin).then(() => reassign(null)(admin)))
       case 'elect':
         return this.attempt((admin) => admin.electLeaders('preferred'))
       case 'demote':

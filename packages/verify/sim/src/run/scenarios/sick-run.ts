@@ -101,10 +101,9 @@ export class SickRun implements ScenarioRun {
     await load.inject(`network partition between ${hostOf(victim)} and ${hostOf(peer)}`, () =>
       this.repairs.push(cutLinks(this.deps.network, hostOf(victim), [hostOf(peer)])),
     )
-    await this.checkLatency(
-      this.writableWithout(victim).filter((writer) => this.writableWithout(peer).includes(writer)),
-      99,
-    )
+    const writers = this.writableWithout(victim).filter((writer) => this.writableWithout(peer).includes(writer))
+    await load.awaitWrites('pause-is-short', writers, MAX_PAUSE_US)
+    await this.checkLatency(writers, 99)
   }
 
   private async runHarmless(condition: (typeof HARMLESS)[number]): Promise<void> {
