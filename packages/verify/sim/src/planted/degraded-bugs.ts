@@ -6,33 +6,81 @@ const LEADER = 'cluster/replication/src/leader.ts'
 
 /** Bugs in the detection, demotion and readmission of a sick broker. */
 export const SICK_BUGS: readonly PlantedBug[] = [
-  rare(['sick', '"minInSync":3'], bug('a demotion takes an ISR below its minimum', [FLOOR, 'Math.max(2, context.minIsr)', '2'])),
-  rare(['sick', '3bc@rack-0'], bug('a demotion leaves an ISR in one rack', [FLOOR, 'racks.size > 1 ||', 'racks.size > 0 ||'])),
-  rare(['sick', '"fault":"kill"'], bug('a demoted replica stays out of an ISR that needs it', [
-    FLOOR,
-    'partition.replicas.filter((id) => canSpare(partition, id, context))',
-    'partition.replicas.filter((id) => canSpare({ ...partition, isr: partition.replicas }, id, context))',
-  ])),
-  rare(['sick', '"afterMs":null'], bug('a leader waits for a demoted follower', [LEADER, 'if (this.isSpared(follower)) return false', ''])),
-  rare(['sick', '"isController":true'], bug('the active controller stays on a demoted machine', ['cluster/controller/src/health/cluster-health.ts', 'this.leaveDemotedMachine()', ''])),
-  rare(['sick', 'one-pause'], bug('a single pause counts as a sickness', [
-    'cluster/controller/src/health/judge.ts', 'delays.map(({ lastingMs }) => lastingMs)', 'delays.map(({ recentMs }) => recentMs)',
-  ], ['cluster/controller/src/health/cluster-health.ts', '({ lastingMs }) => lastingMs', '({ recentMs }) => recentMs'])),
-  rare(['sick', '"awaitsReadmission":true'], bug('a probation never ends', [POLICY, "{ ...next, stage: 'readmitted' }", 'next'])),
+  rare(
+    ['sick', '"minInSync":3'],
+    bug('a demotion takes an ISR below its minimum', [FLOOR, 'Math.max(2, context.minIsr)', '2']),
+  ),
+  rare(
+    ['sick', '3bc@rack-0'],
+    bug('a demotion leaves an ISR in one rack', [FLOOR, 'racks.size > 1 ||', 'racks.size > 0 ||']),
+  ),
+  rare(
+    ['sick', '"fault":"kill"'],
+    bug('a demoted replica stays out of an ISR that needs it', [
+      FLOOR,
+      'partition.replicas.filter((id) => canSpare(partition, id, context))',
+      'partition.replicas.filter((id) => canSpare({ ...partition, isr: partition.replicas }, id, context))',
+    ]),
+  ),
+  rare(
+    ['sick', '"afterMs":null'],
+    bug('a leader waits for a demoted follower', [LEADER, 'if (this.isSpared(follower)) return false', '']),
+  ),
+  rare(
+    ['sick', '"isController":true'],
+    bug('the active controller stays on a demoted machine', [
+      'cluster/controller/src/health/cluster-health.ts',
+      'this.leaveDemotedMachine()',
+      '',
+    ]),
+  ),
+  rare(
+    ['sick', 'one-pause'],
+    bug(
+      'a single pause counts as a sickness',
+      [
+        'cluster/controller/src/health/judge.ts',
+        'delays.map(({ lastingMs }) => lastingMs)',
+        'delays.map(({ recentMs }) => recentMs)',
+      ],
+      ['cluster/controller/src/health/cluster-health.ts', '({ lastingMs }) => lastingMs', '({ recentMs }) => recentMs'],
+    ),
+  ),
+  rare(
+    ['sick', '"awaitsReadmission":true'],
+    bug('a probation never ends', [POLICY, "{ ...next, stage: 'readmitted' }", 'next']),
+  ),
 ]
 
 /** Bugs that show when an operator works on a degraded cluster. */
 export const MAINTENANCE_BUGS: readonly PlantedBug[] = [
-  rare(['maintenance', 'behind'], bug(
-    'a rolling restart drops the backlog of acks=1 records',
-    [LEADER, 'const needsAll = this.isBelowMinIsr || this.replica.isLeaving()', 'const needsAll = false'],
-    // Only the handover of a stopping broker is broken, so no other action can expose this bug.
-    ['cluster/replication/src/handover.ts', 'return follower.durableEnd < this.acknowledgedEnd', 'return follower.durableEnd < this.acknowledgedEnd && !this.replica.isLeaving()'],
-  )),
-  rare(['maintenance', 'stalled'], bug(
-    'a voter is removed while the disk of another has stalled',
-    ['cluster/raft/src/leader.ts', 'peer === undefined || peer.stalled ||', 'peer === undefined ||'],
-    ['cluster/raft/src/leader.ts', 'Math.max(1, diskTestIndex)', '1'],
-  )),
-  rare(['maintenance', 'stalled'], bug('can-stop ignores the quorum', ['core/base/src/can-stop.ts', 'quorumShortfall(evidence.voters, nodes)', 'null'])),
+  rare(
+    ['maintenance', 'behind'],
+    bug(
+      'a rolling restart drops the backlog of acks=1 records',
+      [LEADER, 'const needsAll = this.isBelowMinIsr || this.replica.isLeaving()', 'const needsAll = false'],
+      // Only the handover of a stopping broker is broken, so no other action can expose this bug.
+      [
+        'cluster/replication/src/handover.ts',
+        'return follower.durableEnd < this.acknowledgedEnd',
+        'return follower.durableEnd < this.acknowledgedEnd && !this.replica.isLeaving()',
+      ],
+    ),
+  ),
+  rare(
+    ['maintenance', 'stalled'],
+    bug(
+      'a voter is removed while the disk of another has stalled',
+      ['cluster/raft/src/leader.ts', 'peer === undefined || peer.stalled ||', 'peer === undefined ||'],
+      ['cluster/raft/src/leader.ts', 'Math.max(1, diskTestIndex)', '1'],
+    ),
+  ),
+  rare(
+    ['maintenance', 'stalled'],
+    bug('can-stop ignores the quorum', [
+      'core/base/src/can-stop.ts',
+      'quorumShortfall(evidence.voters, nodes)',
+      'null',
+    ]),
+  ),
 ]

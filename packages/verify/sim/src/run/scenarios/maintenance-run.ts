@@ -96,7 +96,8 @@ export class MaintenanceRun implements ScenarioRun {
     writer: SteadyWriter,
   ): Promise<boolean> {
     const { topic, replicas, leader } = writer.partition
-    const reassign = (to: readonly number[] | null) => (admin: Admin) => admin.reassign(topic, [{ partition: 0, replicas: to }])
+    const reassign = (to: readonly number[] | null) => (admin: Admin) =>
+      admin.reassign(topic, [{ partition: 0, replicas: to }])
     const setMinimum = (count: number) => (admin: Admin) =>
       admin.alterTopicConfigs(topic, { 'min.insync.replicas': String(count) })
     // The node becomes the preferred leader. If it is a new replica, it replaces the current leader.
