@@ -22,7 +22,7 @@ import type { CommittedMetadata } from './committed-metadata.ts'
 import { HandoverRequests } from './handover-requests.ts'
 import { ClusterHealth } from './health/cluster-health.ts'
 import { LeaderBalance } from './leader-balance.ts'
-import { Liveness } from './liveness.ts'
+import { type Absences, Liveness } from './liveness.ts'
 import type { LivenessConfig } from './liveness.ts'
 import { Proposals, type Rejected } from './proposals.ts'
 import type { Quorum } from './quorum/types.ts'
@@ -38,6 +38,8 @@ export interface ActiveControllerDeps {
   readonly clusterId: string
   readonly term: number
   readonly previousLeader: number | null
+  /** The absences of the previous term, if this node was the active controller in it. */
+  readonly absences: Absences | null
   /** Called when the quorum rejects an entry. This node must then stop making decisions in this term. */
   readonly rejected: Rejected
 }
@@ -131,6 +133,10 @@ export class ActiveController {
     return this.machine.image
   }
 
+  get absences(): Absences {
+    return this.liveness.absences
+  }
+
   start(): void {
     const { clusterId, properties, quorum } = this.deps
     // Create a new cluster at the newest metadata level only if every voter supports it.
@@ -139,7 +145,7 @@ export class ActiveController {
       nodesBelow(this.image, quorum.controllerLevels, NEWEST_LEVEL).length === 0
     const start = { term: this.term, index: quorum.status.commitIndex }
     this.proposals.submit({ kind: 'formCluster', clusterId, isFinalized, start }, () => {})
-    this.liveness.start(this.deps.previousLeader)
+    this.liveness.start(this.deps.previousLeader, this.deps.absences)
     this.leaderless.start()
     this.balance.start()
     this.balancing.wake()

@@ -13,7 +13,7 @@ import type { RaftView } from '@millrace/raft'
 import { ControllerFrame, Hello, OLDEST_PROTOCOL_VERSION, PROTOCOL_VERSION } from '@millrace/rpc'
 import { ActiveController } from './active-controller.ts'
 import { CommittedMetadata } from './committed-metadata.ts'
-import type { LivenessConfig } from './liveness.ts'
+import type { Absences, LivenessConfig } from './liveness.ts'
 import { createQuorum } from './quorum/quorum.ts'
 import type { Leadership, Quorum, QuorumConfig, QuorumListener, QuorumStatus, VoterAddress } from './quorum/types.ts'
 import { flatAddresses } from './quorum/voters-codec.ts'
@@ -103,6 +103,8 @@ class ControllerNode implements Controller, QuorumListener {
    * knows its predecessor.
    */
   private previousLeader: number | null = null
+  /** The absences at the end of this node's last term as the active controller. */
+  private absences: Absences | null = null
   private reportedLevel: number | null = null
   private stopped = false
 
@@ -243,6 +245,7 @@ class ControllerNode implements Controller, QuorumListener {
       clusterId,
       term,
       previousLeader: this.previousLeader,
+      absences: this.previousLeader === null ? this.absences : null,
       rejected: (proposedIndex) => this.rejected(term, proposedIndex),
     })
     this.previousLeader = null
@@ -266,6 +269,7 @@ class ControllerNode implements Controller, QuorumListener {
     const { activeController } = this
     this.activeController = null
     this.world.log.info({ term: activeController.term, leader }, 'this node is no longer the active controller')
+    this.absences = activeController.absences
     activeController.end(leader, Math.max(activeController.term, this.leadershipState.term))
   }
 

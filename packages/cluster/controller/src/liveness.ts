@@ -28,6 +28,9 @@ export interface LivenessActions {
   allAccountedFor(): void
 }
 
+/** How long each broker incarnation has been awaited in vain, in microseconds. */
+export type Absences = ReadonlyMap<string, number>
+
 /** What is known of one incarnation of a broker. */
 interface BrokerLiveness {
   readonly incarnationId: string
@@ -92,6 +95,12 @@ export class Liveness {
     return this.disconnectedBrokers
   }
 
+  /** The brokers that have not connected in this term. */
+  get absences(): Absences {
+    const absent = [...this.awaited].flatMap((id) => this.brokers.get(id) ?? [])
+    return new Map(absent.map(({ incarnationId, silentUs }) => [incarnationId, silentUs]))
+  }
+
   /**
    * Whether we are monitoring the broker's liveness. Monitoring stops when the broker is found dead, and resumes when
    * it reconnects.
@@ -107,12 +116,16 @@ export class Liveness {
 
   /**
    * Starts watching the brokers in the metadata. The previous controller's node may be dead, so it is probed
-   * immediately.
+   * immediately. A controller that succeeds itself goes on counting `absences`. Otherwise a frozen broker would never
+   * be fenced while the quorum is so unstable that each term is shorter than a session.
    */
-  start(previousLeader: number | null): void {
+  start(previousLeader: number | null, absences: Absences | null): void {
     for (const broker of this.actions.image.brokers.values())
       if (!broker.fenced) this.brokers.set(broker.id, newLiveness(broker.incarnationId, false))
-    for (const id of this.brokers.keys()) this.awaited.add(id)
+    for (const [id, broker] of this.brokers) {
+      broker.silentUs = absences?.get(broker.incarnationId) ?? 0
+      this.awaited.add(id)
+    }
     if (this.awaited.size === 0) this.actions.allAccountedFor()
     this.tick = everyTick(this.world.timers, this.tickUs, () => this.count())
     this.takeover = this.world.timers.after(this.config.takeoverMs * 1000, () => {
