@@ -13,6 +13,12 @@ export function demotedBrokers({ brokers }: ClusterImage): BrokerImage[] {
   return [...brokers.values()].filter(({ demotion }) => demotion !== null && demotion.stage !== 'readmitted')
 }
 
+/** Describes the broker that is demoted or on probation, or returns null if there is none. */
+export function describeDemotion(image: ClusterImage): string | null {
+  const [broker] = demotedBrokers(image)
+  return broker === undefined ? null : `broker ${broker.id} has the demotion ${JSON.stringify(broker.demotion)}`
+}
+
 export function checkOneDemotion(image: ClusterImage): void {
   const ids = demotedBrokers(image).map(({ id }) => id)
   assertInvariant(ids.length <= 1, 'OneMachineDemoted', () => `brokers ${ids.join(', ')} are all demoted`)

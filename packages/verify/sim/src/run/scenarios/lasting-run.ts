@@ -1,5 +1,7 @@
-import { Draw } from '@millrace/base'
+import { Draw, HEALTH } from '@millrace/base'
 import type { Network } from '@millrace/sim-world'
+import { demotedBrokers, describeDemotion } from '../../invariants/demotion-checks.ts'
+import type { Invariants } from '../../invariants/invariants.ts'
 import type { SimEnv } from '../../workload/client.ts'
 import type { Workload } from '../../workload/types.ts'
 import type { Cluster } from '../cluster/cluster.ts'
@@ -32,6 +34,7 @@ export interface LastingDeps {
   readonly plan: LastingPlan
   readonly env: SimEnv & { readonly network: Network }
   readonly cluster: Cluster
+  readonly invariants: Invariants
   readonly driver: RunDriver
   readonly workload: Workload
   readonly trace: Trace
@@ -76,6 +79,7 @@ export class LastingRun {
     await this.round('lasting-liveness', plan.isKnown ? all : others)
     trace.add('nemesis', `node ${fault.victim.id} is repaired`)
     await this.act(() => fault.repair(), S)
+    await this.awaitReadmission()
     await this.wait('takes-jobs-back', () => this.unbalanced())
     await this.round('liveness', all)
     await this.act(() => this.programs.stop())
@@ -98,6 +102,14 @@ export class LastingRun {
       for (const { machine } of this.brokers)
         machine.storage.setPersistentFault({ affects: (path) => path.includes('journal'), extraUs: 1_500 * STEADY_MS })
     return new LastingFault({ plan, cluster, network: env.network, driver, draw: this.draw }, victim, this.active())
+  }
+
+  /** Waits out both stages of a probation. All disks become fast, or the repaired node would make the others suspects. */
+  private async awaitReadmission(): Promise<void> {
+    const { driver, invariants } = this.deps
+    for (const { machine } of this.brokers) machine.storage.setPersistentFault(null)
+    const probationUs = 1_000 * (demotedBrokers(invariants.image)[0]?.demotion?.probationMs ?? HEALTH.probationMs.first)
+    await driver.waitUntil('takes-jobs-back', () => describeDemotion(invariants.image), BOUND_US + 2 * probationUs)
   }
 
   private choose(): SimNode {

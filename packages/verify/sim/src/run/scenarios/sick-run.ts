@@ -1,5 +1,5 @@
 import { assertInvariant } from '../../invariants/assert-invariant.ts'
-import { checkFloor, demotedBrokers, keepsFloor } from '../../invariants/demotion-checks.ts'
+import { checkFloor, demotedBrokers, describeDemotion, keepsFloor } from '../../invariants/demotion-checks.ts'
 import type { SteadyWriter } from '../../workload/steady-writer.ts'
 import { cutLinks, FOR_EVER_US, injectSickness } from '../faults/sickness.ts'
 import { hostOf } from '../plan/action.ts'
@@ -140,11 +140,7 @@ export class SickRun implements ScenarioRun {
     await load.awaitWrites('liveness', load.writers)
     load.stop()
     if (!this.plan.awaitsReadmission) await load.command((_, process) => disableAutoDemotion(process.client().admin))
-    const whyNot = (): string | null => {
-      const [broker] = demotedBrokers(invariants.image)
-      return broker === undefined ? null : `broker ${broker.id} has the demotion ${JSON.stringify(broker.demotion)}`
-    }
-    await driver.waitUntil('healthy-is-readmitted', whyNot, READMITTED_US)
+    await driver.waitUntil('healthy-is-readmitted', () => describeDemotion(invariants.image), READMITTED_US)
   }
 
   private writableWithout(id: number): SteadyWriter[] {
