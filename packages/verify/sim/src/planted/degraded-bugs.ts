@@ -43,7 +43,7 @@ export const SICK_BUGS: readonly PlantedBug[] = [
         'delays.map(({ lastingMs }) => lastingMs)',
         'delays.map(({ recentMs }) => recentMs)',
       ],
-      ['cluster/controller/src/health/cluster-health.ts', '({ lastingMs }) => lastingMs', '({ recentMs }) => recentMs'],
+      ['cluster/controller/src/health/cluster-health.ts', '({ lastingMs }) => lastingMs', '() => Infinity'],
     ),
   ),
   rare(
