@@ -5,6 +5,8 @@
 export const HEALTH = {
   /** The disk of the metadata log is stalled if an operation takes this long. */
   metadataDiskStallMs: 2_000,
+  /** A voter counts for can-stop only if it syncs a test entry within this time. */
+  diskTestMs: 1_000,
   /** A log directory is stalled if an operation takes this long. */
   logDiskStallSessions: 1,
   /** A broker is fenced if its connection broke and no probe can connect to it for this long. */

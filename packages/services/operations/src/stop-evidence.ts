@@ -63,7 +63,11 @@ export function groupByMachine(nodes: readonly ClusterNode[]): readonly (readonl
 
 /** Reads the state of the quorum, and of all partitions that have a replica on one of the `stopping` nodes. */
 export async function readStopEvidence(admin: Admin, stopping: readonly number[]): Promise<ReadEvidence> {
-  const { nodes, quorum } = await readNodes(admin)
+  const [{ nodes, quorum }, synced] = await Promise.all([readNodes(admin), admin.health.testVoters()])
+  const voters = voterHealth(quorum).map(({ id, isHealthy }) => ({
+    id,
+    isHealthy: isHealthy && synced?.includes(id) !== false,
+  }))
   const active = nodes.filter(({ broker }) => broker === 'active').map(({ id }) => id)
   const logDirs = await admin.logDirs
     .describe(active, BROKER_TIMEOUT)
@@ -79,7 +83,7 @@ export async function readStopEvidence(admin: Admin, stopping: readonly number[]
   )
   const backlogs = leaderBacklogs(affected, logDirs).filter(({ broker }) => stopping.includes(broker))
   const partitions = await readPartitions(admin, affected)
-  return { runningBrokers, voters: voterHealth(quorum), partitions, unknown, backlogs }
+  return { runningBrokers, voters, partitions, unknown, backlogs }
 }
 
 function leaderBacklogs(topics: readonly TopicMetadata[], logDirs: readonly LogDir[]): readonly Backlog[] {

@@ -6,9 +6,9 @@ import type { AdminHandler } from './handler.ts'
 const UNJUDGED = { suspect: false, cause: null, delayMs: 0, peerDelayMs: 0, witnesses: [], notDemotedBecause: null }
 
 /** Describes the demotion and the measured health of each registered broker. */
-export const describeBrokerHealth: AdminHandler<unknown, DescribeBrokerHealthResponse> = (
-  { image, health },
-  _request,
+export const describeBrokerHealth: AdminHandler<{ readonly testsDisks: boolean }, DescribeBrokerHealthResponse> = (
+  { image, health, quorum },
+  { testsDisks },
   reply,
 ) => {
   const report = health.report()
@@ -22,7 +22,15 @@ export const describeBrokerHealth: AdminHandler<unknown, DescribeBrokerHealthRes
       demotion: avoidsLeadership(broker) ? broker.demotion : null,
     }))
   const supportsDemotion = supports(metadataLevel(image), 'demotion')
-  reply({ errorCode: ErrorCode.NONE, errorMessage: null, supportsDemotion, overloaded: report.overloaded, brokers }, -1)
+  const response = {
+    errorCode: ErrorCode.NONE,
+    errorMessage: null,
+    supportsDemotion,
+    overloaded: report.overloaded,
+    brokers,
+  }
+  if (!testsDisks || quorum.testDisks === undefined) return reply({ ...response, syncedVoters: [] }, -1)
+  quorum.testDisks((syncedVoters) => reply(syncedVoters && { ...response, syncedVoters }, -1))
 }
 
 /** Demotes or promotes brokers for an operator. A promotion skips the probation, and forgets earlier relapses. */

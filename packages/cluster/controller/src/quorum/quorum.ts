@@ -164,6 +164,11 @@ class QuorumNode implements Quorum {
     this.#member?.driver.confirm(done)
   }
 
+  testDisks(done: (voters: readonly number[] | null) => void): void {
+    if (this.#member === null) done(null)
+    else this.#member.driver.testDisks(done)
+  }
+
   transferLeadership(isEligible: (id: number) => boolean): void {
     this.#member?.driver.transferLeadership(isEligible)
   }

@@ -26,6 +26,7 @@ import {
 } from '@millrace/raft'
 import { Applier } from './applier.ts'
 import { Confirmations } from './confirmations.ts'
+import { testDisks } from './disk-test.ts'
 import { conflictEvent } from './lost-logs.ts'
 import type { MemberStore } from './member-store.ts'
 import { watchMetadataDisk } from './metadata-disk.ts'
@@ -169,6 +170,12 @@ export class RaftDriver {
     if (this.#stopped || !this.isLeader) return done('not-leader')
     this.#changes.request(request, done)
     this.#schedule()
+  }
+
+  testDisks(done: (voters: readonly number[] | null) => void): void {
+    testDisks(this, this.#deps.world.timers, (voters) => {
+      if (!this.#stopped) done(voters)
+    })
   }
 
   transferLeadership(isEligible: (id: number) => boolean): void {

@@ -135,6 +135,8 @@ export interface Quorum {
    * never called.
    */
   confirm(done: () => void): void
+  /** Reports the voters that sync a test entry in time, or null if this node does not stay the leader. */
+  testDisks?(done: (voters: readonly number[] | null) => void): void
   /**
    * Transfers the leadership to an eligible voter that is healthy, if there is one. A transfer blocks proposals and can
    * fail, so calls that follow an attempt closely are ignored.

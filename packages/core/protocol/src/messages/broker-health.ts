@@ -16,6 +16,8 @@ export const DescribeBrokerHealthResponse = message({
     ...ERROR,
     supportsDemotion: bool,
     overloaded: bool,
+    /** With `testsDisks`, the voters that have synced a test entry in time. */
+    syncedVoters: array(int32),
     brokers: array(
       struct({
         id: int32,
@@ -35,7 +37,7 @@ export type DescribeBrokerHealthResponse = TypeOf<typeof DescribeBrokerHealthRes
 
 /** Asks the active controller which brokers are slow or demoted. */
 export const DescribeBrokerHealthApi = api(
-  message({ ...HEALTH, name: 'DescribeBrokerHealthRequest', fields: { timeoutMs: int32 } }),
+  message({ ...HEALTH, name: 'DescribeBrokerHealthRequest', fields: { timeoutMs: int32, testsDisks: bool } }),
   DescribeBrokerHealthResponse,
 )
 

@@ -73,8 +73,28 @@ export class HealthAdmin {
    */
   async describe(options: CallOptions = {}): Promise<ClusterHealth | null> {
     check('admin.health.describe', DESCRIBE, { options })
+    return this.read(options, describeHealth)
+  }
+
+  /**
+   * Has the controllers write a test entry, and returns the IDs of the voters that sync it within a second. Returns
+   * null on Apache Kafka and on Millrace before 0.3. The call needs the DESCRIBE permission on the cluster.
+   */
+  async testVoters(options: CallOptions = {}): Promise<readonly number[] | null> {
+    check('admin.health.testVoters', DESCRIBE, { options })
+    return this.read(options, async (call) => {
+      const response = await call.sendToAny(DescribeBrokerHealthApi, {
+        timeoutMs: call.requestTimeoutMs,
+        testsDisks: true,
+      })
+      checkResponse(response, 'voter health')
+      return response.syncedVoters
+    })
+  }
+
+  private async read<T>(options: CallOptions, attempt: (call: AdminCall) => Promise<T>): Promise<T | null> {
     try {
-      return await this.calls.run(options, (call) => call.retry('broker health', () => describeHealth(call)))
+      return await this.calls.run(options, (call) => call.retry('broker health', () => attempt(call)))
     } catch (error) {
       if (isUnsupported(error)) return null
       throw error
@@ -120,7 +140,10 @@ export class HealthAdmin {
 
 async function describeHealth(call: AdminCall): Promise<ClusterHealth> {
   // Any broker forwards the request, so it does not depend on one that this client cannot reach.
-  const response = await call.sendToAny(DescribeBrokerHealthApi, { timeoutMs: call.requestTimeoutMs })
+  const response = await call.sendToAny(DescribeBrokerHealthApi, {
+    timeoutMs: call.requestTimeoutMs,
+    testsDisks: false,
+  })
   checkResponse(response, 'broker health')
   const { supportsDemotion, overloaded, brokers } = response
   const leaders = brokers.filter(({ isRunning, demotion }) => isRunning && demotion === null).map(({ id }) => id)
