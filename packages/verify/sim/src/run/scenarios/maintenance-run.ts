@@ -15,7 +15,8 @@ import { disableAutoDemotion, SteadyLoad } from './steady-load.ts'
 const S = 1_000_000
 /** After an action, the quorum and the partitions that worked before must work again within this time. */
 const HARMLESS_US = 15 * S
-const STOP_ATTEMPTS = 6
+/** How long the operator keeps asking whether a node can stop. */
+const STOP_WAIT_US = 4 * S
 
 /** An operator works on a cluster in which one node is degraded. Each action must be refused or harmless. */
 export class MaintenanceRun implements ScenarioRun {
@@ -156,7 +157,8 @@ export class MaintenanceRun implements ScenarioRun {
   }
 
   private async askCanStop(id: number): Promise<StopCheck | null> {
-    for (let attempt = 0; attempt < STOP_ATTEMPTS; attempt++) {
+    const deadlineUs = this.deps.schedule.nowUs + STOP_WAIT_US
+    while (this.deps.schedule.nowUs < deadlineUs) {
       const evidence = await this.load
         .command(({ admin }) => readStopEvidence(admin, [id]))
         .catch((error: unknown) => this.refused(error))
