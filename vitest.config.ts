@@ -9,11 +9,16 @@ declare module 'vitest' {
     /** Multiplies the number of cases in random tests. `npm run hunt` raises it. */
     readonly depth: number
   }
+  interface TaskMeta {
+    /** The CPU time of a test file, without that of its child processes. */
+    cpuSeconds?: number
+  }
 }
 
 type Settings = NonNullable<TestProjectInlineConfiguration['test']>
 
 const PACKAGES = 'packages/{cli,*/*}'
+const MEDIUM = `${PACKAGES}/{test,examples}/**/*.medium.test.ts`
 const SLOW = `${PACKAGES}/test/**/*.slow.test.ts`
 const PLANTED = `${PACKAGES}/test/**/*.planted.test.ts`
 const SMOKE = 'test-e2e/test/smoke.test.ts'
@@ -57,8 +62,9 @@ export const SUITES: Readonly<Record<string, Settings>> = {
   fast: {
     ...IN_PACKAGES,
     include: [`${PACKAGES}/{test,examples}/**/*.test.ts`, SMOKE],
-    exclude: ['**/node_modules/**', SLOW, PLANTED],
+    exclude: ['**/node_modules/**', MEDIUM, SLOW, PLANTED],
   },
+  medium: { ...IN_PACKAGES, include: [MEDIUM] },
   slow: { ...IN_PACKAGES, include: [SLOW] },
   planted: { ...IN_PACKAGES, include: [PLANTED] },
   processes: {

@@ -61,7 +61,12 @@ tests_with() { # part name workers argument...
   if grep -q "^passed.* setup $1\$" "$work/steps"; then tests "${@:2}"; else record skipped 0 "$2: see \"setup $1\""; fi
 }
 
-job_test() { step "npm test" npm test -- --workers 3 --times "$work/times"; }
+job_test() {
+  step "npm test" npm test -- --workers 3 --cpu-budget --times "$work/times"
+  tests "medium tests" 3 --suite medium
+  step "simulated clusters" npm run --silent sim -- --first 18 --seeds 2 --jobs 2
+}
+
 job_lint() { step "type-aware checks" npm run --silent lint; }
 
 # Runs jobs one after the other, beside the other lanes. A lane is a process group, so that the trap can end all of it.

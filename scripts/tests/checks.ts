@@ -1,4 +1,4 @@
-// The checks that are not test files: types, lint, format, layers, docs and a few seeds of the simulator.
+// The checks that are not test files: types, lint, format, layers, docs and a seed of the simulator.
 import { spawn } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
@@ -55,10 +55,10 @@ export const QUICK_CHECKS: readonly Check[] = [
   { name: 'types', commands: ['tsconfig.source.json', ...OWN_PROJECTS].map(tsc) },
 ]
 
-/** Runs the simulator with fixed seeds, so that only a code change can make the check fail. */
+/** Runs the simulator with a fixed seed, so that only a code change can make the check fail. */
 export const SIMULATION: Check = {
   name: 'simulation',
-  commands: [['packages/verify/sim/src/cli.ts', '--first', '17', '--seeds', '3', '--jobs', '1']],
+  commands: [['packages/verify/sim/src/cli.ts', '--first', '17', '--seeds', '1', '--jobs', '1']],
 }
 
 /**
@@ -101,7 +101,9 @@ function runForFailure(args: readonly string[]): Promise<string | null> {
     child.on('error', (error) => resolve(`${error.message}\n`))
     child.on('close', (code, signal) =>
       resolve(
-        code === 0 ? null : `${Buffer.concat(output).toString()}node ${args.join(' ')} ended with ${signal ?? code}\n`,
+        code === 0
+          ? null
+          : `${Buffer.concat(output).toString()}The check ended with ${signal ?? code}. To repeat it: node scripts/run.mjs ${args.join(' ')}\n`,
       ),
     )
   })

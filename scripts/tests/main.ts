@@ -3,6 +3,8 @@ import { appendFileSync, existsSync } from 'node:fs'
 import { join, relative, resolve } from 'node:path'
 import { SUITES } from '../../vitest.config.ts'
 import { ROOT, workspacePackages } from '../workspace.ts'
+import { affectedTests, changedFiles } from './affected.ts'
+import { checkCpuBudget } from './cpu-budget.ts'
 import { parseOptions, positive, refuse } from './options.ts'
 import {
   ALL_TYPES,
@@ -22,17 +24,20 @@ import { type FileResult, runSuites, type SuitesResult } from './suites.ts'
 const BUDGET_SECONDS = 120
 const SLOWEST_FILES = 10
 
-const USAGE = `npm test                     types, lint, format, layers, docs, the fast tests, a few simulated clusters and a real one
+const USAGE = `npm test                     types, lint, format, layers, docs, the fast tests, a simulated cluster and a real one
+npm test -- --changed        the fast and medium tests that uncommitted changes affect
 npm test -- PACKAGE...       all tests of packages, the slow ones included; or of a FILE or DIRECTORY
 npm run typecheck            types of all files
 npm run lint                 types of the tests, and the lint rules that need types
 
   --suite NAME,...       only the tests of these suites: ${Object.keys(SUITES).join(', ')}
+  --since COMMIT         like --changed, for all changes since the branch left this commit
+  --cpu-budget           also fails if a fast file uses too much CPU time
   --name PATTERN         only the tests whose names match this regular expression
   --workers N            the number of test files at once (default: two for each core)
   --coverage             prints the line coverage of each package, and writes coverage/coverage-final.json
   --times FILE           appends the seconds and the path of each test file
-  --without-simulation   skips the simulated clusters
+  --without-simulation   skips the simulated cluster
   --json                 prints the results as JSON, and all else to standard error
 
 Coverage counts only the code that runs in the test processes, not in the nodes and workers that they spawn.
@@ -44,6 +49,9 @@ Coverage counts only the code that runs in the test processes, not in the nodes 
 
 const { values, positionals } = parseOptions(USAGE, {
   suite: { type: 'string' },
+  changed: { type: 'boolean', default: false },
+  since: { type: 'string' },
+  'cpu-budget': { type: 'boolean', default: false },
   name: { type: 'string' },
   workers: { type: 'string' },
   coverage: { type: 'boolean', default: false },
@@ -53,6 +61,8 @@ const { values, positionals } = parseOptions(USAGE, {
   'without-simulation': { type: 'boolean', default: false },
   json: { type: 'boolean', default: false },
 })
+
+const since = values.since ?? (values.changed ? 'HEAD' : null)
 
 interface Plan {
   readonly checks: readonly Check[]
@@ -64,6 +74,7 @@ function plan(): Plan {
   if (values.types) return { checks: [ALL_TYPES], suites: [] }
   if (values['type-aware']) return { checks: TYPE_AWARE_CHECKS, suites: [] }
   if (values.suite !== undefined) return { checks: [], suites: values.suite.split(',').map(resolveSuite) }
+  if (since !== null) return { checks: [], suites: ['fast', 'medium'] }
   if (positionals.length > 0)
     return {
       checks: [],
@@ -91,8 +102,19 @@ function toFilter(name: string): string {
   return join(relative(ROOT, resolve(name)), name.endsWith('.ts') ? '' : '/')
 }
 
+function selectFiles(): readonly string[] {
+  const named = positionals.map(toFilter)
+  if (since === null) return named
+  try {
+    const affected = affectedTests(ROOT, changedFiles(ROOT, since)).map((path) => join(path))
+    return affected.filter((path) => named.length === 0 || named.some((filter) => path.startsWith(filter)))
+  } catch (error) {
+    return refuse(`Cannot list the changes since ${since}: ${(error as Error).message}`)
+  }
+}
+
 const { checks, suites, budgetSeconds = Infinity } = plan()
-const filters = positionals.map(toFilter)
+const filters = selectFiles()
 const workers = values.workers === undefined ? undefined : positive('workers', values.workers)
 const status = new StatusLine(values.json ? process.stderr : process.stdout)
 const print = (text: string): void => void status.output.write(`${text}\n`)
@@ -101,14 +123,17 @@ function printStep({ name, passed, seconds }: Omit<CheckResult, 'output'>, detai
   print(`${passed ? 'ok    ' : 'FAILED'}  ${name.padEnd(16)}${seconds.toFixed(1).padStart(7)} s  ${detail}`.trimEnd())
 }
 
-async function runChecks(): Promise<readonly CheckResult[]> {
+function report(result: CheckResult): CheckResult {
+  status.output.write(result.output)
+  printStep(result)
+  return result
+}
+
+async function runChecks(): Promise<CheckResult[]> {
   const results: CheckResult[] = []
   for (const check of checks) {
     status.set('checks', check.name)
-    const result = await runCheck(check)
-    status.output.write(result.output)
-    printStep(result)
-    results.push(result)
+    results.push(report(await runCheck(check)))
   }
   status.set('checks', null)
   return results
@@ -116,12 +141,17 @@ async function runChecks(): Promise<readonly CheckResult[]> {
 
 async function runTests(): Promise<SuitesResult | null> {
   if (suites.length === 0) return null
+  if (since !== null && filters.length === 0) {
+    print(`The changes since ${since} affect no test.`)
+    return null
+  }
   const progress = (text: string): void => status.set('tests', `tests, ${text}`)
   progress('starting')
   const result = await runSuites({
     suites,
     filters,
     namePattern: values.name,
+    mayBeEmpty: since !== null,
     workers,
     coverage: values.coverage,
     output: status.output,
@@ -139,8 +169,8 @@ async function runTests(): Promise<SuitesResult | null> {
 
 async function printSkipped(files: readonly FileResult[]): Promise<void> {
   const skipping = files.filter(({ skipped }) => skipped > 0)
-  // Do not report skipped fast tests. They need only Node, so a skip never means that a tool is missing.
-  if (skipping.length === 0 || suites.every((suite) => suite === 'fast')) return
+  // Do not report skipped fast and medium tests. They need only Node, so no tool can be missing.
+  if (skipping.length === 0 || suites.every((suite) => suite === 'fast' || suite === 'medium')) return
   for (const { path, skipped } of skipping) print(`  ${skipped} skipped in ${path}`)
   const { unmetRequirements } = await import('./requirements.ts')
   for (const line of unmetRequirements(suites)) print(line)
@@ -154,12 +184,22 @@ function printOverBudget(seconds: number, files: readonly FileResult[]): void {
     print(`${file.seconds.toFixed(1).padStart(7)} s  ${file.path}`)
 }
 
+/** Prints the command that repeats each failed file with the same random cases. */
+function printRepeats(files: readonly FileResult[]): void {
+  const variables = ['MILLRACE_SEED', 'MILLRACE_DEPTH', 'MILLRACE_TEST_SECURED'].flatMap((name) =>
+    process.env[name] === undefined ? [] : `${name}=${process.env[name]} `,
+  )
+  for (const { path, failed } of files) if (failed > 0) print(`To repeat: ${variables.join('')}npm test -- ${path}`)
+}
+
 const [checked, tested] = await Promise.all([runChecks(), runTests()])
 status[Symbol.dispose]()
 const seconds = performance.now() / 1000
 const { files = [], coverage = [] } = tested ?? {}
 for (const { package: name, covered, lines } of coverage)
   print(`${name.padEnd(24)}${((100 * covered) / lines).toFixed(1).padStart(6)} %  ${covered} of ${lines} lines`)
+if (values['cpu-budget']) checked.push(report(checkCpuBudget(files)))
+printRepeats(files)
 if (values.name === undefined) await printSkipped(files)
 if (seconds > budgetSeconds) printOverBudget(seconds, files)
 if (values.times !== undefined)

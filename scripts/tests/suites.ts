@@ -15,6 +15,7 @@ import { owningPackage, ROOT } from '../workspace.ts'
 export interface FileResult {
   readonly path: string
   readonly seconds: number
+  readonly cpuSeconds: number
   readonly passed: number
   /** The number of failed tests. It is at least 1 if the file cannot be loaded or a hook fails. */
   readonly failed: number
@@ -41,6 +42,8 @@ export interface SuitesOptions {
   readonly filters: readonly string[]
   /** Runs only the tests whose names match this regular expression. */
   readonly namePattern: string | undefined
+  /** Whether the run passes if no file matches the filters. */
+  readonly mayBeEmpty: boolean
   readonly workers: number | undefined
   readonly coverage: boolean
   /** The stream for Vitest's output. */
@@ -95,11 +98,12 @@ export async function runSuites(options: SuitesOptions): Promise<SuitesResult> {
     },
     onCoverage: (map) => void (coverage = byPackage(map as CoverageMap)),
     onTestRunEnd: (modules, errors, reason) =>
-      void (passed = reason === 'passed' && errors.length === 0 && modules.length > 0),
+      void (passed = reason === 'passed' && errors.length === 0 && (modules.length > 0 || options.mayBeEmpty)),
   }
   const settings: CliOptions = {
     root: ROOT,
     run: true,
+    passWithNoTests: options.mayBeEmpty,
     project: [...options.suites],
     reporters: [new FailuresOnly(), results],
     coverage: { enabled: options.coverage },
@@ -122,6 +126,7 @@ function toFileResult(module: TestModule): FileResult {
   return {
     path: relative(ROOT, module.moduleId).replaceAll(sep, '/'),
     seconds: (collectDuration + duration) / 1000,
+    cpuSeconds: module.meta().cpuSeconds ?? 0,
     passed: count('passed'),
     failed: Math.max(count('failed'), module.state() === 'failed' ? 1 : 0),
     skipped: count('skipped'),
