@@ -14,7 +14,7 @@ import { type Comparison, compare, formatCompilerShare, tableRows } from './repo
 import { kafkaStreams, MILLRACE_STREAMS, type System } from './systems.ts'
 import { cleanAtSignal, program } from '../../harness/program.ts'
 
-const USAGE = `npm run bench:streams -- [--events 200000] [--queries q0,q5] [--rounds 3] [--warm-up 120] [--nodes 1] [--results file.json] [--json]
+const USAGE = `npm run e2e -- nexmark [--events 200000] [--queries q0,q5] [--rounds 3] [--warm-up 120] [--nodes 1] [--results file.json] [--json]
 
 Each query reads the events with one worker, exactly once. With Java and KAFKA_LIBS=<directory of Apache Kafka's jars> Kafka Streams does the same in turn.
 Each system runs all queries in one process. A query is repeated until the JVM's compilers use at most 5% of the CPU time, or for --warm-up seconds.

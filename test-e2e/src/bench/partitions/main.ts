@@ -7,7 +7,7 @@ import { cpuMs, hasProc, residentBytes } from '../../harness/cluster/proc.ts'
 import { ProcessCluster } from '../../harness/cluster/process-cluster.ts'
 import { program } from '../../harness/program.ts'
 
-const USAGE = `npm run bench:partitions -- [--partitions 10000] [--topic-partitions 100] [--replication 1] [--replication 3]
+const USAGE = `npm run e2e -- partitions [--partitions 10000] [--topic-partitions 100] [--replication 1] [--replication 3]
     [--settle-seconds 20] [--idle-seconds 30] [--json]
 
 Starts three nodes for each --replication (default 1 and 3). Half of the topics are created in one request, the others in one request each.

@@ -17,10 +17,10 @@ import { sum } from './usage.ts'
 import { waitForFile, warmUpUntilFile } from './warm-up.ts'
 
 const ROOT = join(import.meta.dirname, '../../../..')
-const USAGE = `npm run bench:versus -- [options]
+const USAGE = `npm run e2e -- versus [options]
 
 Measures Apache Kafka and Millrace with Kafka's Java clients, and prints tables in Markdown. Needs Linux, a JDK and Maven.
-For the latency beside other workloads on a cloud disk, see: npm run bench:versus -- neighbours --help
+For the latency beside other workloads on a cloud disk, see: npm run e2e -- versus neighbours --help
 
   --deployments a,b   of production (TLS, SASL, racks, a round trip of 1 ms between nodes), plain; default plain
   --loads a,b         of ${LOADS.map(({ name }) => name).join(', ')}; default all

@@ -9,9 +9,9 @@ import { program } from '../../harness/program.ts'
 
 const USAGE = `Plants one bug after the other into the nodes of a cluster, causes the faults that provoke it again and again, and prints which check found it.
 
-  npm run chaos:planted                     all bugs
-  npm run chaos:planted -- --only follower  only bugs with this text in their names
-  npm run chaos:planted -- --healthy        the same faults without the bugs: nothing may be found
+  npm run e2e -- chaos-planted                  all bugs
+  npm run e2e -- chaos-planted --only follower  only bugs with this text in their names
+  npm run e2e -- chaos-planted --healthy        the same faults without the bugs: nothing may be found
 
   --minutes N   how long the faults of each bug happen at most (default: 3)
   --bail        exits at the first bug that is not found

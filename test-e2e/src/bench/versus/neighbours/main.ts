@@ -12,7 +12,7 @@ import { type Neighbour, NEIGHBOURS, until } from './neighbours.ts'
 import { type Measurement, type Result, tables } from './report.ts'
 import { RECORD_BYTES, Site } from './site.ts'
 
-const USAGE = `npm run bench:versus -- neighbours [options]
+const USAGE = `npm run e2e -- versus neighbours [options]
 
 Measures the p99 of a producer of 100 small records a second beside other workloads, on a model of a cloud disk.
 Needs root on Linux, kcat, gcc, pkg-config, libfuse3-dev and e2fsprogs, and for Kafka a JDK and Maven.
