@@ -14,14 +14,22 @@ export function parseJson(text: string, numbers?: (source: string, value: number
   try {
     const value: unknown = JSON.parse(text)
     checkNesting(nestingDepth(text))
-    if (numbers === undefined) return value
-    return JSON.parse(text, (_key, part: unknown, context?: { readonly source?: string }) =>
-      typeof part === 'number' ? numbers(context?.source ?? String(part), part) : part,
-    )
+    return numbers === undefined ? value : parseNumbers(text, numbers)
   } catch (error) {
     if (error instanceof InvalidSchema) throw error
     throw new InvalidSchema(`the schema is not JSON: ${(error as Error).message}`)
   }
+}
+
+function parseNumbers(text: string, numbers: (source: string, value: number) => unknown): unknown {
+  return JSON.parse(text, (_key, part: unknown, context?: { readonly source?: string }) =>
+    typeof part === 'number' ? numbers(context?.source ?? String(part), part) : part,
+  )
+}
+
+/** Parses JSON that will be serialized again, so that large integers keep their digits. No schema limits apply. */
+export function parseToWrite(text: string): unknown {
+  return parseNumbers(text, exactInteger)
 }
 
 /** Matches a string or a comment. Unterminated ones match too, which keeps the running time linear. */
@@ -102,11 +110,53 @@ function exactInteger(source: string, value: number): unknown {
 /** Writes numbers as Java does: `1.0` keeps its fraction and differs from `1`. */
 export function numberOfJava(source: string, value: number): unknown {
   if (/^-?\d+$/.test(source)) return exactInteger(source, value)
-  const size = Math.abs(value)
-  if (size === 0 || (size >= 1e-3 && size < 1e7))
-    return Number.isInteger(value) ? rawJSON(`${source.startsWith('-') ? '-' : ''}${size}.0`) : value
-  const [digits = '', exponent = ''] = value.toExponential().split('e')
-  return Number.isFinite(value)
-    ? rawJSON(`${digits.includes('.') ? digits : `${digits}.0`}E${Number(exponent)}`)
-    : value
+  const java = doubleJson(value)
+  return Number.isFinite(value) && java !== String(value) ? rawJSON(java) : value
+}
+
+// oxlint-disable-next-line no-control-regex
+const ESCAPED = /[\u0000-\u001f\ud800-\udfff]/
+
+/** Serializes a string as Jackson does: characters beyond 16 bits become two escapes, and hex digits are uppercase. */
+export function textJson(text: string): string {
+  const json = JSON.stringify(text)
+  if (!ESCAPED.test(text)) return json
+  return json
+    .replaceAll(/\\\\|\\u00[01][0-9a-f]/g, (escape) => escape.slice(0, 2) + escape.slice(2).toUpperCase())
+    .replaceAll(/[\ud800-\udfff]/g, (half) => `\\u${half.charCodeAt(0).toString(16).toUpperCase()}`)
+}
+
+/** Formats a 64-bit float as JSON in Java's notation, such as `1.0E10`. */
+export function doubleJson(value: number): string {
+  if (!Number.isFinite(value)) return `"${value}"`
+  return javaNumber(value, Math.abs(value).toExponential())
+}
+
+/** Formats a 32-bit float as JSON, with the fewest digits that identify it. */
+export function floatJson(value: number): string {
+  const rounded = Math.fround(value)
+  if (!Number.isFinite(rounded)) return `"${rounded}"`
+  let digits = 0
+  while (digits < 8 && Math.fround(Number(rounded.toExponential(digits))) !== rounded) digits++
+  return javaNumber(rounded, Math.abs(rounded).toExponential(digits))
+}
+
+/** Formats a schemaless number as JSON. */
+export function numberJson(value: number): string {
+  return Number.isSafeInteger(value) && !Object.is(value, -0) ? String(value) : doubleJson(value)
+}
+
+/**
+ * Reformats `d.ddde±n` like Java's `Double.toString`: always with a decimal point, and with an exponent only outside
+ * the range 0.001 to 10,000,000.
+ */
+function javaNumber(value: number, exponential: string): string {
+  const sign = value < 0 || Object.is(value, -0) ? '-' : ''
+  const [mantissa = '', power = '0'] = exponential.split('e')
+  const digits = mantissa.replace('.', '').replace(/0+$/, '') || '0'
+  const exponent = Number(power)
+  if (exponent < -3 || exponent >= 7) return `${sign}${digits[0]}.${digits.slice(1) || '0'}E${exponent}`
+  if (exponent < 0) return `${sign}0.${'0'.repeat(-exponent - 1)}${digits}`
+  const whole = digits.slice(0, exponent + 1).padEnd(exponent + 1, '0')
+  return `${sign}${whole}.${digits.slice(exponent + 1) || '0'}`
 }

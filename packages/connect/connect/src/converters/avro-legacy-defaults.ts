@@ -7,7 +7,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { Schema } from '../schema.ts'
 import { DataError } from './data-error.ts'
-import { LongNumber } from './json-text.ts'
+import { LongNumber } from './long-numbers.ts'
 import { decodeValue, encodeValue } from './json-values.ts'
 
 const FORMAT = 'millrace.default.format'

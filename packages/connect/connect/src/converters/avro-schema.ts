@@ -1,5 +1,5 @@
 import { getOrInsert } from '@millrace/base'
-import { hasValidDefault, InvalidSchema, type KnownTypes, parseType } from '@millrace/schema-model'
+import { hasValidDefault, InvalidSchema, type KnownTypes, parseToWrite, parseType } from '@millrace/schema-model'
 import { isDeepStrictEqual } from 'node:util'
 import {
   DATE,
@@ -17,7 +17,7 @@ import { defaultMark, withLegacyDefault } from './avro-legacy-defaults.ts'
 import { avroFieldNames, avroTypeName } from './avro-names.ts'
 import { isUnionSchema, RECURSIVE, unionSchema } from './avro-unions.ts'
 import { DataError } from './data-error.ts'
-import { LongNumber, parseToWrite } from './json-text.ts'
+import { LongNumber } from './long-numbers.ts'
 import { encodeValue } from './json-values.ts'
 
 /** An Avro schema in JSON form, with the `connect.…` properties of Confluent's converter. */

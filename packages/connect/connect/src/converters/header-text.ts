@@ -1,9 +1,9 @@
+import { floatJson, textJson } from '@millrace/schema-model'
 import { type Data, NOTHING } from '../record.ts'
 import { DATE, DECIMAL, type Schema, type SchemaType, STRING, TIME, TIMESTAMP } from '../schema.ts'
 import { toText } from '../transforms/cast.ts'
 import type { Converter } from './converter.ts'
 import { isDecimal } from './decimal.ts'
-import { floatJson, textJson } from './json-text.ts'
 
 const NUMBER = /^[+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:[eE][+-]?\d+)?$/
 /** Numbers with more digits stay strings. They would be slow to convert, and no database supports them. */

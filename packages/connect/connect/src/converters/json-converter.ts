@@ -4,7 +4,7 @@ import type { Schema } from '../schema.ts'
 import type { Converter, Encoded } from './converter.ts'
 import { DataError } from './data-error.ts'
 import { schemaFromJson, schemaJson } from './json-schema.ts'
-import { parseExactly } from './json-text.ts'
+import { parseExactly } from './long-numbers.ts'
 import { decodeValue, encodeValue, type ValueOptions } from './json-values.ts'
 
 export const JSON_CONFIG = {

@@ -1,6 +1,6 @@
 import type { Schema as RegisteredSchema } from '@millrace/registry'
 import { DataError } from './data-error.ts'
-import { parseExactly } from './json-text.ts'
+import { parseExactly } from './long-numbers.ts'
 
 /** A subschema: an object with keywords, or `true`, which matches anything. */
 export type Subschema = Readonly<Record<string, unknown>>

@@ -2,7 +2,7 @@ import { type NullOptions, orDefault, type Schema } from '../schema.ts'
 import { DataError, withFieldName } from './data-error.ts'
 import { isDecimal } from './decimal.ts'
 import { hasTextKeys, isAnyJson, isOneOf, enumSymbols } from './json-schema-names.ts'
-import { LongNumber } from './json-text.ts'
+import { LongNumber } from './long-numbers.ts'
 import { anyJson, decodeValue } from './json-values.ts'
 
 export interface JsonReader {

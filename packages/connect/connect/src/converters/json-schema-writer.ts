@@ -1,7 +1,7 @@
+import { parseToWrite, textJson } from '@millrace/schema-model'
 import { DECIMAL, orDefault, type Schema } from '../schema.ts'
 import { DataError, withFieldName, describeValue } from './data-error.ts'
 import { hasTextKeys, isAnyJson, isOneOf, JSON_ENUM, enumSymbols } from './json-schema-names.ts'
-import { parseToWrite, textJson } from './json-text.ts'
 import { encodeValue, type ValueOptions } from './json-values.ts'
 
 /** How the JSON schemas of structs are written. */

@@ -1,7 +1,7 @@
 import { getOrInsert } from '@millrace/base'
+import { textJson } from '@millrace/schema-model'
 import type { Field, Schema, SchemaType } from '../schema.ts'
 import { DataError } from './data-error.ts'
-import { textJson } from './json-text.ts'
 import { decodeValue, encodeValue } from './json-values.ts'
 
 const NAMES: Readonly<Partial<Record<SchemaType, string>>> = { float32: 'float', float64: 'double' }

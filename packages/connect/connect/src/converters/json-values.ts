@@ -1,8 +1,9 @@
 import { getOrInsert } from '@millrace/base'
+import { doubleJson, floatJson, numberJson, textJson } from '@millrace/schema-model'
 import { type NullOptions, orDefault, type Schema } from '../schema.ts'
 import { DataError, withFieldName } from './data-error.ts'
 import { decimalBytes, decimalText, isDecimal, decimalScale, parseInteger } from './decimal.ts'
-import { doubleJson, floatJson, LongNumber, numberJson, textJson } from './json-text.ts'
+import { LongNumber } from './long-numbers.ts'
 
 export interface ValueOptions extends NullOptions {
   /** Whether decimals are written as numbers instead of Base64 bytes. */

@@ -10,7 +10,7 @@ import {
   localDomains,
   originProblem,
 } from '@millrace/http-auth'
-import { parseExactly } from '../converters/json-text.ts'
+import { parseExactly } from '../converters/long-numbers.ts'
 import { anyJson, decodeValue } from '../converters/json-values.ts'
 import type { RestWorker } from './rest-worker.ts'
 import { addConnectorRoutes } from './connector-routes.ts'

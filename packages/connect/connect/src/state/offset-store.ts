@@ -1,7 +1,7 @@
 import { getOrInsert } from '@millrace/base'
 import { isAccessError } from '@millrace/client'
 import { anyJson, decodeValue } from '../converters/json-values.ts'
-import { parseExactly } from '../converters/json-text.ts'
+import { parseExactly } from '../converters/long-numbers.ts'
 import type { SourceMap, SourcePosition } from '../record.ts'
 import { mapKey } from '../settings/map-key.ts'
 import { type NewRecord, type StoredRecord, TopicLog, type TopicLogDeps, type TopicLogSettings } from './topic-log.ts'

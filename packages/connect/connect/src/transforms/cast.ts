@@ -1,7 +1,7 @@
+import { doubleJson, floatJson } from '@millrace/schema-model'
 import type { ConfigKeys } from '../config.ts'
 import { DataError } from '../converters/data-error.ts'
 import { isDecimal, parseInteger } from '../converters/decimal.ts'
-import { doubleJson, floatJson } from '../converters/json-text.ts'
 import { type Data, isNull } from '../record.ts'
 import { DATE, type NullOptions, orDefault, type Schema, type SchemaType, TIME, TIMESTAMP } from '../schema.ts'
 import { cacheBySchema, requireFields, KAFKA, onKeyOrValue, type TransformClass, withFields } from './transformation.ts'

@@ -1,6 +1,6 @@
 import type { ConfigKeys, ConfigOf } from '../config.ts'
 import { DataError } from '../converters/data-error.ts'
-import { parseExactly } from '../converters/json-text.ts'
+import { parseExactly } from '../converters/long-numbers.ts'
 import { decodeValue } from '../converters/json-values.ts'
 import { type Data, type Header, isTombstone } from '../record.ts'
 import { OPTIONAL_STRING, type Schema, TIMESTAMP } from '../schema.ts'

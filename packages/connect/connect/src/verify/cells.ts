@@ -1,6 +1,6 @@
 import { decimalText, isDecimal, parseInteger } from '../converters/decimal.ts'
 import { anyJson, decodeValue, encodeValue } from '../converters/json-values.ts'
-import { parseExactly } from '../converters/json-text.ts'
+import { parseExactly } from '../converters/long-numbers.ts'
 import { isUnavailable, placeholderTest } from '../record.ts'
 import { DATE, type Schema, TIME, TIMESTAMP } from '../schema.ts'
 import type { Cell, ComparedColumn, SourceVerifier } from '../verifier.ts'

@@ -1,6 +1,6 @@
 import type { ConsumedRecord } from '@millrace/client'
 import { isDecimal } from '../converters/decimal.ts'
-import { parseExactly } from '../converters/json-text.ts'
+import { parseExactly } from '../converters/long-numbers.ts'
 import { anyJson, decodeValue } from '../converters/json-values.ts'
 import { type Data, NOTHING, type SourceRecord } from '../record.ts'
 import type { Schema } from '../schema.ts'

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
 import { decodeValue, encodeValue } from '../../src/converters/json-values.ts'
-import { parseExactly } from '../../src/converters/json-text.ts'
+import { parseExactly } from '../../src/converters/long-numbers.ts'
 import { type Data, isTombstone } from '../../src/record.ts'
 import { type Schema, STRING } from '../../src/schema.ts'
 import { TRANSFORMATIONS, transformChain, transformed } from '../../src/transforms/chain.ts'
