@@ -3,7 +3,7 @@ FROM node:24-bookworm-slim AS build
 WORKDIR /src
 COPY package.json ./
 RUN npm install --prefix /opt/pnpm --ignore-scripts --no-audit --no-fund "$(node -p "require('./package.json').packageManager")"
-COPY pnpm-lock.yaml pnpm-workspace.yaml tsconfig.base.json tsconfig.build.json LICENSE ./
+COPY pnpm-lock.yaml pnpm-workspace.yaml tsconfig.base.json tsconfig.build.json LICENSE NOTICE ./
 COPY scripts scripts
 COPY proto proto
 COPY packages packages
@@ -13,7 +13,7 @@ ARG SOURCE_COMMIT
 RUN /opt/pnpm/node_modules/.bin/pnpm install --frozen-lockfile --ignore-scripts --filter millrace --reporter append-only \
  && node scripts/build.mjs \
  && mkdir -p /opt/millrace /var/lib/millrace \
- && cp -r package.json pnpm-lock.yaml pnpm-workspace.yaml LICENSE proto dist /opt/millrace \
+ && cp -r package.json pnpm-lock.yaml pnpm-workspace.yaml LICENSE NOTICE proto dist /opt/millrace \
  && cd /opt/millrace \
  && /opt/pnpm/node_modules/.bin/pnpm install --prod --frozen-lockfile --ignore-scripts --reporter append-only \
  && chmod +x dist/main.js \

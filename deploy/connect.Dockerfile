@@ -3,7 +3,7 @@ FROM node:24-bookworm-slim AS build
 WORKDIR /src
 COPY package.json ./
 RUN npm install --prefix /opt/pnpm --ignore-scripts --no-audit --no-fund "$(node -p "require('./package.json').packageManager")"
-COPY pnpm-lock.yaml pnpm-workspace.yaml tsconfig.base.json tsconfig.build.json LICENSE ./
+COPY pnpm-lock.yaml pnpm-workspace.yaml tsconfig.base.json tsconfig.build.json LICENSE NOTICE ./
 COPY scripts scripts
 COPY proto proto
 COPY packages packages

@@ -10,6 +10,7 @@ import { tmpdir } from 'node:os'
 import { dirname, join, posix } from 'node:path'
 import { type OutputChunk, type OutputOptions, rolldown } from 'rolldown'
 import { BUNDLED_REQUIRE, lazyPackages, findLazyPackages, moduleUrl, readableImports } from './bundle-plugins.ts'
+import { writeLicenses } from './bundled-licenses.ts'
 import { Declarations } from './declarations.ts'
 import { KAFKAJS_MANIFEST, writeKafkajsLayout } from './kafkajs-layout.ts'
 import { nodeCheck, nodeRefusal } from './node-check.ts'
@@ -200,7 +201,7 @@ export class PackageBuilder {
     const needsProto = chunks.some(({ code }) => code.includes('/peer.proto'))
     if (needsProto && target !== this.root) cpSync(join(this.root, 'proto'), join(target, 'proto'), { recursive: true })
     // The console expects its assets in the directory above its code.
-    if (chunks.some(({ code }) => code.includes('"console.css"'))) await this.writeAssets(join(dist, 'assets'))
+    if (chunks.some(({ code }) => code.includes('"console.css"'))) await this.writeAssets(dist)
     if (chunks.some(({ code }) => code.includes(`"${S3_BUNDLE}"`)))
       await writeS3Bundle(this.source('s3', 'index.ts'), dist)
     return new Set([...imports, ...externalImports(chunks)])
@@ -244,8 +245,8 @@ export class PackageBuilder {
       // Jest supports `import()` only behind a Node flag.
       dynamicImportInCjs: false,
     })
-    if (chunks.some(({ moduleIds }) => moduleIds.some((id) => id.includes(join('node_modules', ONLY_MODULE)))))
-      cpSync(join(this.root, 'node_modules', ONLY_MODULE, 'LICENSE.md'), join(dist, `${ONLY_MODULE}.LICENSE.md`))
+    const moduleIds = chunks.flatMap((chunk) => chunk.moduleIds)
+    writeLicenses(dist, 'commonjs', moduleIds)
     return chunks
   }
 
@@ -279,11 +280,13 @@ export class PackageBuilder {
   }
 
   /** Writes the console's browser assets: the style sheet and a single script bundle. */
-  private async writeAssets(directory: string): Promise<void> {
+  private async writeAssets(dist: string): Promise<void> {
+    const directory = join(dist, 'assets')
     const source = this.packageDirectory('console')
     const bundle = await rolldown({ input: join(source, 'browser', 'main.ts'), platform: 'browser' })
-    await bundle.write({ file: join(directory, 'console.js'), format: 'iife', minify: true })
+    const { output } = await bundle.write({ file: join(directory, 'console.js'), format: 'iife', minify: true })
     await bundle.close()
+    writeLicenses(dist, 'console', output[0].moduleIds)
     cpSync(join(source, 'assets', 'console.css'), join(directory, 'console.css'))
   }
 
@@ -341,7 +344,7 @@ export class PackageBuilder {
     return found
   }
 
-  /** Writes the manifest, the README and the license. The CLI package uses the root package.json as its manifest. */
+  /** Writes the manifest, README, LICENSE and NOTICE. The CLI package uses the root package.json as its manifest. */
   private describe(name: string, to: string, changes: object): void {
     const { directory, manifest: own } = this.packages.get(name) as Package
     const source = name === COMMAND_LINE ? readManifest(this.root) : own
@@ -350,7 +353,7 @@ export class PackageBuilder {
     writeFileSync(join(to, 'package.json'), `${JSON.stringify(manifest, null, 2)}\n`)
     const readme = readFileSync(join(this.root, directory, 'README.md'), 'utf8')
     writeFileSync(join(to, 'README.md'), withoutRelativeLinks(readme, directory))
-    cpSync(join(this.root, 'LICENSE'), join(to, 'LICENSE'))
+    for (const file of ['LICENSE', 'NOTICE']) cpSync(join(this.root, file), join(to, file))
   }
 }
 

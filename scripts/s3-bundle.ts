@@ -1,10 +1,9 @@
 // Bundles the S3 client and the required parts of the AWS SDK into one file, for the packages that can run a Millrace
 // node. The full SDK would account for a fifth of their install size, and few nodes use S3. Packages that call the SDK
 // directly keep it as a regular dependency.
-import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type Plugin, rolldown } from 'rolldown'
-import { readManifest } from './workspace.ts'
+import { writeLicenses } from './bundled-licenses.ts'
 
 /** The bundle's path, relative to a subdirectory of `dist`. It is CommonJS, so both module systems can load it. */
 export const S3_BUNDLE = '../s3.cjs'
@@ -37,20 +36,5 @@ export async function writeS3Bundle(input: string, dist: string): Promise<void> 
     dynamicImportInCjs: false,
   })
   await bundle.close()
-  const directories = output[0].moduleIds.flatMap(
-    (id) => /^.*node_modules[\\/](?:@[^\\/]+[\\/])?[^\\/]+/.exec(id)?.[0] ?? [],
-  )
-  const licenses = Map.groupBy(new Set(directories.toSorted()), readLicense)
-  const sections = Array.from(licenses, ([text, same]) => `${same.map(readTitle).join('\n')}\n\n${text}`)
-  writeFileSync(join(dist, 's3.LICENSE.txt'), sections.join('\n\n'))
-}
-
-function readTitle(directory: string): string {
-  const { name, version, license } = readManifest(directory)
-  return `${name} ${version} (${license})`
-}
-
-function readLicense(directory: string): string {
-  const names = readdirSync(directory).filter((name) => /^(?:LICENSE|NOTICE)/i.test(name))
-  return names.map((name) => readFileSync(join(directory, name), 'utf8')).join('\n')
+  writeLicenses(dist, 's3', output[0].moduleIds)
 }
