@@ -1,13 +1,4 @@
-import {
-  assert,
-  type Entry,
-  runInTurns,
-  type IoError,
-  LIMITS,
-  type Timer,
-  type Timers,
-  TurnBudget,
-} from '@millrace/base'
+import { assert, type Entry, type IoError, LIMITS, runInTurns, type Timer, type Timers, TurnBudget } from '@millrace/base'
 import type { VoterSet, VotersCodec } from '@millrace/raft'
 import type { MemberLog } from './member-log.ts'
 import { snapshotVoterSet, type Snapshot } from './snapshot-format.ts'
@@ -121,6 +112,8 @@ export class Applier {
     let applied = 0
     for (const { index, term, kind, payload } of entries) {
       if (this.#budget.isSpent) break
+      assert(index === this.index + 1, 'entries are applied once each, without a gap')
+      assert(index <= this.#commitIndex, 'only committed entries are applied')
       applied++
       this.index = index
       this.term = term

@@ -1,13 +1,4 @@
-import {
-  type DiskWatchdog,
-  type Done,
-  type IoError,
-  LIMITS,
-  runInTurns,
-  type Steps,
-  type Uuid,
-  type World,
-} from '@millrace/base'
+import { assert, type DiskWatchdog, type Done, type IoError, LIMITS, runInTurns, type Steps, type Uuid, type World } from '@millrace/base'
 import type { Applier } from './applier.ts'
 import { snapshotCall } from './metadata-disk.ts'
 import type { SnapshotFiles, SnapshotId } from './snapshot-files.ts'
@@ -109,6 +100,7 @@ export class SnapshotWriter {
   #written(point: SnapshotId & { readonly trimTo: number }, error: IoError | null): void {
     this.#isBusy = false
     if (this.#stopped) return
+    assert(error !== null || this.#deps.files.has(point), 'the log is trimmed only after its snapshot is on disk')
     // A failed write, as on a full disk, is not fatal. The log just grows until a later snapshot succeeds.
     if (error !== null)
       this.#deps.world.log.warn(

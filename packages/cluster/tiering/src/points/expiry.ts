@@ -1,4 +1,4 @@
-import { toChunks, type Uuid } from '@millrace/base'
+import { assert, toChunks, type Uuid } from '@millrace/base'
 import { NO_TIER_HEAD, partitionIdKey, type TierHead } from '@millrace/metadata'
 import { type Owner, ownerName } from '../ownership/owners.ts'
 import { type Bucket, mapConcurrently } from '../restore/bucket.ts'
@@ -69,7 +69,9 @@ export async function expirePoints(bucket: Bucket, options: ExpiryOptions): Prom
   // Consider only this cluster and its predecessors, because an unrelated cluster's objects may have been copied here.
   const isOurs = ({ owner }: { owner: Owner }): boolean => owner.token === token || owner.counter < counter
   const points = (await listPoints(bucket)).filter(isOurs)
-  await mapConcurrently(points.splice(0, expiredCount(points, options)), ({ key }) => bucket.remove(key))
+  const expired = points.splice(0, expiredCount(points, options))
+  assert(expired.length === 0 || points.length > 0, 'the newest restore point never expires')
+  await mapConcurrently(expired, ({ key }) => bucket.remove(key))
   const kept = new Map<string, References>()
   for (const [name, own] of Map.groupBy(points, ({ owner }) => ownerName(owner)))
     kept.set(name, await readReferences(bucket, own))

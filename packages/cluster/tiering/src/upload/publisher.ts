@@ -1,4 +1,4 @@
-import { IoError, LIMITS } from '@millrace/base'
+import { assert, IoError, LIMITS } from '@millrace/base'
 import { effectiveLogStart, type TierCommit, type TierHead } from '@millrace/metadata'
 import { newObjectName, objectKey, type ObjectKind, partitionPrefix } from '../format/keys.ts'
 import { totalSpanBytes, manifestExtent } from '../format/manifest.ts'
@@ -146,6 +146,7 @@ export class Publisher implements Job {
   private *writeManifest(draft: Draft, newName: (kind: ObjectKind) => string): Task<NonNullable<Draft['proposal']>> {
     const { id: partition, leaderEpoch } = this.led
     const head = this.led.head()
+    assert(head.version === draft.base.version, 'a manifest follows the tier head that its objects are named after')
     const startOffset = effectiveLogStart(head, this.led.localStart())
     const old = yield* committedManifest(partition, head)
     const all = { startOffset, pages: old.pages, segments: [...old.segments, ...draft.segments] }

@@ -1,6 +1,6 @@
-import { IoError, type ObjectPage } from '@millrace/base'
+import { assert, IoError, type ObjectPage } from '@millrace/base'
 import type { TierHead } from '@millrace/metadata'
-import { objectKey, type ObjectOrigin, parseObjectName, partitionPrefix } from '../format/keys.ts'
+import { objectKey, type ObjectOrigin, parseObjectName, partitionPrefix, TOPICS_PREFIX } from '../format/keys.ts'
 import { committedManifest, committedPage, isLost } from './committed-manifest.ts'
 import type { PrefixCount, Inventory } from './inventory.ts'
 import type { LeaderPartition } from './leader-partition.ts'
@@ -105,6 +105,7 @@ export class Sweeper implements Job {
 
   /** Runs a task that writes these objects. If it fails, they are removed in reverse order. */
   *writing<T>(names: readonly string[], task: Task<T>): Task<T> {
+    assert(this.writingSinceUs === null, 'a partition has one upload at a time, so that a sweep can spare it')
     this.writingSinceUs = this.led.nowUs()
     try {
       return yield* task
@@ -279,6 +280,7 @@ export function* removeListed(
   isGarbage: (name: string) => boolean,
   counters: SweepCounters,
 ): Task<number> {
+  assert(prefix.length > TOPICS_PREFIX.length, 'a removal never covers all topics')
   let others = 0
   const isGarbageManifest = (name: string): boolean => {
     if (!isGarbage(name)) return false

@@ -1,3 +1,4 @@
+import { assert } from '@millrace/base'
 import { pause } from '../pause.ts'
 import type { NewRecord } from '../state/topic-log.ts'
 import type { DeliveryDeps } from './source-delivery.ts'
@@ -80,6 +81,7 @@ export class ExactlyOnceDelivery implements Delivery {
     const { open } = this
     const { offsets, connector, committed } = this.deps
     if (open === null) return
+    assert(!this.hasFailed, 'no transaction commits after one has failed')
     this.open = null
     const { all, present } = open.positions
     const topic = offsets.topic.topic
@@ -87,6 +89,7 @@ export class ExactlyOnceDelivery implements Delivery {
     this.hasFailed = true
     const sent = await open.commit(records.map((record) => ({ topic, ...record })))
     this.hasFailed = false
+    assert(sent.length === records.length, 'a transaction commits every source offset')
     offsets.topic.applyCommitted(
       sent.map(({ partition, offset }, at) => ({ ...(records[at] as NewRecord), partition, offset })),
     )

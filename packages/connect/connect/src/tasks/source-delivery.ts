@@ -1,3 +1,4 @@
+import { assert } from '@millrace/base'
 import { KafkaError, type Producer, type ProducerRecord, SendAllError } from '@millrace/client'
 import { pause } from '../pause.ts'
 import type { SourcePosition, SourceRemoval } from '../record.ts'
@@ -193,6 +194,7 @@ export class AtLeastOnceDelivery implements Delivery {
     const positions = new Positions()
     for (const part of written) positions.addAll(part.positions.all)
     await offsets.topic.write(offsets.toRecords(connector, positions.all), offsetProducer)
+    assert(this.sent[written.length - 1] === written.at(-1), 'only the batches of an offset commit leave the queue')
     this.sent.splice(0, written.length)
     await committed(positions.present)
   }

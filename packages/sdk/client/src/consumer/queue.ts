@@ -1,3 +1,4 @@
+import { assert } from '@millrace/base'
 import type { BatchReader } from '../records/batch-reader.ts'
 import type { ConsumedRecord } from '../records/record.ts'
 import { Entry, EntryList, KeyQueues } from './entries.ts'
@@ -237,6 +238,7 @@ export class RecordQueue {
   done(entry: Entry): void {
     if (entry.isDone) return
     if (entry.older === null) {
+      assert(entry === this.entries.oldest, 'the offset to commit never passes an unfinished record')
       this.handled = entry.newer?.from ?? this.taken
       this.handledEpoch = entry.newer?.fromEpoch ?? this.takenEpoch
     }

@@ -1,4 +1,4 @@
-import { ZERO_UUID } from '@millrace/base'
+import { assert, ZERO_UUID } from '@millrace/base'
 import { type PendingRecord, ProducerBatch } from './batch.ts'
 import { isSameDelivery } from './delivery.ts'
 import type { PartitionSequence } from './idempotence.ts'
@@ -104,6 +104,7 @@ export class PartitionQueue {
 
   /** Switches to a new topic ID, after the topic was given its first ID or was recreated. Nothing may be in flight. */
   beginTopic(topicId: string): void {
+    assert(!this.hasInFlight, 'the topic ID changes only while no batch is in flight')
     if (this.topicId !== ZERO_UUID) this.sequence?.beginLog()
     this.topicId = topicId
   }
@@ -188,6 +189,7 @@ export class PartitionQueue {
    * empty.
    */
   take(): ProducerBatch {
+    assert(!this.busy, 'a batch is sent only if the broker can keep it in sequence')
     if (this.unresolvedCount > 0 && !this.hasWitness) for (const waiting of this.batches) waiting.isUnresolved = false
     const batch = this.batches.splice(this.unresolvedCount, 1)[0] as ProducerBatch
     batch.compact()
@@ -203,6 +205,7 @@ export class PartitionQueue {
    * outcome must have been written too. Removes and returns those batches.
    */
   written(batch: ProducerBatch): readonly ProducerBatch[] {
+    assert(this.sentBefore.has(batch) && !this.failed.has(batch), 'only a batch in flight is acknowledged')
     if (batch.numbers !== null) this.sequence?.confirm(batch.numbers)
     this.inFlight.splice(this.inFlight.indexOf(batch), 1)
     this.sentBefore.delete(batch)
@@ -242,6 +245,7 @@ export class PartitionQueue {
   }
 
   notWritten(batch: ProducerBatch, outcome: unknown): void {
+    assert(this.sentBefore.has(batch), 'only a batch in flight can fail')
     this.failed.set(batch, outcome)
   }
 
@@ -275,6 +279,7 @@ export class PartitionQueue {
    * flight. Returns false, and has no effect, if one of these batches may have been written.
    */
   reclaimSequences({ numbers, maybeWritten }: ProducerBatch): boolean {
+    assert(!this.hasInFlight, 'sequence numbers are reused only while no batch is in flight')
     if (numbers === null || maybeWritten || this.batches.some((later) => later.maybeWritten)) return false
     this.sequence?.giveBack(numbers)
     this.resetSequences()

@@ -1,4 +1,4 @@
-import { partitionKey } from '@millrace/base'
+import { assert, partitionKey } from '@millrace/base'
 import type { TopicPartition } from '../../records/topic-partition.ts'
 
 /**
@@ -63,7 +63,9 @@ export class CommitQueue<Commit> {
 
   private async run({ partitions, send }: Turn<Commit>): Promise<void> {
     this.inFlight++
+    const others = this.busy.size
     for (const name of partitions) this.busy.add(name)
+    assert(this.busy.size === others + partitions.size, 'a partition is in only one commit request at a time')
     await send()
     for (const name of partitions) this.busy.delete(name)
     this.inFlight--
