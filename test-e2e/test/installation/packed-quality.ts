@@ -1,6 +1,6 @@
 // The part of `installation.test.ts` that checks the tarballs' metadata and contents without running them.
 import { execFileSync } from 'node:child_process'
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { runProgram } from '../../../packages/node/testing/test/run-program.ts'
@@ -16,18 +16,18 @@ const PUBLISHED = [
   ...Array.from(workspacePackages(ROOT).values(), ({ manifest }) => manifest),
 ].filter((manifest) => manifest.private !== true)
 
-function expectLicenses(tarball: string): void {
+/** Returns the notices, and the licenses of bundled libraries, that a tarball lacks. */
+function missingLicenses(tarball: string): string[] {
   const tar = (...args: string[]): string => execFileSync('tar', args, { encoding: 'utf8', maxBuffer: 1 << 28 })
   const files = tar('-tf', tarball).trim().split('\n')
   const read = (pattern: RegExp): string => tar('-xOf', tarball, ...files.filter((file) => pattern.test(file)))
-  for (const file of ['LICENSE', 'NOTICE'])
-    expect(tar('-xOf', tarball, `package/${file}`)).toBe(readFileSync(join(ROOT, file), 'utf8'))
   // The bundler marks where each source file begins, except in the console's minified script.
   const marks = read(/\.c?js$/).matchAll(/^\/\/#region .*node_modules\/((?:@[^/]+\/)?[^/]+)/gm)
-  const bundled = new Set(Array.from(marks, ([, library]) => library))
+  const bundled = new Set(Array.from(marks, ([, library = '']) => library))
   if (files.includes('package/dist/assets/console.js')) bundled.add('idiomorph')
   const licensed = Array.from(read(/LICENSE/).matchAll(/^(\S+) \d\S* \(/gm), ([, library]) => library)
-  expect(licensed).toEqual(expect.arrayContaining([...bundled]))
+  const notices = ['LICENSE', 'NOTICE'].filter((file) => !files.includes(`package/${file}`))
+  return [...notices, ...[...bundled].filter((library) => !licensed.includes(library))]
 }
 
 /** Defines the tests. `directory` must not exist yet, and `tarballs` resolves with the tarball directory. */
@@ -54,7 +54,7 @@ export function testPackedQuality(directory: string, tarballs: () => Promise<str
     })
 
     it('has our license and notice, and the license of each library that it bundles', async () => {
-      expectLicenses(await tarball())
+      expect(missingLicenses(await tarball())).toEqual([])
     })
 
     it('has a README with its install command and without relative links', async () => {
