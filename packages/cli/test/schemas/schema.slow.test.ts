@@ -243,8 +243,8 @@ describe('schema check', () => {
 
   it('understands the responses of other registries', async () => {
     const messages = [
-      `{errorType:'READER_FIELD_MISSING_DEFAULT_VALUE', description:'The field 'note' at path '/fields/1' in the new schema has no default value and is missing in the old schema', additionalInfo:'note'}`,
-      `{errorType:"FIELD_SCALAR_KIND_CHANGED", description:"The kind of a SCALAR field at path '#/3' in the new schema does not match its kind in the old schema"}`,
+      `{errorType:'READER_FIELD_MISSING_DEFAULT_VALUE', description:'The field 'note' at path '/fields/1' was added without a default', additionalInfo:'note'}`,
+      `{errorType:"FIELD_SCALAR_KIND_CHANGED", description:"The field at path '#/3' has another scalar type"}`,
       'reader type: string not compatible with writer type: int',
       '{oldSchemaVersion: 1}',
       `{oldSchema: '{"type":"record"}'}`,
@@ -267,8 +267,8 @@ describe('schema check', () => {
     server.close()
     expect(stdout.split('\n').slice(1)).toEqual([
       'Version 1: Clients with version 1 and clients with the new schema cannot read all of each other’s records.',
-      "  The field 'note' at path '/fields/1' in the new schema has no default value and is missing in the old schema (READER_FIELD_MISSING_DEFAULT_VALUE)",
-      "  The kind of a SCALAR field at path '#/3' in the new schema does not match its kind in the old schema (FIELD_SCALAR_KIND_CHANGED)",
+      "  The field 'note' at path '/fields/1' was added without a default (READER_FIELD_MISSING_DEFAULT_VALUE)",
+      "  The field at path '#/3' has another scalar type (FIELD_SCALAR_KIND_CHANGED)",
       '  reader type: string not compatible with writer type: int',
       '',
     ])

@@ -91,7 +91,7 @@ export class Connections {
       .filter((key) => /^(producer|consumer|admin)\.override\./.test(key) && !isAllowed(key))
       .map((key) => ({
         key,
-        message: `The '${policy}' policy does not allow '${key}' to be overridden in the connector configuration.`,
+        message: `A connector cannot set ${key}, because the override policy of the workers is ${policy}.`,
       }))
     const misplaced = misplacedSecurity(keysWithoutEffect(connector, properties), 'override.')
     return misplaced === null ? forbidden : [...forbidden, misplaced]

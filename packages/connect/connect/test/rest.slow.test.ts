@@ -84,10 +84,35 @@ const OWN_FIELDS = ['worker_id', 'version', 'trace', 'detail', 'last_modified']
 const isStart = (value: unknown): boolean =>
   (value as { offset?: { kafka_offset?: number } } | null)?.offset?.kafka_offset === 0
 
+/** The messages that each side words in its own way. The groups capture what both must say. */
+const REWORDED = [
+  /^(Connector configuration is invalid).* (\d+ error\(s\):\n[^]*)\n.*config\/validate/,
+  /^(Missing required configuration ".+")/,
+  /(\{.*\}).* (no connector type)/,
+  /name.* (\(\w+\)).* URL.* (\(\w+\))/,
+  /(?:connector type|connector\.class is) (\w+).* (\w+)$/,
+  /(DLQ topic '\w+').*(topics=\[.*\])/,
+  /(topics (?:and|or) topics\.regex)/,
+  /(STOPPED state).*(\/connectors\/\w+\/stop)/,
+  /((?:altered|reset) successfully)/,
+  /(alter offsets)/,
+  /('kafka_topic' and 'kafka_partition')/,
+  /offset.* ('\w+').* (integer)/,
+  /('level')/,
+  /^(Worker) .*(is ready)/,
+]
+
+/** Reduces a reworded message to its facts. Any other message is compared whole. */
+function facts(message: string): string {
+  const match = REWORDED.map((pattern) => pattern.exec(message)).find((found) => found !== null)
+  return match?.slice(1).join(' … ') ?? message
+}
+
 /** Strips the fields that depend on the implementation, the machine or the time. */
 function comparable(answer: unknown): unknown {
   const text = JSON.stringify(answer, (key, value: unknown) => {
     if (OWN_FIELDS.includes(key)) return undefined
+    if (key === 'message' && typeof value === 'string') return facts(value)
     if (!Array.isArray(value)) return value
     // Sort lists of names, because Kafka Connect returns them in no particular order.
     return value.every((item) => typeof item === 'string') ? value.toSorted() : value.filter((item) => !isStart(item))
@@ -127,7 +152,7 @@ function definitions(all: readonly Definition[]): object {
 /** The errors of a validation, by key. */
 function validated({ error_count: count, configs }: Validated): object {
   const failed = configs.filter(({ value }) => value.errors.length > 0)
-  const errors = failed.map(({ definition, value }) => [definition.name, value.errors.map(withoutRegex)])
+  const errors = failed.map(({ definition, value }) => [definition.name, value.errors.map(withoutRegex).map(facts)])
   return {
     count,
     errors: Object.fromEntries(errors) as object,
@@ -186,7 +211,7 @@ it('takes names as Kafka Connect does: without spaces around them, and no contro
   }
   expect(await ask(worker, 'POST', '/connectors', { name: 'a\nb', config })).toMatchObject({
     status: 400,
-    body: { message: expect.stringContaining('but had the following ASCII chars: 10') as string },
+    body: { message: expect.stringContaining('control characters with these codes: 10') as string },
   })
 })
 

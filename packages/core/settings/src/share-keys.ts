@@ -17,7 +17,7 @@ export const SHARE_KEYS: Readonly<Record<string, Declared>> = {
   'group.share.delivery.count.limit': [
     int({ min: 2, max: 10 }),
     '5',
-    'The maximum number of delivery attempts for a record in a share group. After the last one the record is archived, or written to the dead letter topic.',
+    'How many delivery attempts a share group makes for a record. After the last one the record is archived, or written to the dead letter topic.',
   ],
   'group.share.heartbeat.interval.ms': [int({ min: 1 }), '5000', 'The heartbeat interval for members of share groups.'],
   'group.share.max.delivery.count.limit': [

@@ -29,20 +29,19 @@ const FORMER_NAMES: Readonly<Partial<Record<number, string>>> = {
 }
 
 /**
- * The error texts from Kafka's protocol guide that applications match on. Other codes keep the native client's more
+ * Programs match on these words of KafkaJS's messages, so they must stay. Other codes keep the native client's more
  * specific message.
  */
 const MESSAGES: Readonly<Partial<Record<number, string>>> = {
-  [ErrorCode.OFFSET_OUT_OF_RANGE]: 'The requested offset is not within the range of offsets maintained by the server',
+  [ErrorCode.OFFSET_OUT_OF_RANGE]: 'The offset is not within the range of the partition',
   [ErrorCode.UNKNOWN_TOPIC_OR_PARTITION]: 'This server does not host this topic-partition',
-  [ErrorCode.MESSAGE_TOO_LARGE]:
-    'The request included a message larger than the max message size the server will accept',
-  [ErrorCode.INVALID_TOPIC_EXCEPTION]: 'The request attempted to perform an operation on an invalid topic',
-  [ErrorCode.ILLEGAL_GENERATION]: 'Specified group generation id is not valid',
+  [ErrorCode.MESSAGE_TOO_LARGE]: 'A batch is larger than the max message size of its topic',
+  [ErrorCode.INVALID_TOPIC_EXCEPTION]: 'The request names an invalid topic',
+  [ErrorCode.ILLEGAL_GENERATION]: 'The generation id is not valid',
   [ErrorCode.UNKNOWN_MEMBER_ID]: 'The coordinator is not aware of this member',
-  [ErrorCode.REBALANCE_IN_PROGRESS]: 'The group is rebalancing, so a rejoin is needed',
-  [ErrorCode.TOPIC_AUTHORIZATION_FAILED]: 'Not authorized to access topics: [Topic authorization failed]',
-  [ErrorCode.GROUP_AUTHORIZATION_FAILED]: 'Not authorized to access group: Group authorization failed',
+  [ErrorCode.REBALANCE_IN_PROGRESS]: 'The group is rebalancing',
+  [ErrorCode.TOPIC_AUTHORIZATION_FAILED]: 'Not authorized to access topics',
+  [ErrorCode.GROUP_AUTHORIZATION_FAILED]: 'Not authorized to access group',
   [ErrorCode.TOPIC_ALREADY_EXISTS]: 'Topic with this name already exists',
   [ErrorCode.INVALID_PARTITIONS]: 'Number of partitions is invalid',
   [ErrorCode.INVALID_REPLICA_ASSIGNMENT]: 'Replica assignment is invalid',

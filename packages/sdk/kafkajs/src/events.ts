@@ -81,7 +81,7 @@ export class Emitter {
   readonly on = (type: string, listener: Listener): (() => void) => {
     if (!Object.values(this.names).includes(type)) {
       const choices = Object.keys(this.names).map((key) => `${this.role}.events.${key}`)
-      throw new KafkaJSNonRetriableError(`Event name should be one of ${choices.join(', ')}`)
+      throw new KafkaJSNonRetriableError(`There is no such event. Use one of ${choices.join(', ')}`)
     }
     const added = { type, listener }
     this.subscriptions = [...this.subscriptions, added]

@@ -139,7 +139,7 @@ export class FakeRegistry {
       throw new Refusal(
         409,
         409,
-        `Schema being registered is incompatible with an earlier schema for subject "${subject}", details: [${problem}]`,
+        `The schema is incompatible with an earlier schema of "${subject}", details: [${problem}]`,
       )
     const id = same?.id ?? 1 + this.versions.reduce((max, stored) => Math.max(max, stored.id), 0)
     const version = 1 + this.versions.filter((stored) => stored.subject === subject).length

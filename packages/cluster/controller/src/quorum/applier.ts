@@ -1,4 +1,13 @@
-import { assert, type Entry, type IoError, LIMITS, runInTurns, type Timer, type Timers, TurnBudget } from '@millrace/base'
+import {
+  assert,
+  type Entry,
+  type IoError,
+  LIMITS,
+  runInTurns,
+  type Timer,
+  type Timers,
+  TurnBudget,
+} from '@millrace/base'
 import type { VoterSet, VotersCodec } from '@millrace/raft'
 import type { MemberLog } from './member-log.ts'
 import { snapshotVoterSet, type Snapshot } from './snapshot-format.ts'

@@ -1,4 +1,14 @@
-import { assert, type DiskWatchdog, type Done, type IoError, LIMITS, runInTurns, type Steps, type Uuid, type World } from '@millrace/base'
+import {
+  assert,
+  type DiskWatchdog,
+  type Done,
+  type IoError,
+  LIMITS,
+  runInTurns,
+  type Steps,
+  type Uuid,
+  type World,
+} from '@millrace/base'
 import type { Applier } from './applier.ts'
 import { snapshotCall } from './metadata-disk.ts'
 import type { SnapshotFiles, SnapshotId } from './snapshot-files.ts'

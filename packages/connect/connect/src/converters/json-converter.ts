@@ -13,7 +13,7 @@ export const JSON_CONFIG = {
     default: true,
     importance: 'HIGH',
     group: 'Schemas',
-    doc: 'Include schemas within each of the serialized values and keys.',
+    doc: 'Each JSON document is an envelope with the fields "schema" and "payload".',
   },
   'schemas.cache.size': {
     type: 'INT',
@@ -93,7 +93,7 @@ export class JsonConverter implements Converter {
     const json = parse(text)
     if (!isEnvelope(json))
       throw new DataError(
-        'JsonConverter with schemas.enable requires "schema" and "payload" fields and may not contain additional fields. For plain JSON, set schemas.enable=false together with the converter, such as value.converter=JsonConverter and value.converter.schemas.enable=false.',
+        'With schemas.enable, JsonConverter requires "schema" and "payload" as the only fields of a document. For plain JSON, set schemas.enable=false together with the converter, such as value.converter=JsonConverter and value.converter.schemas.enable=false.',
       )
     if (json.schema === null) return { schema: null, value: decodeValue(null, json.payload) }
     const schema = schemaFromJson(json.schema)

@@ -25,7 +25,7 @@ export const bytesConverter: Converter = {
   encode(_topic, { schema, value }) {
     if (value === null || value === undefined) return null
     if (value instanceof Uint8Array) return value
-    throw new DataError(`Invalid schema type for ByteArrayConverter: ${schema?.type ?? typeof value}`)
+    throw new DataError(`ByteArrayConverter writes only bytes, but got the type ${schema?.type ?? typeof value}`)
   },
   // Copy the bytes, so that they do not keep the large fetch buffer in memory.
   decode: (_topic, bytes) => ({ schema: OPTIONAL_BYTES, value: bytes === null ? null : Buffer.from(bytes) }),

@@ -42,7 +42,7 @@ export const fileSource: SourceConnector<typeof CONFIG> = {
   config: CONFIG,
   exactlyOnce: () => true,
   checkPosition({ sourcePartition: { filename }, sourceOffset: { position } }) {
-    if (typeof filename !== 'string') throw new Error("Partition objects should contain the key 'filename'")
+    if (typeof filename !== 'string') throw new Error('Each partition needs a "filename", which is a string')
     if (typeof position !== 'number' || !Number.isSafeInteger(position) || position < 0)
       throw new Error('An offset of this connector is { "position": BYTES }, with a non-negative integer.')
   },

@@ -1,3 +1,4 @@
+// Programs match on the words "not found", "No status found", "Unknown connector" and "already exists" in errors.
 import type { FastifyRequest } from 'fastify'
 import type { Properties } from '../connector.ts'
 import type { RestartRequest, StoredConnector, TargetState } from '../state/config-store.ts'
@@ -57,13 +58,16 @@ function addReadRoutes({ server, worker }: RouteDeps): void {
     return { id: task, ...toInstanceState(status) }
   })
   server.get('/connectors/:name/topics', async (request) => {
-    if (!worker.config['topic.tracking.enable']) throw new RestError(403, 'Topic tracking is disabled.')
+    if (!worker.config['topic.tracking.enable'])
+      throw new RestError(403, 'The workers do not track topics. Set topic.tracking.enable=true.')
     const name = nameParam(request)
     return { [name]: { topics: worker.statuses.topicsOf(name) } }
   })
   server.put('/connectors/:name/topics/reset', async (request, reply) => {
-    if (!worker.config['topic.tracking.enable']) throw new RestError(403, 'Topic tracking is disabled.')
-    if (!worker.config['topic.tracking.allow.reset']) throw new RestError(403, 'Topic tracking reset is disabled.')
+    if (!worker.config['topic.tracking.enable'])
+      throw new RestError(403, 'The workers do not track topics. Set topic.tracking.enable=true.')
+    if (!worker.config['topic.tracking.allow.reset'])
+      throw new RestError(403, 'To reset tracked topics, set topic.tracking.allow.reset=true.')
     await worker.statuses.resetTopics(nameParam(request))
     return reply.code(202).send()
   })
@@ -194,7 +198,7 @@ function sameName(name: string, config: Properties): Properties {
   if (config['name'] === undefined || config['name'].trim() === name.trim()) return config
   throw new RestError(
     400,
-    `Connector name configuration (${config['name']}) doesn't match connector name in the URL (${name})`,
+    `The settings have one name (${config['name']}) and the URL another (${name}). Use the same in both.`,
   )
 }
 

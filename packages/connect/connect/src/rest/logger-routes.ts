@@ -16,7 +16,7 @@ export function addLoggerRoutes({ server, worker }: RouteDeps): void {
   server.put('/admin/loggers/:logger', async (request, reply) => {
     const { logger } = request.params as { readonly logger: string }
     const { level } = asObject(request.body) as { readonly level?: string }
-    if (level === undefined) throw new RestError(400, "Desired 'level' parameter was not specified in request.")
+    if (level === undefined) throw new RestError(400, "The body needs a 'level', such as DEBUG.")
     const wanted = LEVELS.find((candidate) => candidate === level.toUpperCase())
     if (wanted === undefined) throw new RestError(404, `invalid log level '${level}'.`)
     if ((request.query as { readonly scope?: string }).scope?.toLowerCase() !== 'cluster')

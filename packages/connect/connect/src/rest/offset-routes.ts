@@ -34,7 +34,8 @@ export function addOffsetRoutes({ server, worker, rest }: RouteDeps): void {
       await hasEnded(worker, stored)
       if (connector.kind === 'sink') await alterSink(worker, stored, offsets)
       else await alterSource(worker, stored, { offsets, check: connector.checkPosition })
-      return { message: 'The offsets for this connector have been altered successfully' }
+      // Programs match on the words "altered successfully".
+      return { message: 'Offsets altered successfully' }
     }),
   )
   server.delete(
@@ -45,7 +46,8 @@ export function addOffsetRoutes({ server, worker, rest }: RouteDeps): void {
       await hasEnded(worker, stored)
       if (kind === 'sink') await resetSink(worker, stored)
       else await resetSource(worker, stored)
-      return { message: 'The offsets for this connector have been reset successfully' }
+      // Programs match on the words "reset successfully".
+      return { message: 'Offsets reset successfully' }
     }),
   )
 }
@@ -68,7 +70,8 @@ async function hasEnded(
   if (target !== 'STOPPED' || tasks.length > 0)
     throw new RestError(
       400,
-      `Connectors must be in the STOPPED state before their offsets can be modified. This can be done for the specified connector by issuing a 'PUT' request to the '/connectors/${name}/stop' endpoint`,
+      // Programs match on the words "STOPPED state".
+      `Offsets can change only in the STOPPED state. First send PUT /connectors/${name}/stop.`,
     )
   await assignments.everyoneHasSeen(committedAt + 1)
 }
@@ -76,7 +79,7 @@ async function hasEnded(
 function parseOffsets(body: unknown): readonly RequestedOffset[] {
   const { offsets } = asObject(body) as { readonly offsets?: readonly Partial<RequestedOffset>[] }
   if (!Array.isArray(offsets) || offsets.length === 0)
-    throw new RestError(400, 'Partitions / offsets need to be provided for an alter offsets request')
+    throw new RestError(400, 'To alter offsets, list at least one under "offsets"')
   return (offsets as readonly (Partial<RequestedOffset> | null)[]).map((entry) => {
     const { partition, offset = null } = entry ?? {}
     if (!isObject(partition))
@@ -173,7 +176,7 @@ function withMembers(error: unknown, name: string): unknown {
   if (!(error instanceof KafkaError && HAS_MEMBERS.has(error.code))) return error
   return new RestError(
     500,
-    `Failed to alter consumer group offsets for connector ${name} either because its tasks haven't stopped completely yet or the connector was resumed before the request to alter its offsets could be successfully completed. If the connector is in a stopped state, this operation can be safely retried.`,
+    `The offsets of connector ${name} cannot change while its consumer group has members. Check that the connector is still stopped, and retry when its tasks have ended.`,
   )
 }
 
@@ -181,19 +184,13 @@ function parseTopicPartition({ kafka_topic: topic, kafka_partition: partition }:
   const number = Number(partition)
   if (typeof topic === 'string' && partition !== undefined && Number.isSafeInteger(number) && number >= 0)
     return { topic, partition: number }
-  throw new RestError(
-    400,
-    "The partition for a sink connector offset must contain the keys 'kafka_topic' and 'kafka_partition'",
-  )
+  throw new RestError(400, "Each partition of a sink needs 'kafka_topic' and 'kafka_partition'")
 }
 
 function parseOffset({ kafka_offset: offset }: SourceMap): number {
   if (offset === undefined)
-    throw new RestError(400, "The offset for a sink connector should either be null or contain the key 'kafka_offset'")
+    throw new RestError(400, "Each offset of a sink needs 'kafka_offset'. To reset the partition, send null.")
   const number = Number(offset)
   if (Number.isSafeInteger(number) && number >= 0) return number
-  throw new RestError(
-    400,
-    `Failed to parse the following Kafka offset value in the provided offsets: '${String(offset)}'. Offset values for sink connectors need to be integers.`,
-  )
+  throw new RestError(400, `kafka_offset is '${String(offset)}', which is not a valid offset. Use an integer.`)
 }

@@ -22,7 +22,7 @@ function aliasKeys(
     const prefix = `${list}.${alias}.`
     const name = properties[`${prefix}type`] ?? ''
     const found = findClass<unknown>(list === 'transforms' ? TRANSFORMATIONS : PREDICATES, name)
-    const type: ConfigKey = { type: 'CLASS', importance: 'HIGH', doc: `Class for the '${alias}' ${what}.` }
+    const type: ConfigKey = { type: 'CLASS', importance: 'HIGH', doc: `Which ${what} runs under the name ${alias}.` }
     const own = found === null ? {} : { ...found.transformation.config, ...(list === 'transforms' && CONDITION) }
     return Object.entries({ type, ...own }).map(
       ([key, one]) => [prefix + key, { ...one, group: `${group}: ${alias}` }] as const,
@@ -36,9 +36,9 @@ const CONDITION: ConfigKeys = {
   predicate: {
     type: 'STRING',
     default: null,
-    doc: 'The alias of a predicate used to determine whether to apply this transformation.',
+    doc: 'Transform only the records that this entry of predicates selects.',
   },
-  negate: { type: 'BOOLEAN', default: false, doc: 'Whether the configured predicate should be negated.' },
+  negate: { type: 'BOOLEAN', default: false, doc: 'Transform the records that the predicate does not select instead.' },
 }
 
 function converterKeys(prefix: string, properties: Properties): readonly (readonly [string, ConfigKey])[] {

@@ -40,7 +40,7 @@ export function addPluginRoutes({ server, worker }: RouteDeps): void {
     const connector = await worker.plugins.find(named)
     if (connector === null) throw new RestError(400, unknownClass(named, await worker.plugins.all()))
     if ((await worker.plugins.find(plugin)) !== connector)
-      throw new RestError(400, `Included connector type ${named} does not match request type ${plugin}`)
+      throw new RestError(400, `connector.class is ${named}, but the URL names ${plugin}`)
     return validateConfig(worker, connector, config)
   })
 }

@@ -142,7 +142,7 @@ export class RestServer {
       signal: AbortSignal.timeout(FORWARD_TIMEOUT_MS),
       ...(body !== undefined && { body: anyJson(body) }),
     }).catch((error: unknown) => {
-      throw new RestError(500, `IO Error trying to forward REST request: ${(error as Error).message}`)
+      throw new RestError(500, `The request could not be forwarded to another worker: ${(error as Error).message}`)
     })
     const location = response.headers.get('location')
     if (location !== null) reply.header('location', location)
@@ -233,7 +233,8 @@ function toErrorResponse(error: unknown): { readonly status: number; readonly me
 }
 
 function busyError(): RestError {
-  return new RestError(409, 'Cannot complete request because of a conflicting operation (e.g. worker rebalance)')
+  // Programs match on the words "conflicting operation" and "rebalance".
+  return new RestError(409, 'A conflicting operation, such as a rebalance, is under way. Retry the request.')
 }
 
 function parseAddress(address: string): { readonly host: string; readonly port: number } {

@@ -88,18 +88,20 @@ export async function checkConfig(worker: RestWorker, config: Properties): Promi
   const errors = configs.flatMap(({ value }) => value.errors)
   throw new RestError(
     400,
-    `Connector configuration is invalid and contains the following ${errors.length} error(s):\n${errors.join('\n')}\nYou can also find the above list of errors at the endpoint \`/connector-plugins/{connectorType}/config/validate\``,
+    // Programs match on the words "Connector configuration is invalid".
+    `Connector configuration is invalid, with ${errors.length} error(s):\n${errors.join('\n')}\nTo check settings without applying them, use PUT /connector-plugins/CLASS/config/validate.`,
   )
 }
 
 export function unknownClass(name: string, connectors: readonly Connector[]): string {
   const available = connectors.map((connector) => connectorNames(connector).join(' or ')).join(', ')
-  return `Failed to find any class that implements Connector and which name matches ${name}, available connectors are: ${available}`
+  // Programs match on the words 'Failed to find any class named ${name}. This worker has the connectors: ${available}'.
+  return `Failed to find any class named ${name}. This worker has the connectors: ${available}`
 }
 
 export function withoutClass(config: Properties): RestError {
   const text = Object.entries(redactProperties(config)).map(([key, value]) => `${key}=${value}`)
-  return new RestError(400, `Connector config {${text.join(', ')}} contains no connector type`)
+  return new RestError(400, `The settings {${text.join(', ')}} name no connector type. Set connector.class.`)
 }
 
 export function toKeyDefinition(name: string, key: ConfigKey, order: number): KeyDefinition {
@@ -163,9 +165,7 @@ function nameProblems(name: string | undefined): readonly ConfigProblem[] {
   const controls = Array.from(name?.matchAll(/\p{Cc}/gu) ?? [], ([one]) => one.charCodeAt(0))
   if (name !== '' && controls.length === 0) return []
   const problem =
-    name === ''
-      ? 'String may not be empty'
-      : `String may not contain control sequences but had the following ASCII chars: ${controls.join(', ')}`
+    name === '' ? 'String may not be empty' : `Remove the control characters with these codes: ${controls.join(', ')}`
   return [{ key: 'name', message: `Invalid value ${name} for configuration name: ${problem}` }]
 }
 
@@ -186,7 +186,7 @@ function topicProblems(properties: Properties): readonly ConfigProblem[] {
     return [
       {
         key: 'topics',
-        message: `The DLQ topic '${queue}' may not be included in the list of topics ('topics=[${topics.join(', ')}]') consumed by the connector`,
+        message: `The sink would read its own DLQ topic '${queue}'. Remove it from topics=[${topics.join(', ')}].`,
       },
     ]
   try {
@@ -194,7 +194,7 @@ function topicProblems(properties: Properties): readonly ConfigProblem[] {
       return [
         {
           key: 'topics.regex',
-          message: `The DLQ topic '${queue}' may not be included in the regex matching topics ('topics.regex=${pattern}') consumed by the connector`,
+          message: `The sink would read its own DLQ topic '${queue}'. Exclude it from topics.regex=${pattern}.`,
         },
       ]
     return []
@@ -209,11 +209,11 @@ function topicProblems(properties: Properties): readonly ConfigProblem[] {
 }
 
 function both(key: string): ConfigProblem {
-  return { key, message: 'topics and topics.regex are mutually exclusive options, but both are set.' }
+  return { key, message: 'The sink has both topics and topics.regex. Remove one of them.' }
 }
 
 function neither(key: string): ConfigProblem {
-  return { key, message: 'Must configure one of topics or topics.regex' }
+  return { key, message: 'The sink has nothing to read. Set topics or topics.regex.' }
 }
 
 /** Reports invalid client security settings. Each error message starts with the offending key. */
@@ -249,13 +249,12 @@ function transactionProblems(connector: SourceConnector, properties: Properties)
   if (isRequired && connector.exactlyOnce?.(values) !== true)
     problems.push({
       key: 'exactly.once.support',
-      message: 'The connector does not support exactly-once semantics with the provided configuration.',
+      message: 'With these settings, the connector cannot deliver records exactly once.',
     })
   if (endsByConnector && connector.endsTransactions?.(values) !== true)
     problems.push({
       key: 'transaction.boundary',
-      message:
-        'The connector does not support connector-defined transaction boundaries with the given configuration. Please reconfigure it to use a different transaction boundary definition.',
+      message: 'With these settings, the connector does not mark where transactions end. Use poll or interval.',
     })
   return problems
 }

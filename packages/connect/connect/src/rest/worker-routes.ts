@@ -5,7 +5,7 @@ import type { RestWorker } from './rest-worker.ts'
 /** The Kafka Connect version that this API is compatible with. Tools check it. */
 const API_VERSION = '4.3.1'
 
-const HEALTHY = { status: 'healthy', message: 'Worker has completed startup and is ready to handle requests.' }
+const HEALTHY = { status: 'healthy', message: 'Worker is ready.' }
 /** The response to a failed health probe. It omits the error, because probes are not authenticated. */
 const UNHEALTHY = {
   status: 'unhealthy',

@@ -8,7 +8,7 @@ const converter = (of: string) =>
     default: null,
     importance: 'LOW',
     group: 'Common',
-    doc: `Converter class used to convert between Kafka Connect format and the serialized form that is written to Kafka, for ${of}. By default, the ${of.replace(/s$/, '')} converter of the worker is used.`,
+    doc: `How record ${of} are encoded in topics. Default: the ${of.replace(/s$/, '')} converter of the worker.`,
   }) as const
 
 const version = {
@@ -27,14 +27,14 @@ export const COMMON_KEYS = {
     importance: 'HIGH',
     group: 'Common',
     displayName: 'Connector name',
-    doc: 'Globally unique name to use for this connector.',
+    doc: 'Identifies the connector among all those of its workers.',
   },
   'connector.class': {
     type: 'STRING',
     importance: 'HIGH',
     group: 'Common',
     displayName: 'Connector class',
-    doc: 'Name or alias of the class for this connector.',
+    doc: 'Which connector to run. GET /connector-plugins lists them.',
   },
   'connector.plugin.version': version,
   'tasks.max': {
@@ -44,7 +44,7 @@ export const COMMON_KEYS = {
     importance: 'HIGH',
     group: 'Common',
     displayName: 'Tasks max',
-    doc: 'Maximum number of tasks to use for this connector.',
+    doc: 'How many tasks may share the work.',
   },
   'tasks.max.enforce': {
     type: 'BOOLEAN',
@@ -63,7 +63,7 @@ export const COMMON_KEYS = {
     importance: 'LOW',
     group: 'Transforms',
     displayName: 'Transforms',
-    doc: 'Aliases for the transformations to be applied to records.',
+    doc: 'Your names for the transforms, in the order in which they run. Configure each under transforms.NAME.',
   },
   predicates: {
     type: 'LIST',
@@ -71,7 +71,7 @@ export const COMMON_KEYS = {
     importance: 'LOW',
     group: 'Predicates',
     displayName: 'Predicates',
-    doc: 'Aliases for the predicates used by transformations.',
+    doc: 'Your names for the conditions that transforms can have. Configure each under predicates.NAME.',
   },
   'config.action.reload': {
     type: 'STRING',
@@ -87,16 +87,16 @@ export const COMMON_KEYS = {
     default: 0,
     importance: 'MEDIUM',
     group: 'Error Handling',
-    displayName: 'Retry Timeout for Errors',
-    doc: 'The maximum duration in milliseconds that a failed operation will be reattempted. The default is 0, which means no retries will be attempted. Use -1 for infinite retries.',
+    displayName: 'Retry timeout',
+    doc: 'How many milliseconds to keep retrying after a retriable error. 0 disables retries, and -1 removes the limit.',
   },
   'errors.retry.delay.max.ms': {
     type: 'LONG',
     default: 60_000,
     importance: 'MEDIUM',
     group: 'Error Handling',
-    displayName: 'Maximum Delay Between Retries for Errors',
-    doc: 'The maximum duration in milliseconds between consecutive retry attempts.',
+    displayName: 'Longest retry backoff',
+    doc: 'The longest backoff before a retry, in milliseconds.',
   },
   'errors.tolerance': {
     type: 'STRING',
@@ -105,7 +105,7 @@ export const COMMON_KEYS = {
     importance: 'MEDIUM',
     group: 'Error Handling',
     displayName: 'Error Tolerance',
-    doc: "Behavior for tolerating errors during connector operation. 'none' is the default value and signals that any error will result in an immediate connector task failure; 'all' changes the behavior to skip over problematic records.",
+    doc: 'Whether a record that cannot be processed fails the task (none) or is skipped (all).',
   },
   'errors.log.enable': {
     type: 'BOOLEAN',
@@ -113,7 +113,7 @@ export const COMMON_KEYS = {
     importance: 'MEDIUM',
     group: 'Error Handling',
     displayName: 'Log Errors',
-    doc: 'If true, write each error and the details of the failed operation and problematic record to the log of the worker.',
+    doc: 'Report every failed record in the log of the worker.',
   },
   'errors.log.include.messages': {
     type: 'BOOLEAN',
@@ -121,7 +121,7 @@ export const COMMON_KEYS = {
     importance: 'MEDIUM',
     group: 'Error Handling',
     displayName: 'Log Error Details',
-    doc: 'Whether to include in the log the Connect record that resulted in a failure.',
+    doc: 'Add the failed record to its log entry.',
   },
 } as const satisfies ConfigKeys
 
@@ -133,7 +133,7 @@ export const SOURCE_KEYS = {
     importance: 'LOW',
     group: 'Topic Creation',
     displayName: 'Topic Creation Groups',
-    doc: 'Groups of configurations for topics created by source connectors',
+    doc: 'Your names for sets of new topics that share settings. Configure each under topic.creation.NAME.',
   },
   'exactly.once.support': {
     type: 'STRING',
@@ -181,7 +181,7 @@ export const SINK_KEYS = {
     importance: 'HIGH',
     group: 'Common',
     displayName: 'Topics',
-    doc: 'List of topics to consume, separated by commas',
+    doc: 'The topics that the sink reads.',
   },
   'topics.regex': {
     type: 'STRING',
@@ -189,7 +189,7 @@ export const SINK_KEYS = {
     importance: 'HIGH',
     group: 'Common',
     displayName: 'Topics regex',
-    doc: 'Regular expression giving topics to consume. Only one of topics or topics.regex should be specified.',
+    doc: 'The sink reads all topics whose names match. It cannot be combined with topics.',
   },
   'errors.deadletterqueue.topic.name': {
     type: 'STRING',
@@ -197,7 +197,7 @@ export const SINK_KEYS = {
     importance: 'MEDIUM',
     group: 'Error Handling',
     displayName: 'Dead Letter Queue Topic Name',
-    doc: 'The name of the topic to be used as the dead letter queue (DLQ) for messages that result in an error when processed by this sink connector, or its transformations or converters. The topic name is blank by default, which means that no messages are to be recorded in the DLQ.',
+    doc: 'The topic that receives the records that the sink cannot process. If empty, they are copied nowhere.',
   },
   'errors.deadletterqueue.topic.replication.factor': {
     type: 'SHORT',
@@ -205,7 +205,7 @@ export const SINK_KEYS = {
     importance: 'MEDIUM',
     group: 'Error Handling',
     displayName: 'Dead Letter Queue Topic Replication Factor',
-    doc: "Replication factor used to create the dead letter queue topic when it doesn't already exist.",
+    doc: 'How many replicas the dead letter topic gets if the worker creates it.',
   },
   'errors.deadletterqueue.context.headers.enable': {
     type: 'BOOLEAN',
@@ -213,7 +213,7 @@ export const SINK_KEYS = {
     importance: 'MEDIUM',
     group: 'Error Handling',
     displayName: 'Enable Error Context Headers',
-    doc: 'If true, add headers containing error context to the messages written to the dead letter queue.',
+    doc: 'Give each dead letter headers that say where it came from and why it failed.',
   },
 } as const satisfies ConfigKeys
 

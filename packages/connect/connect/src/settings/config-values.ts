@@ -1,3 +1,5 @@
+// Programs match on the words "Missing required configuration" and "Invalid value … for configuration", and on the
+// short reasons after them, so these are the same as in Kafka Connect.
 import type { ConfigKey, ConfigKeys, ConfigOf } from '../config.ts'
 import type { ConfigProblem, Properties } from '../connector.ts'
 
@@ -31,7 +33,7 @@ export function validConfig<Keys extends ConfigKeys>(keys: Keys, properties: Pro
 
 function defaultValue(name: string, key: ConfigKey): unknown {
   if (key.default !== undefined) return key.default
-  throw new Error(`Missing required configuration "${name}" which has no default value.`)
+  throw new Error(`Missing required configuration "${name}": set it.`)
 }
 
 function parseValue(name: string, key: ConfigKey, text: string): unknown {
@@ -48,7 +50,7 @@ function parseTyped(name: string, { type }: ConfigKey, text: string): unknown {
   const invalid = (why: string): Error => new Error(`Invalid value ${text} for configuration ${name}: ${why}`)
   switch (type) {
     case 'BOOLEAN':
-      if (!/^(true|false)$/i.test(text)) throw invalid('Expected value to be either true or false')
+      if (!/^(true|false)$/i.test(text)) throw invalid('Use either true or false')
       return text.toLowerCase() === 'true'
     case 'SHORT':
     case 'INT':

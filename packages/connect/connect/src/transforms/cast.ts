@@ -10,13 +10,13 @@ const CAST = {
   spec: {
     type: 'LIST',
     importance: 'HIGH',
-    doc: 'List of fields and the type to cast them to of the form field1:type,field2:type to cast fields of Maps or Structs. A single type to cast the entire value. Valid types are int8, int16, int32, int64, float32, float64, boolean, and string. Note that binary fields can only be cast to string.',
+    doc: 'Entries such as age:int32, or one type alone for the whole key or value. A type is string, boolean, int8 to int64, float32 or float64. Bytes can become only a string.',
   },
   'replace.null.with.default': {
     type: 'BOOLEAN',
     default: true,
     importance: 'MEDIUM',
-    doc: 'Whether to replace fields that have a default value and that are null to the default value.',
+    doc: 'Read a null field as the default of its schema, if there is one.',
   },
 } as const satisfies ConfigKeys
 
@@ -74,15 +74,13 @@ function parseSpec(list: readonly string[]): Spec {
     const [first = '', second, more] = entry.split(':').map((part) => part.trim())
     const type = (second ?? first).toLowerCase()
     if (more !== undefined) throw new Error(`Invalid cast mapping: ${entry}. It must be field:type.`)
-    if (!TARGETS.has(type)) throw new Error(`Cast transformation does not support casting to ${type}`)
+    if (!TARGETS.has(type)) throw new Error(`Cast has no target type ${type}. Use one of: ${[...TARGETS].join(', ')}.`)
     if (second !== undefined) fields.set(first, type as SchemaType)
     else if (list.length > 1)
-      throw new Error(
-        'Cast transformations that specify a type to cast the entire value to may ONLY specify a single cast in their spec',
-      )
+      throw new Error('spec has a type without a field beside other entries. Write each entry as field:type.')
     else return { whole: type as SchemaType }
   }
-  if (fields.size === 0) throw new Error('Must specify at least one field to cast.')
+  if (fields.size === 0) throw new Error('spec is empty. Add an entry such as age:int32.')
   return { fields }
 }
 
@@ -100,9 +98,7 @@ const RANGES = { int8: 8, int16: 16, int32: 32, int64: 64 } as const
 function castValue(value: unknown, type: SchemaType, schema: Schema | null): unknown {
   if (value === null || value === undefined) return null
   if (typeof value === 'object' && !(type === 'string' && value instanceof Uint8Array))
-    throw new DataError(
-      `Cast transformation does not support casting from ${schema?.type ?? 'a list or map'} to ${type}`,
-    )
+    throw new DataError(`Cast cannot turn ${schema?.type ?? 'a list or map'} into ${type}`)
   if (type === 'string') return toText(value, schema)
   const plain = schema !== null && isDecimal(schema) ? Number(value) : value
   if (type === 'boolean') {

@@ -125,7 +125,7 @@ function instantiate<Made>(
   if (found === null) {
     const message =
       name === undefined
-        ? `Missing required configuration "${prefix}type" which has no default value.`
+        ? `Missing required configuration "${prefix}type": set it.`
         : `Invalid value ${name} for configuration ${prefix}type: Class ${name} could not be found.`
     problems.push({ key: `${prefix}type`, message })
     return null

@@ -10,7 +10,7 @@ export const FIELD_SYNTAX = {
     default: 'V1',
     oneOf: ['V1', 'V2'],
     importance: 'HIGH',
-    doc: 'Defines the version of the syntax to access fields. If set to `V1`, then the field paths are limited to access the elements at the root level of the struct or map. If set to `V2`, the syntax will support accessing nested elements, with dots between the names; backticks around a name keep its dots.',
+    doc: 'How field names are read. V1: a name is a top-level field. V2: dots lead into nested fields, except between backticks.',
   },
 } as const satisfies ConfigKeys
 

@@ -19,11 +19,11 @@ const NULL_IS_DEFAULT = {
   type: 'BOOLEAN',
   default: true,
   importance: 'MEDIUM',
-  doc: 'Whether to replace fields that have a default value and that are null to the default value. When set to true, the default value is used, otherwise null is used.',
+  doc: 'Read a null field as the default of its schema, if there is one.',
 } as const
 
 const EXTRACT_FIELD = {
-  field: { type: 'STRING', importance: 'MEDIUM', doc: 'Field name to extract.' },
+  field: { type: 'STRING', importance: 'MEDIUM', doc: 'The field that replaces the whole key or value.' },
   ...FIELD_SYNTAX,
   'replace.null.with.default': NULL_IS_DEFAULT,
 } as const satisfies ConfigKeys
@@ -46,7 +46,7 @@ const HOIST_FIELD = {
   field: {
     type: 'STRING',
     importance: 'MEDIUM',
-    doc: 'Field name for the single field that will be created in the resulting Struct or Map.',
+    doc: 'The key or value is wrapped in a field of this name.',
   },
 } as const satisfies ConfigKeys
 
@@ -69,15 +69,15 @@ const REPLACE_FIELD = {
     type: 'LIST',
     default: [],
     importance: 'MEDIUM',
-    doc: 'Fields to exclude. This takes precedence over the fields to include.',
+    doc: 'The fields to drop, even if include lists them.',
   },
   include: {
     type: 'LIST',
     default: [],
     importance: 'MEDIUM',
-    doc: 'Fields to include. If specified, only these fields will be used.',
+    doc: 'The fields to keep. An empty list keeps all.',
   },
-  renames: { type: 'LIST', default: [], importance: 'MEDIUM', doc: 'Field rename mappings.' },
+  renames: { type: 'LIST', default: [], importance: 'MEDIUM', doc: 'The fields to rename, each as old:new.' },
   'replace.null.with.default': NULL_IS_DEFAULT,
 } as const satisfies ConfigKeys
 
@@ -125,8 +125,8 @@ function parsePair(text: string): readonly [string, string] {
 }
 
 const SCHEMA_METADATA = {
-  'schema.name': { type: 'STRING', default: null, importance: 'HIGH', doc: 'Schema name to set.' },
-  'schema.version': { type: 'INT', default: null, importance: 'HIGH', doc: 'Schema version to set.' },
+  'schema.name': { type: 'STRING', default: null, importance: 'HIGH', doc: 'The new name of the schema.' },
+  'schema.version': { type: 'INT', default: null, importance: 'HIGH', doc: 'The new version of the schema.' },
   'replace.null.with.default': NULL_IS_DEFAULT,
 } as const satisfies ConfigKeys
 
@@ -141,14 +141,15 @@ export const setSchemaMetadata: TransformClass<typeof SCHEMA_METADATA> = {
     )
     return onKeyOrValue(part, (data) => {
       if (data.schema === null && isNull(data)) return data
-      if (data.schema === null) throw new DataError('Schema required for [updating schema metadata]')
+      if (data.schema === null)
+        throw new DataError('SetSchemaMetadata got data without a schema. Use a converter that provides schemas.')
       return { schema: changed(data.schema), value: data.value }
     })
   },
 }
 
 const VALUE_TO_KEY = {
-  fields: { type: 'LIST', importance: 'HIGH', doc: 'Field names on the record value to extract as the record key.' },
+  fields: { type: 'LIST', importance: 'HIGH', doc: 'The value fields that make up the new key.' },
   'replace.null.with.default': NULL_IS_DEFAULT,
 } as const satisfies ConfigKeys
 
@@ -179,7 +180,7 @@ export const valueToKey: TransformClass<typeof VALUE_TO_KEY> = {
 
 function findField(schema: Schema, name: string): Field {
   const field = schema.fields?.find((candidate) => candidate.name === name)
-  if (field === undefined) throw new DataError(`Field does not exist: ${name}`)
+  if (field === undefined) throw new DataError(`The value has no field ${name} to put into the key`)
   return field
 }
 
@@ -188,7 +189,7 @@ const FLATTEN = {
     type: 'STRING',
     default: '.',
     importance: 'MEDIUM',
-    doc: 'Delimiter to insert between field names from the input record when generating field names for the output record',
+    doc: 'Joins the names of nested fields, like the dot in address.city.',
   },
 } as const satisfies ConfigKeys
 

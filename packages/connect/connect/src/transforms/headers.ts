@@ -5,7 +5,7 @@ import type { Data, Header } from '../record.ts'
 import { cacheBySchema, requireFields, fieldValue, KAFKA, type TransformClass, withFields } from './transformation.ts'
 
 const DROP_HEADERS = {
-  headers: { type: 'LIST', importance: 'HIGH', doc: 'The name of the headers to be removed.' },
+  headers: { type: 'LIST', importance: 'HIGH', doc: 'The headers to drop.' },
 } as const satisfies ConfigKeys
 
 export const dropHeaders: TransformClass<typeof DROP_HEADERS> = {
@@ -19,11 +19,11 @@ export const dropHeaders: TransformClass<typeof DROP_HEADERS> = {
 }
 
 const INSERT_HEADER = {
-  header: { type: 'STRING', importance: 'HIGH', doc: 'The name of the header.' },
+  header: { type: 'STRING', importance: 'HIGH', doc: 'The header to add.' },
   'value.literal': {
     type: 'STRING',
     importance: 'HIGH',
-    doc: 'The literal value that is to be set as the header value on all records.',
+    doc: 'The value that the added header has in every record.',
   },
 } as const satisfies ConfigKeys
 
@@ -42,24 +42,24 @@ const HEADER_FROM = {
   fields: {
     type: 'LIST',
     importance: 'HIGH',
-    doc: 'Field names in the record whose values are to be copied or moved to headers.',
+    doc: 'The fields that become headers.',
   },
   headers: {
     type: 'LIST',
     importance: 'HIGH',
-    doc: 'Header names, in the same order as the field names listed in the fields configuration property.',
+    doc: 'One header name for each entry of fields.',
   },
   operation: {
     type: 'STRING',
     oneOf: ['move', 'copy'],
     importance: 'HIGH',
-    doc: 'Either `move` if the fields are to be moved to the headers (removed from the key/value), or `copy` if the fields are to be copied to the headers (retained in the key/value).',
+    doc: 'Whether a field stays in the record (copy) or is dropped from it (move).',
   },
   'replace.null.with.default': {
     type: 'BOOLEAN',
     default: true,
     importance: 'MEDIUM',
-    doc: 'Whether to replace fields that have a default value and that are null to the default value.',
+    doc: 'Read a null field as the default of its schema, if there is one.',
   },
 } as const satisfies ConfigKeys
 
@@ -83,7 +83,7 @@ export const headerFrom: TransformClass<typeof HEADER_FROM> = {
       const value = requireFields(data, 'header from')[name] ?? null
       if (data.schema === null) return { key: headers[at] as string, schema: null, value }
       const field = data.schema.fields?.find((candidate) => candidate.name === name)
-      if (field === undefined) throw new DataError(`${name} is not a valid field name`)
+      if (field === undefined) throw new DataError(`The record has no field ${name} to put into a header`)
       return {
         key: headers[at] as string,
         schema: field.schema,

@@ -13,27 +13,27 @@ import {
   withFields,
 } from './transformation.ts'
 
-const SUFFIX = 'Suffix with `!` to make this a required field, or `?` to keep it optional (the default).'
+const SUFFIX = 'The field is optional unless the name ends in "!". A final "?" is dropped.'
 const name = (doc: string) =>
   ({ type: 'STRING', default: null, importance: 'MEDIUM', doc: `${doc} ${SUFFIX}` }) as const
 
 const INSERT_FIELD = {
-  'topic.field': name('Field name for Kafka topic.'),
-  'partition.field': name('Field name for Kafka partition.'),
-  'offset.field': name('Field name for Kafka offset - only applicable to sink connectors.'),
-  'timestamp.field': name('Field name for record timestamp.'),
-  'static.field': name('Field name for static data field.'),
+  'topic.field': name('The field that receives the topic name.'),
+  'partition.field': name('The field that receives the partition number.'),
+  'offset.field': name('The field that receives the offset, which only records of sinks have.'),
+  'timestamp.field': name('The field that receives the time of the record.'),
+  'static.field': name('The field that receives static.value.'),
   'static.value': {
     type: 'STRING',
     default: null,
     importance: 'MEDIUM',
-    doc: 'Static field value, if field name configured.',
+    doc: 'The text that every record gets in static.field.',
   },
   'replace.null.with.default': {
     type: 'BOOLEAN',
     default: true,
     importance: 'MEDIUM',
-    doc: 'Whether to replace fields that have a default value and that are null to the default value.',
+    doc: 'Read a null field as the default of its schema, if there is one.',
   },
 } as const satisfies ConfigKeys
 
@@ -89,9 +89,9 @@ function parseInsertions(config: ConfigOf<typeof INSERT_FIELD>): readonly Insert
     ...one(config['timestamp.field'], 'int64', ({ timestamp }) => timestamp ?? null, TIMESTAMP),
     ...one(config['static.field'], 'string', () => config['static.value']),
   ]
-  if (inserted.length === 0) throw new Error('No field insertion configured')
+  if (inserted.length === 0) throw new Error('InsertField has nothing to insert. Set a field, such as topic.field.')
   if (config['static.field'] !== null && config['static.value'] === null)
-    throw new Error('No value specified for static field: set static.value')
+    throw new Error('static.field has no value: set static.value')
   return inserted
 }
 

@@ -6,18 +6,18 @@ import type { Schema } from '../schema.ts'
 import { requireFields, fieldValue, KAFKA, onKeyOrValue, type TransformClass } from './transformation.ts'
 
 const MASK_FIELD = {
-  fields: { type: 'LIST', importance: 'HIGH', doc: 'Names of fields to mask.' },
+  fields: { type: 'LIST', importance: 'HIGH', doc: 'The fields whose values are hidden.' },
   replacement: {
     type: 'STRING',
     default: null,
     importance: 'LOW',
-    doc: "Custom value replacement, that will be applied to all 'fields' values (numeric or non-empty string values only).",
+    doc: 'What masked strings and numbers become. Default: the empty value of their type, such as 0.',
   },
   'replace.null.with.default': {
     type: 'BOOLEAN',
     default: true,
     importance: 'MEDIUM',
-    doc: 'Whether to replace fields that have a default value and that are null to the default value.',
+    doc: 'Read a null field as the default of its schema, if there is one.',
   },
 } as const satisfies ConfigKeys
 
@@ -56,7 +56,7 @@ function zeroValue(value: unknown, schema: Schema | null): unknown {
   if (Array.isArray(value)) return []
   if (value instanceof Map) return new Map()
   if (value instanceof Uint8Array || schema?.type === 'struct')
-    throw new DataError(`Cannot mask value of type: ${schema?.type ?? 'bytes'}`)
+    throw new DataError(`MaskField has no empty value for the type ${schema?.type ?? 'bytes'}`)
   return {}
 }
 
@@ -64,9 +64,9 @@ function parseReplacement(value: unknown, schema: Schema | null, replacement: st
   if (value === null || value === undefined) return null
   if (typeof value === 'string' && (schema === null || !isDecimal(schema))) return replacement
   const isNumber = typeof value === 'number' || typeof value === 'bigint' || typeof value === 'string'
-  if (!isNumber) throw new DataError(`Cannot mask value of type ${typeof value} with custom replacement.`)
+  if (!isNumber) throw new DataError(`replacement fits only strings and numbers, not the type ${typeof value}`)
   const number = Number(replacement)
   if (replacement.trim() === '' || Number.isNaN(number))
-    throw new DataError(`Unable to convert ${replacement} (string) to number`)
+    throw new DataError(`replacement "${replacement}" does not fit a numeric field`)
   return typeof value === 'string' ? replacement : number
 }

@@ -128,7 +128,7 @@ function eventTimestamp({ schema, value }: Data): number | null {
   const unit = UNITS[schema?.name ?? '']
   if (unit !== undefined) return Math.floor(Number(value) * unit)
   if (schema?.name === 'io.debezium.time.ZonedTimestamp') return Date.parse(value as string)
-  throw new DataError(`Unsupported field type ${schema?.type} (without logical schema name) for event timestamp`)
+  throw new DataError(`The timestamp column of the outbox has the type ${schema?.type}, which is not a time`)
 }
 
 function eventPartition({ schema, value }: Data, name: string): number | undefined {
@@ -140,7 +140,7 @@ type Config = ConfigOf<typeof EVENT_ROUTER>
 
 function handleUpdate(config: Config): null {
   if (config['table.op.invalid.behavior'] !== 'fatal') return null
-  throw new DataError('Unexpected update message received in the outbox table')
+  throw new DataError('A row of the outbox table was updated, but events may only be inserted')
 }
 
 function parsePlacement(entry: string): Placement {
@@ -154,7 +154,7 @@ function parsePlacement(entry: string): Placement {
 
 function readColumn({ schema, value }: Data, name: string): Data {
   const own = schema?.fields?.find((field) => field.name === name)?.schema
-  if (own === undefined) throw new DataError(`Unable to find field ${name} in event`)
+  if (own === undefined) throw new DataError(`The outbox event has no column ${name}`)
   return { schema: own, value: (value as Fields)[name] ?? null }
 }
 

@@ -9,7 +9,7 @@ const TOPIC_NAME = {
   pattern: {
     type: 'STRING',
     importance: 'MEDIUM',
-    doc: "A Java regular expression for matching against the name of a record's topic.",
+    doc: 'Selects a record if its whole topic name matches this Java regular expression.',
   },
 } as const satisfies ConfigKeys
 
@@ -33,7 +33,7 @@ export const recordIsTombstone: TransformClass<Record<string, never>, Predicate>
 }
 
 const HEADER_KEY = {
-  name: { type: 'STRING', importance: 'MEDIUM', doc: 'The header name.' },
+  name: { type: 'STRING', importance: 'MEDIUM', doc: 'Selects a record if it has a header of this name.' },
 } as const satisfies ConfigKeys
 
 export const hasHeaderKey: TransformClass<typeof HEADER_KEY, Predicate> = {

@@ -18,32 +18,32 @@ const TIMESTAMP_CONVERTER = {
     type: 'STRING',
     default: '',
     importance: 'HIGH',
-    doc: 'The field containing the timestamp, or empty if the entire value is a timestamp',
+    doc: 'The field to convert. Default: the whole key or value.',
   },
   'target.type': {
     type: 'STRING',
     oneOf: ['string', 'unix', 'Date', 'Time', 'Timestamp'],
     importance: 'HIGH',
-    doc: 'The desired timestamp representation: string, unix, Date, Time, or Timestamp',
+    doc: 'What the time becomes: text (string), a number since 1970 (unix), or the logical type of that name.',
   },
   format: {
     type: 'STRING',
     default: '',
     importance: 'MEDIUM',
-    doc: 'A SimpleDateFormat-compatible format for the timestamp. Used to generate the output when type=string or used to parse the input if the input is a string.',
+    doc: 'The Java date pattern with which times are read from text and written as text.',
   },
   'unix.precision': {
     type: 'STRING',
     default: 'milliseconds',
     oneOf: ['nanoseconds', 'microseconds', 'milliseconds', 'seconds'],
     importance: 'LOW',
-    doc: 'The desired Unix precision for the timestamp: seconds, milliseconds, microseconds, or nanoseconds. Used to generate the output when type=unix or used to parse the input if the input is a Long. Note: This SMT will cause precision loss during conversions from, and to, values with sub-millisecond components.',
+    doc: 'The unit of times that are read or written as numbers. Anything finer than a millisecond is lost.',
   },
   'replace.null.with.default': {
     type: 'BOOLEAN',
     default: true,
     importance: 'MEDIUM',
-    doc: 'Whether to replace fields that have a default value and that are null to the default value.',
+    doc: 'Read a null field as the default of its schema, if there is one.',
   },
 } as const satisfies ConfigKeys
 
@@ -66,7 +66,7 @@ export const timestampConverter: TransformClass<typeof TIMESTAMP_CONVERTER> = {
   create(config, part) {
     const { field: name, 'target.type': target } = config
     if (target === 'string' && config.format === '')
-      throw new Error('TimestampConverter requires format option to be specified when using string timestamps')
+      throw new Error('target.type=string needs a date pattern: set format')
     const convert = createConverter(config)
     const schemaOf = (schema: Schema): Schema =>
       Object.freeze({ ...TARGETS[target], ...(schema.optional === true && { optional: true }) })

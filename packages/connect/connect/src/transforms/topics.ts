@@ -5,8 +5,16 @@ import { javaRegex, javaReplacement } from './java-regex.ts'
 import { KAFKA, type TransformClass } from './transformation.ts'
 
 const REGEX_ROUTER = {
-  regex: { type: 'STRING', importance: 'HIGH', doc: 'Regular expression to use for matching.' },
-  replacement: { type: 'STRING', importance: 'HIGH', doc: 'Replacement string.' },
+  regex: {
+    type: 'STRING',
+    importance: 'HIGH',
+    doc: 'Renames the topics whose whole name matches this Java regular expression.',
+  },
+  replacement: {
+    type: 'STRING',
+    importance: 'HIGH',
+    doc: 'The new topic name, in which $1 stands for the first group of regex.',
+  },
 } as const satisfies ConfigKeys
 
 export const regexRouter: TransformClass<typeof REGEX_ROUTER> = {
@@ -26,13 +34,13 @@ const TIMESTAMP_ROUTER = {
     type: 'STRING',
     default: '${topic}-${timestamp}',
     importance: 'HIGH',
-    doc: 'Format string which can contain `${topic}` and `${timestamp}` as placeholders for the topic and timestamp, respectively.',
+    doc: 'The new topic name. ${topic} stands for the old name, and ${timestamp} for the time of the record.',
   },
   'timestamp.format': {
     type: 'STRING',
     default: 'yyyyMMdd',
     importance: 'HIGH',
-    doc: 'Format string for the timestamp that is compatible with java.text.SimpleDateFormat.',
+    doc: 'How ${timestamp} is written, as a Java date pattern in UTC.',
   },
 } as const satisfies ConfigKeys
 
@@ -45,7 +53,8 @@ export const timestampRouter: TransformClass<typeof TIMESTAMP_ROUTER> = {
     const dates = datePattern(pattern)
     return (record) => {
       const { topic, timestamp } = record
-      if (timestamp === undefined) throw new DataError(`Timestamp missing on record: topic ${topic}`)
+      if (timestamp === undefined)
+        throw new DataError(`TimestampRouter cannot route a record of topic ${topic}: it has no timestamp`)
       const names = { topic, timestamp: dates.format(timestamp) }
       return {
         ...record,

@@ -57,9 +57,9 @@ export type Fields = Readonly<Record<string, unknown>>
 /** The fields of a struct, or of a map without a schema. */
 export function requireFields({ schema, value }: Data, purpose: string): Fields {
   if (schema !== null && schema.type !== 'struct')
-    throw new DataError(`Only Struct objects supported for [${purpose}], found: ${schema.type}`)
+    throw new DataError(`The transform (${purpose}) needs a struct, but got the type ${schema.type}`)
   if (typeof value !== 'object' || value === null || Array.isArray(value) || value instanceof Uint8Array)
-    throw new DataError(`Only Map objects supported in absence of schema for [${purpose}], found: ${typeof value}`)
+    throw new DataError(`The transform (${purpose}) needs an object with fields, but got the type ${typeof value}`)
   return value instanceof Map ? Object.fromEntries(value) : (value as Fields)
 }
 

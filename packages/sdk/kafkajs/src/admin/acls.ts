@@ -36,8 +36,7 @@ export async function createAcls(admin: native.Admin, { acl }: Request<'createAc
 }
 
 export async function describeAcls(admin: native.Admin, filter: AclFilter): Promise<DescribeAclResponse> {
-  for (const field of STRING_FIELDS)
-    ensure(isOptionalString(filter[field]), `Invalid ${field}, the ${field} have to be a valid string`)
+  for (const field of STRING_FIELDS) ensure(isOptionalString(filter[field]), `Invalid ${field}: use a string`)
   for (const { field, label, codes } of CODED_FIELDS)
     ensure(
       toName(codes, filter[field]),
@@ -72,7 +71,7 @@ function checkEntries(what: string, entries: readonly AclFilter[], isValidString
   ensure(entries.length > 0, `Empty ${what} array`)
   for (const field of STRING_FIELDS) {
     const isValid = entries.every((entry) => isValidString(entry[field]))
-    ensure(isValid, `Invalid ${what} array, the ${field}s have to be a valid string`)
+    ensure(isValid, `Invalid ${what} array: a ${field} is not a string`)
   }
   for (const { field, label, codes } of CODED_FIELDS)
     checkField(`${label} type`, entries, field, (code) => toName(codes, code))

@@ -73,7 +73,7 @@ export function toSettings(entries: readonly IResourceConfigEntry[]): Record<str
 
 function checkResources(resources: readonly ConfigResource[]): void {
   checkArray('resources', resources)
-  ensure(resources.length > 0, 'Resources array cannot be empty')
+  ensure(resources.length > 0, 'List at least one entry in resources')
   checkField('resource type', resources, 'type', (type) => Object.values<unknown>(ConfigResourceTypes).includes(type))
   checkField('resource name', resources, 'name', (name) => name && isString(name))
 }
@@ -84,7 +84,7 @@ async function checkBrokersExist(admin: native.Admin, resources: readonly native
   if (named.length === 0) return
   const { brokers } = await admin.describeCluster()
   const missing = named.find(({ name }) => !brokers.some(({ id }) => String(id) === name))
-  if (missing !== undefined) throw new KafkaJSBrokerNotFound(`Broker ${missing.name} not found in the cached metadata`)
+  if (missing !== undefined) throw new KafkaJSBrokerNotFound(`The cluster has no broker ${missing.name}`)
 }
 
 function toNativeResource({ type: code, name }: ConfigResource): native.ConfigResource {

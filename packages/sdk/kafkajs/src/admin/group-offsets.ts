@@ -13,7 +13,7 @@ export async function fetchOffsets(
   { groupId, topics, resolveOffsets }: Request<'fetchOffsets'>,
 ): Promise<Result<'fetchOffsets'>> {
   checkName('groupId', groupId)
-  ensure(!topics || Array.isArray(topics), 'Expected topics array to be set')
+  ensure(!topics || Array.isArray(topics), 'The option topics is not an array')
   let offsets = await committedOffsets(admin, groupId, topics || [])
   if (resolveOffsets && offsets.length > 0) offsets = await commit(admin, groupId, offsets)
   return [...Map.groupBy(offsets, ({ topic }) => topic)].map(([topic, entries]) => ({
@@ -85,7 +85,8 @@ async function commit(
   const state = (await admin.groups.describe([groupId]))[0]?.state
   ensure(
     state === 'Empty' || state === 'Dead',
-    `The consumer group must have no running instances, current state: ${state}`,
+    // Programs match on the words "must have no running instances".
+    `To change its offsets, the group must have no running instances, but it is ${state}`,
   )
   const topics = new Set(offsets.filter(({ offset }) => placeholders.includes(offset)).map(({ topic }) => topic))
   const ranges = new Map(

@@ -20,7 +20,7 @@ export async function alterPartitionReassignments(
   const errors = rejected.map(
     ({ item, error }) => new KafkaJSAlterPartitionReassignmentsError(error, item.topic, item.partition),
   )
-  if (errors.length > 0) throw new KafkaJSAggregateError('Errors altering partition reassignments', errors)
+  if (errors.length > 0) throw new KafkaJSAggregateError('Some partitions could not be reassigned', errors)
 }
 
 function checkAssignment({ topic, partitionAssignment }: PartitionReassignment): void {
@@ -29,7 +29,7 @@ function checkAssignment({ topic, partitionAssignment }: PartitionReassignment):
     ensure(isIndex(partition), invalid('partitions index', partition, topic))
     const message = `${invalid('replica assignment', replicas, topic)} on partition: ${partition}`
     ensure(Array.isArray(replicas), message)
-    ensure(replicas.every(isIndex), `${message}. Replicas must be a non negative number`)
+    ensure(replicas.every(isIndex), `${message}. Use broker IDs, which start at 0.`)
   }
 }
 
@@ -66,7 +66,7 @@ function partitionFilter(topics: readonly TopicPartitions[]): (move: Reassignmen
   for (const { topic, partitions } of topics) {
     const message = invalid('partition array', partitions, topic)
     ensure(Array.isArray(partitions), message)
-    ensure(partitions.every(isIndex), `${message}. The partition indices have to be a valid number greater than 0.`)
+    ensure(partitions.every(isIndex), `${message}. Use partition numbers, which start at 0.`)
   }
   const selected = new Map(topics.map(({ topic, partitions }) => [topic, new Set(partitions)]))
   return ({ topic, partition }) => selected.get(topic)?.has(partition) === true

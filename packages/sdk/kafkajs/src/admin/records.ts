@@ -56,7 +56,7 @@ export async function deleteTopicRecords(
   const starts = await admin.topicOffsets(topic, 'earliest')
   const unknown = partitions.filter(({ partition }) => starts[partition] === undefined)
   if (unknown.length > 0) {
-    const error = new KafkaJSBrokerNotFound('Could not find the leader for the partition', { retriable: false })
+    const error = new KafkaJSBrokerNotFound('The partition has no known leader', { retriable: false })
     throw new KafkaJSDeleteTopicRecordsError({
       topic,
       partitions: unknown.map(({ partition, offset }) => ({ partition, offset, error })),
@@ -71,5 +71,4 @@ export async function deleteTopicRecords(
   throw new KafkaJSNonRetriableError(cause, { cause })
 }
 
-const ALREADY_DELETED =
-  'The requested offset is before the earliest offset maintained on the partition - no records will be deleted from this partition'
+const ALREADY_DELETED = 'Nothing is deleted, because the partition already starts after this offset'

@@ -51,11 +51,11 @@ export async function createTopics(admin: NativeAdmin, request: Request<'createT
 function checkConfigEntries({ topic, configEntries }: ITopicConfig): void {
   const entries = configEntries ?? []
   const invalid = `Invalid configEntries for topic "${topic}"`
-  ensure(Array.isArray(entries), `${invalid}, must be an array`)
+  ensure(Array.isArray(entries), `${invalid}: use an array`)
   for (const [at, entry] of entries.entries()) {
-    ensure(entry && typeof entry === 'object', `${invalid}. Entry ${at} must be an object`)
+    ensure(entry && typeof entry === 'object', `${invalid}: entry ${at} is not an object`)
     for (const field of ['name', 'value'] as const)
-      ensure(isString(entry[field]), `${invalid}. Entry ${at} must have a valid "${field}" property`)
+      ensure(isString(entry[field]), `${invalid}: "${field}" of entry ${at} is not a string`)
   }
 }
 
@@ -109,6 +109,6 @@ export async function createPartitions(admin: NativeAdmin, request: Request<'cre
 
 export async function deleteTopics(admin: NativeAdmin, request: Request<'deleteTopics'>): Promise<void> {
   checkArray('topics', request.topics)
-  ensure(request.topics.every(isString), 'Invalid topics array, the names must be a valid string')
+  ensure(request.topics.every(isString), 'Invalid topics array: a topic name is not a string')
   await admin.deleteTopics(request.topics, callOptions(request))
 }

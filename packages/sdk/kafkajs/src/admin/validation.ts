@@ -1,5 +1,5 @@
-// Validates the arguments of admin calls. The error messages match those of KafkaJS, because applications and their
-// tests rely on them.
+// Validates the arguments of admin calls. Programs match on how KafkaJS begins these messages, such as "Invalid
+// topic", so those words stay.
 import { KafkaJSNonRetriableError } from '../errors.ts'
 
 export function ensure(condition: unknown, message: string): void {
@@ -27,11 +27,8 @@ export function checkArray(what: string, list: unknown): void {
 export function checkTopicEntries(what: string, entries: readonly { readonly topic: string }[]): void {
   checkArray(what, entries)
   const names = entries.map(({ topic }) => topic)
-  ensure(names.every(isString), `Invalid ${what} array, the topic names have to be a valid string`)
-  ensure(
-    new Set(names).size === names.length,
-    `Invalid ${what} array, it cannot have multiple entries for the same topic`,
-  )
+  ensure(names.every(isString), `Invalid ${what} array: a topic name is not a string`)
+  ensure(new Set(names).size === names.length, `Invalid ${what} array: a topic is listed twice`)
 }
 
 /** Checks one field of each entry, and quotes the first entry that fails. */
@@ -49,6 +46,9 @@ export function checkField<T>(
 /** Parses an offset strictly. `Number` alone would turn null and the empty string into offset 0. */
 export function parseOffset(offset: string, lowest: number): number {
   const number = /^-?\d+$/.test(offset) ? Number(offset) : Number.NaN
-  ensure(Number.isSafeInteger(number) && number >= lowest, `Invalid offset, expected a long received ${offset}`)
+  ensure(
+    Number.isSafeInteger(number) && number >= lowest,
+    `Invalid offset ${offset}: use an integer of at least ${lowest}`,
+  )
   return number
 }

@@ -1,4 +1,5 @@
-// Validates a consumer's arguments with KafkaJS's error messages, and converts them for the native client.
+// Validates a consumer's arguments, and converts them for the native client. Programs match on how KafkaJS begins
+// these messages, such as "Invalid offset", so those words stay.
 import type { GroupConsumerOptions, NewOffset, StartPosition, TopicPartition } from '@millrace/client'
 import { KafkaJSNonRetriableError } from '../errors.ts'
 import { numberOption } from '../retry.ts'
@@ -29,12 +30,12 @@ export function sessionTimeout(config: ConsumerConfig): number {
 }
 
 export function groupOptions(config: ConsumerConfig, concurrency = 1): Omit<GroupConsumerOptions, 'topics'> {
-  if (!config.groupId) refuse('Consumer groupId must be a non-empty string.')
+  if (!config.groupId) refuse('A consumer needs a groupId')
   const sessionTimeoutMs = sessionTimeout(config)
   const heartbeatMs = numberOption('heartbeatInterval', config.heartbeatInterval, 3_000)
   if (heartbeatMs >= sessionTimeoutMs)
     refuse(
-      `Consumer heartbeatInterval (${heartbeatMs}) must be lower than sessionTimeout (${sessionTimeoutMs}). It is recommended to set heartbeatInterval to approximately a third of the sessionTimeout.`,
+      `With heartbeatInterval ${heartbeatMs} and sessionTimeout ${sessionTimeoutMs}, the session would expire between heartbeats. Lower heartbeatInterval.`,
     )
   const maxBytes = numberOption('maxBytes', config.maxBytes, 10 * MIB)
   const partitionBytes = Math.min(maxBytes, numberOption('maxBytesPerPartition', config.maxBytesPerPartition, MIB))
@@ -60,13 +61,13 @@ export function parseTopics({
   topic,
   topics,
 }: Partial<ConsumerSubscribeTopic & ConsumerSubscribeTopics>): (string | RegExp)[] {
-  if (!topic && !topics) refuse('Missing required argument "topics"')
+  if (!topic && !topics) refuse('subscribe needs the option topics')
   const all: unknown = topics ?? [topic]
-  if (!Array.isArray(all)) refuse('Argument "topics" must be an array')
+  if (!Array.isArray(all)) refuse('The option topics is not an array')
   return all.map((entry: unknown) =>
     typeof entry === 'string' || entry instanceof RegExp
       ? entry
-      : refuse(`Invalid topic ${String(entry)} (${typeof entry}), the topic name has to be a String or a RegExp`),
+      : refuse(`Invalid topic ${String(entry)} (${typeof entry}): use a string or a regular expression`),
   )
 }
 
@@ -78,8 +79,7 @@ export function parseSeek(position: TopicPartitionOffset): Seek {
 export function parseCommit({ metadata = null, ...position }: TopicPartitionOffsetAndMetadata): NewOffset {
   const parsed = parsePosition(position, 0)
   if (metadata === null) return parsed
-  if (typeof metadata !== 'string')
-    refuse(`Invalid offset metadata, expected string or null, received ${String(metadata)}`)
+  if (typeof metadata !== 'string') refuse(`Invalid offset metadata ${String(metadata)}: use a string or null`)
   return { ...parsed, metadata }
 }
 
@@ -88,14 +88,14 @@ function parsePosition(
   lowest: number,
 ): NewOffset {
   if (!topic) refuse(`Invalid topic ${topic}`)
-  if (!isInteger(partition)) refuse(`Invalid partition, expected a number received ${partition}`)
+  if (!isInteger(partition)) refuse(`Invalid partition ${partition}: use an integer`)
   const parsed = parseOffset(offset)
-  if (parsed < lowest) refuse('Offset must not be a negative number')
+  if (parsed < lowest) refuse('Invalid offset ${offset}: it is negative')
   return { topic, partition: Number(partition), offset: parsed }
 }
 
 export function parseOffset(offset: string): number {
-  if (!isInteger(offset)) refuse(`Invalid offset, expected a long received ${offset}`)
+  if (!isInteger(offset)) refuse(`Invalid offset ${offset}: use an integer`)
   return Math.min(Number(offset), Number.MAX_SAFE_INTEGER)
 }
 
@@ -105,7 +105,7 @@ export function checkSelections(call: 'pause' | 'resume', selections: readonly T
     if (!selection?.topic) refuse(`Invalid topic ${String(given)}`)
     const { partitions = [] } = selection
     if (!Array.isArray(partitions) || !partitions.every(isInteger))
-      refuse(`Array of valid partitions required to ${call} specific partitions instead of ${String(partitions)}`)
+      refuse(`Invalid partitions ${String(partitions)}: ${call} takes an array of integers`)
   }
 }
 

@@ -38,7 +38,8 @@ export function createConsumer(context: KafkaContext, given: ConsumerConfig): Co
     connect: () => session.connect(),
     disconnect: () => lifecycle.disconnect(),
     async subscribe(subscription) {
-      if (lifecycle.isRunning) refuse('Cannot subscribe to topic while consumer is running')
+      // Programs match on the words "consumer is running".
+      if (lifecycle.isRunning) refuse('The consumer is running. Call stop() before subscribe().')
       const wanted = parseTopics({ ...subscription })
       // Plain topic names are subscribed synchronously, because applications call `run` without awaiting `subscribe`.
       const topics = wanted.every((topic) => typeof topic === 'string') ? wanted : await expandPatterns(cluster, wanted)

@@ -33,7 +33,7 @@ export async function shouldRestart(error: Error, { restartOnFailure }: Retry, l
   try {
     return restartOnFailure ? await restartOnFailure(error) : true
   } catch (thrown) {
-    logger.error('Caught error when invoking user-provided "restartOnFailure" callback. Defaulting to restarting.', {
+    logger.error('restartOnFailure threw an error, so the consumer restarts', {
       error: fields(thrown).message ?? thrown,
       cause: error.message,
     })

@@ -26,13 +26,14 @@ export class Lifecycle {
 
   /** The active runner. Throws if the consumer is not running. */
   get current(): Runner {
-    return this.runner ?? refuse('Consumer group was not initialized, consumer#run must be called first')
+    // Programs match on the words 'Consumer group was not initialized, so run must be called first'.
+    return this.runner ?? refuse('Consumer group was not initialized, so run must be called first')
   }
 
   async run(config: ConsumerRunConfig): Promise<void> {
     const { logger } = this.deps.session
     const { groupId } = this.deps.config
-    if (this.isRunning) return logger.warn('consumer#run was called, but the consumer is already running', { groupId })
+    if (this.isRunning) return logger.warn('run() has no effect on a consumer that is already running', { groupId })
     this.cancelRestart()
     logger.info('Starting', { groupId })
     const { epoch } = this

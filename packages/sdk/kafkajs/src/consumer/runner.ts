@@ -275,7 +275,8 @@ export class Runner {
       this.isRebalancing = true
       this.joinStartMs = Date.now()
       this.controls.setAssignment([])
-      session.logger.warn('The group is rebalancing, re-joining', { groupId, memberId })
+      // Programs match on the words "The group is rebalancing".
+      session.logger.warn('The group is rebalancing', { groupId, memberId })
       this.announce(async () => {
         // Emit REBALANCING only after the running handlers have finished. Applications discard their buffered messages
         // on this event, and a handler that was still running could then commit an offset past the discarded messages.
@@ -307,6 +308,7 @@ export class Runner {
     await waitAtMost(this.consumer.positionsKnown(), POSITIONS_WAIT_MS)
     if (this.isStopping) return
     emitter.emit(EVENTS.GROUP_JOIN, payload)
+    // Programs match on the words 'Consumer has joined the group'.
     logger.info('Consumer has joined the group', payload)
     this.firstJoin.resolve()
     await new Promise(setImmediate)
@@ -320,7 +322,7 @@ export class Runner {
     const topicsNotSubscribed = assignedTopics.filter((topic) => !subscriptions.has(topic))
     const payload = { groupId, generationId, memberId, assignedTopics, topicsSubscribed, topicsNotSubscribed }
     session.emitter.emit(EVENTS.RECEIVED_UNSUBSCRIBED_TOPICS, payload)
-    session.logger.warn('Consumer group received unsubscribed topics', payload)
+    session.logger.warn('The assignment has topics that this consumer did not subscribe to', payload)
   }
 
   private onFetch(event: FetchEvent): void {

@@ -28,10 +28,7 @@ export function checkMessages({ topic, messages }: TopicMessages): void {
 /** Converts the settings of a send. Returns undefined for the defaults, which selects the native client's fast path. */
 export function toSendOptions(settings: SendSettings, isIdempotent: boolean): SendOptions | undefined {
   const acks = ACKS[settings.acks ?? -1]
-  if (isIdempotent && acks !== 'all')
-    throw new KafkaJSNonRetriableError(
-      "Not requiring ack for all messages invalidates the idempotent producer's EoS guarantees",
-    )
+  if (isIdempotent && acks !== 'all') throw new KafkaJSNonRetriableError('An idempotent producer needs acks: -1')
   if (acks === undefined) throw new KafkaJSNonRetriableError(`The option acks must be -1, 0 or 1, not ${settings.acks}`)
   const compression = CODECS[settings.compression || 0]
   if (compression === undefined)

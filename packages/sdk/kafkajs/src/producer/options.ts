@@ -22,7 +22,7 @@ export function producerOptions(
   const idempotent = !!config.idempotent
   const retry = resolveRetry(kafka.retry, config.retry)
   if (idempotent && retry.retries < 1)
-    throw new KafkaJSNonRetriableError('Idempotent producer must allow retries to protect against transient errors')
+    throw new KafkaJSNonRetriableError('An idempotent producer needs retries. Raise retry.retries above 0.')
   const isUnlimited = idempotent && (config.retry?.retries ?? kafka.retry?.retries) === undefined
   const maxInFlight = Math.ceil(numberOption('maxInFlightRequests', config.maxInFlightRequests, 0))
   const responseTimeoutMs = requestTimeoutMs(kafka)

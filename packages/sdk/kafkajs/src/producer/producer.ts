@@ -108,12 +108,14 @@ class ProducerAdapter {
 
   async transaction(): Promise<Transaction> {
     const { session, transactionalId } = this
-    if (!transactionalId) throw new KafkaJSNonRetriableError('Must provide transactional id for transactional producer')
+    if (!transactionalId)
+      throw new KafkaJSNonRetriableError('A transaction needs a transactional id. Set transactionalId.')
     const connected = this.connected()
     connected.handle?.checkDecided()
     if (connected.handle?.isActive === true)
       throw new KafkaJSNonRetriableError(
-        'There is already an ongoing transaction for this producer. Please end the transaction before beginning another.',
+        // Programs match on the words "already an ongoing transaction".
+        'There is already an ongoing transaction. Commit or abort it first.',
       )
     const producer = (connected.transactional ??= session.client.producer({
       ...connected.options,
@@ -165,6 +167,7 @@ class ProducerAdapter {
 
   private connected(): Connected {
     if (this.disconnecting !== null) throw disconnectingError()
+    // Programs match on the words 'The producer is disconnected'.
     if (!this.session.isConnected) throw new KafkaJSError('The producer is disconnected')
     return (this.current ??= this.open())
   }
@@ -194,6 +197,7 @@ class ProducerAdapter {
 
 function disconnectingError(): Error {
   return new KafkaJSNonRetriableError(
-    "The producer is disconnecting; therefore, it can't safely accept messages anymore",
+    // Programs match on the words "The producer is disconnecting".
+    'The producer is disconnecting. Connect it again before you send.',
   )
 }

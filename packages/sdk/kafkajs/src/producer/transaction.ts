@@ -64,7 +64,8 @@ export class TransactionHandle {
   }
 
   checkActive(): void {
-    if (!this.isActive) throw new KafkaJSNonRetriableError('Cannot continue to use transaction once ended')
+    // Programs match on the words "once ended".
+    if (!this.isActive) throw new KafkaJSNonRetriableError('A transaction takes no calls once ended. Begin a new one.')
   }
 
   addOffsets({ consumerGroupId, topics }: Offsets & { consumerGroupId: string }): void {

@@ -8,6 +8,9 @@ import type { Library } from './libraries.ts'
  */
 const MAX_POLLS = 12_000
 const POLL_INTERVAL_MS = 10
+/** The words that both libraries must have in the messages that they word differently. Others are compared whole. */
+const REWORDED =
+  /^Consumer group was not initialized|^Invalid topics array|idempotent producer|transactional id|once ended/
 
 /** What a program has observed. Order matters within a channel, and not between channels. */
 export class Transcript {
@@ -47,7 +50,7 @@ export class Transcript {
       name,
       classes: classes.toSorted(),
       retriable,
-      ...(type === undefined ? { message } : { type, code }),
+      ...(type === undefined ? { message: REWORDED.exec(String(message))?.[0] ?? message } : { type, code }),
       ...(retryCount === undefined ? {} : { retryCount }),
       ...(Array.isArray(errors) ? { errors: errors.map((inner) => this.describeError(inner)) } : {}),
     }

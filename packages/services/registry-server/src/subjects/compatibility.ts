@@ -109,7 +109,7 @@ export function reservationProblems(
   return [
     ...used.map(
       (name) =>
-        `{errorType:'FIELD_CONFLICTS_WITH_RESERVED_FIELD', description:'The schema has a field that conflicts with the reserved field ${name}'}`,
+        `{errorType:'FIELD_CONFLICTS_WITH_RESERVED_FIELD', description:'The schema uses the reserved field ${name}'}`,
     ),
     ...removed.map(
       (name) =>
