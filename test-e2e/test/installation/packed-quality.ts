@@ -22,7 +22,7 @@ function missingLicenses(tarball: string): string[] {
   const files = tar('-tf', tarball).trim().split('\n')
   const read = (pattern: RegExp): string => tar('-xOf', tarball, ...files.filter((file) => pattern.test(file)))
   // The bundler marks where each source file begins, except in the console's minified script.
-  const marks = read(/\.c?js$/).matchAll(/^\/\/#region .*node_modules\/((?:@[^/]+\/)?[^/]+)/gm)
+  const marks = read(/\.c?js$/).matchAll(/^\/\/ \S*node_modules\/((?:@[^/]+\/)?[^/]+)/gm)
   const bundled = new Set(Array.from(marks, ([, library = '']) => library))
   if (files.includes('package/dist/assets/console.js')) bundled.add('idiomorph')
   const licensed = Array.from(read(/LICENSE/).matchAll(/^(\S+) \d\S* \(/gm), ([, library]) => library)
