@@ -91,7 +91,7 @@ export class Connections {
       .filter((key) => /^(producer|consumer|admin)\.override\./.test(key) && !isAllowed(key))
       .map((key) => ({
         key,
-        message: `A connector cannot set ${key}, because the override policy of the workers is ${policy}.`,
+        message: `The workers have the override policy ${policy}, which does not allow a connector to set ${key}.`,
       }))
     const misplaced = misplacedSecurity(keysWithoutEffect(connector, properties), 'override.')
     return misplaced === null ? forbidden : [...forbidden, misplaced]

@@ -95,7 +95,7 @@ export async function checkConfig(worker: RestWorker, config: Properties): Promi
 
 export function unknownClass(name: string, connectors: readonly Connector[]): string {
   const available = connectors.map((connector) => connectorNames(connector).join(' or ')).join(', ')
-  // Programs match on the words 'Failed to find any class named ${name}. This worker has the connectors: ${available}'.
+  // Programs match on the words "Failed to find any class".
   return `Failed to find any class named ${name}. This worker has the connectors: ${available}`
 }
 

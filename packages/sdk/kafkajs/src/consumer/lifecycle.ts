@@ -26,7 +26,7 @@ export class Lifecycle {
 
   /** The active runner. Throws if the consumer is not running. */
   get current(): Runner {
-    // Programs match on the words 'Consumer group was not initialized, so run must be called first'.
+    // Programs match on the words "Consumer group was not initialized" and "run must be called first".
     return this.runner ?? refuse('Consumer group was not initialized, so run must be called first')
   }
 

@@ -308,7 +308,7 @@ export class Runner {
     await waitAtMost(this.consumer.positionsKnown(), POSITIONS_WAIT_MS)
     if (this.isStopping) return
     emitter.emit(EVENTS.GROUP_JOIN, payload)
-    // Programs match on the words 'Consumer has joined the group'.
+    // Programs match on the words "Consumer has joined the group".
     logger.info('Consumer has joined the group', payload)
     this.firstJoin.resolve()
     await new Promise(setImmediate)

@@ -167,7 +167,7 @@ class ProducerAdapter {
 
   private connected(): Connected {
     if (this.disconnecting !== null) throw disconnectingError()
-    // Programs match on the words 'The producer is disconnected'.
+    // Programs match on the words "The producer is disconnected".
     if (!this.session.isConnected) throw new KafkaJSError('The producer is disconnected')
     return (this.current ??= this.open())
   }
