@@ -79,6 +79,8 @@ export function withMaintenance({ seed }: Plan): Plan {
     position: draw.chance(30) ? 1 : draw.between(0, nodes - 1),
     topic: draw.pick([0, 0, 1, 2]),
   }))
+  // Only a move to a new replica lasts long enough to be cancelled.
+  for (const step of steps) if (step.action === 'cancel') Object.assign(step, { topic: 0, position: nodes - 1 })
   const degradation = DEGRADATIONS[seed % DEGRADATIONS.length] as MaintenancePlan['degradation']
   // A rolling restart goes on with the next node while the previous one is catching up.
   if (degradation === 'behind' && draw.chance(50)) steps.unshift({ action: 'restart', position: 1, topic: 0 })
