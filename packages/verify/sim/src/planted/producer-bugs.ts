@@ -37,8 +37,8 @@ export const PRODUCER_BUGS: readonly PlantedBug[] = [
   ),
   bug('a repeated batch is acknowledged before it is committed', [
     'cluster/broker/src/replicas/leader-appends.ts',
-    'if (acks === 1 && !this.log.mayLose(lastOffset + 1)) {',
-    'if (acks !== 0 && !this.log.mayLose(lastOffset + 1)) {',
+    'if (acks === 1 && this.replica.machine.acksOnePolicy',
+    'if (acks !== 0 && this.replica.machine.acksOnePolicy',
   ]),
   bug('two brokers get the same producer ids', [
     'cluster/metadata/src/machine.ts',

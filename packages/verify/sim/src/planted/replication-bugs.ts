@@ -68,8 +68,8 @@ export const REPLICATION_BUGS: readonly PlantedBug[] = [
   ),
   bug('acks=all is answered when the leader has written', [
     'cluster/broker/src/replicas/produce-queue.ts',
-    'if (acks === -1) this.waiters.push(waiter)\n    else if (acks === 1)',
-    'if (acks !== 0)',
+    'if (acks === -1) this.waiters.push(waiter)',
+    'if (acks < -1) this.waiters.push(waiter)',
   ]),
   bug('a deposed leader tells its producers that all is well', [
     'cluster/broker/src/replicas/replica.ts',
