@@ -13,6 +13,7 @@ import type {
 import { addressProblem } from '../address-problem.ts'
 import type { PeerSecurity } from '../tls/peer-security.ts'
 import { watchHttp2Streams } from './http2-streams.ts'
+import { KnownHosts } from './known-hosts.ts'
 import { OpenedStream } from './opened-stream.ts'
 import { PeerListener } from './peer-listener.ts'
 import { peerService } from './peer-service.ts'
@@ -30,6 +31,7 @@ const PROBE_TIMEOUT_MS = 500
  */
 export class GrpcPeers implements Peers {
   private readonly service = peerService()
+  private readonly hosts = new KnownHosts()
   readonly log: RateLimitedLog | null
   readonly security: PeerSecurity | null
 
@@ -50,13 +52,14 @@ export class GrpcPeers implements Peers {
   open(to: Address, lane: Lane, hello: Uint8Array, handler: PeerHandler): PeerStream {
     const problem = addressProblem(to)
     if (problem !== null) return brokenStream(problem, handler)
+    this.hosts.refresh(to.host)
     const security = this.security?.channelTo(to)
     return new OpenedStream({ to, lane, method: this.service[lane], security }, hello, handler)
   }
 
   probe(to: Address, done: (seen: 'refused' | 'alive' | 'unknown') => void): void {
     if (addressProblem(to) !== null) return void setImmediate(done, 'unknown')
-    const socket = connect({ host: to.host, port: to.port })
+    const socket = connect({ host: to.host, port: to.port, autoSelectFamily: true, lookup: this.hosts.lookup })
     let reported = false
     const report = (seen: 'refused' | 'alive' | 'unknown'): void => {
       if (reported) return
@@ -66,9 +69,16 @@ export class GrpcPeers implements Peers {
       done(seen)
     }
     // Timers run before I/O. If this process was paused, the connection may have succeeded meanwhile.
-    const timeout = setTimeout(() => setImmediate(report, 'unknown'), PROBE_TIMEOUT_MS)
+    let expiry: NodeJS.Immediate | undefined
+    const timeout = setTimeout(() => (expiry = setImmediate(report, 'unknown')), PROBE_TIMEOUT_MS)
     socket.on('connect', () => report('alive'))
-    socket.on('error', (error) => report(isRefusal(error) ? 'refused' : 'unknown'))
+    // The peer gets the whole timeout, however long the lookup took.
+    socket.once('lookup', () => {
+      clearImmediate(expiry)
+      if (!reported) timeout.refresh()
+    })
+    // Other errors wait for the timeout, so that repeated probes cannot all fail within one brief fault.
+    socket.on('error', (error) => void (isRefusal(error) && report('refused')))
   }
 }
 
