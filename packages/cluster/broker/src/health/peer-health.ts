@@ -70,12 +70,12 @@ export class PeerHealth {
     return { brokerId, brokerEpoch, pings: pinger.waits.delay(nowMs), acks: acks.delay(nowMs), isUnreachable }
   }
 
-  private lacks({ machine, outOfService }: BrokerReplica, offset: number): boolean {
+  private lacks({ machine, image, outOfService }: BrokerReplica, offset: number): boolean {
     if (machine.role !== 'leader' || outOfService !== ErrorCode.NONE) return false
     const follower = machine.followers.find(({ brokerId }) => brokerId === this.brokerId)
     if ((follower?.durableEnd ?? -1) >= offset) return false
-    return machine.isr.includes(this.brokerId)
-      ? machine.highWatermark < offset
-      : this.isDemoted && follower !== undefined
+    if (machine.isr.includes(this.brokerId)) return machine.highWatermark < offset
+    // The first copy of a reassigned partition can take hours on a healthy broker.
+    return this.isDemoted && follower !== undefined && !image.addingReplicas.includes(this.brokerId)
   }
 }
