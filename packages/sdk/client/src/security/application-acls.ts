@@ -226,6 +226,7 @@ export const APPLICATION_ACLS: Readonly<Record<ApplicationKind, Row>> = {
       ['topic', 'millrace-chaos-*', ['create', 'read', 'write', 'delete'], 'The topics of a run'],
       ['group', 'millrace-chaos-*', ['read', 'delete'], 'Its groups'],
       ['transactional-id', 'millrace-chaos-*', ['write'], 'Its transactions'],
+      ['cluster', CLUSTER, ['describe'], 'Recognizing a demoted broker'],
     ],
   },
 }
