@@ -197,7 +197,7 @@ class FileLogDirectory implements LogDirectory, PartitionDirDeps, StartupDeps, S
       this.isProbing = false
       if (error !== null && !this.closing && !this.isResourceExhausted(error)) this.fail(error)
     }
-    if (this.journal === null) this.disk.syncDir(this.path, done)
+    if (this.journal === null) this.disks.journal.syncDir(this.path, done)
     else this.journal.addNoOp(done)
   }
 

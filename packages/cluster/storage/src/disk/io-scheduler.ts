@@ -59,10 +59,11 @@ export class IoScheduler {
   }
 
   #begin(call: ScheduledCall<unknown>, beganUs: number): void {
-    this.watchdog.run(call, (error, value) => {
+    const delaysAcks = call.ioClass === 'commit' || call.ioClass === 'append'
+    const ended: Done<unknown> = (error, value) => {
       const nowUs = this.world.clock.monotonicUs()
       this.#queues.end(call, nowUs)
-      if (call.ioClass === 'commit' || call.ioClass === 'append') this.fsyncs.record(nowUs - beganUs)
+      if (delaysAcks) this.fsyncs.record(nowUs - beganUs)
       // Hold back any disk calls that the callback makes until the callback returns. They can then be started in
       // priority order, journal writes first.
       this.#isCompleting = true
@@ -72,7 +73,8 @@ export class IoScheduler {
         this.#isCompleting = false
         this.#dispatch()
       }
-    })
+    }
+    this.watchdog.run(call, ended, delaysAcks)
   }
 
   /**

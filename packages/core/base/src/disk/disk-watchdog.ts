@@ -45,7 +45,7 @@ export interface DiskCall<T> {
 /** How much a disk delays its callers. The times include pauses of the process. */
 export interface DiskDelay {
   readonly stalled: boolean
-  /** The age of the oldest call in flight that is not background work, or 0 if there is none. */
+  /** The age of the oldest call in flight that acknowledgments wait for, or 0 if there is none. */
   readonly oldestPendingUs: number
   /** The total time during which a commit was in flight, up to now. It never decreases. */
   readonly waitedUs: number
@@ -75,6 +75,7 @@ export interface DiskWatchdogOptions {
 interface PendingCall {
   readonly call: DiskCall<unknown>
   readonly timeouts: number
+  readonly delaysAcks: boolean
   done: Done<unknown>
   beganTick: number
   beganUs: number
@@ -114,8 +115,7 @@ export class DiskWatchdog implements DiskDelay {
   get oldestPendingUs(): number {
     const nowUs = this.options.world.clock.monotonicUs()
     let ageUs = 0
-    for (const { call, beganUs } of this.running)
-      if (call.isBackground !== true) ageUs = Math.max(ageUs, nowUs - beganUs)
+    for (const { delaysAcks, beganUs } of this.running) if (delaysAcks) ageUs = Math.max(ageUs, nowUs - beganUs)
     return ageUs
   }
 
@@ -147,12 +147,13 @@ export class DiskWatchdog implements DiskDelay {
     }
   }
 
-  run<T>(call: DiskCall<T>, done: Done<T>): void {
+  /** Runs and times a call. Any call can stall the disk, but only one that `delaysAcks` counts as a delay. */
+  run<T>(call: DiskCall<T>, done: Done<T>, delaysAcks = call.isCommit === true): void {
     const bytes = (call.bytes?.() ?? 0) + (call.extraBytes ?? 0)
     const timeouts =
       (call.isBackground === true ? BACKGROUND_TIMEOUTS : 1) + (call.extraTimeouts ?? 0) + bytes / BYTES_PER_TIMEOUT
     const beganUs = this.options.world.clock.monotonicUs()
-    const pending = { call, timeouts, done: done as Done<unknown>, beganTick: this.ticks, beganUs }
+    const pending = { call, timeouts, delaysAcks, done: done as Done<unknown>, beganTick: this.ticks, beganUs }
     if (this.abandoned === null) this.begin(pending)
     else this.reject(pending)
   }

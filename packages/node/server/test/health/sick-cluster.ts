@@ -11,7 +11,7 @@ import {
   VirtualMachine,
 } from '@millrace/sim-world'
 import { encodeToBytes } from '@millrace/codec'
-import { CreateTopicsApi } from '@millrace/protocol'
+import { CreateTopicsApi, IncrementalAlterConfigsApi } from '@millrace/protocol'
 import { type Node, preloadModules, readNodeConfig, startNode } from '../../src/index.ts'
 
 const TOPIC = 'load'
@@ -114,24 +114,27 @@ export class SickCluster {
 
   /** Creates a partition for each of these leaders, and starts the producer. */
   async load(leaders = this.ids): Promise<void> {
+    this.createTopic(TOPIC, leaders)
+    await this.pass(1000)
+    this.partitionCount = leaders.length
+    await this.pass(1000)
+  }
+
+  createTopic(name: string, leaders = this.ids): void {
     const assignments = leaders.map((leader, partitionIndex) => ({
       partitionIndex,
       brokerIds: [0, 1, 2].map((at) => ((leader + at - 1) % this.ids.length) + 1),
     }))
-    const topics = [{ name: TOPIC, numPartitions: -1, replicationFactor: -1, assignments, configs: [] }]
+    const topics = [{ name, numPartitions: -1, replicationFactor: -1, assignments, configs: [] }]
     const body = encodeToBytes(CreateTopicsApi.request, 4, { topics, timeoutMs: 5000, validateOnly: false })
-    const request = {
-      apiKey: CreateTopicsApi.key,
-      apiVersion: 4,
-      clientId: '',
-      principal: 'User:test',
-      body,
-      timeoutMs: 5000,
-    }
-    this.inProcess(1, ({ broker }) => broker?.context.controller.forward(request, () => {}))
-    await this.pass(1000)
-    this.partitionCount = leaders.length
-    await this.pass(1000)
+    this.forward(CreateTopicsApi.key, 4, body)
+  }
+
+  /** Sets a dynamic setting of one broker, or of the cluster if `resourceName` is empty. */
+  configure(resourceName: string, name: string, value: string): void {
+    const resources = [{ resourceType: 4, resourceName, configs: [{ name, configOperation: 0, value }] }]
+    const { key, request } = IncrementalAlterConfigsApi
+    this.forward(key, 1, encodeToBytes(request, 1, { resources, validateOnly: false }))
   }
 
   stopLoad(): void {
@@ -175,6 +178,11 @@ export class SickCluster {
       this.network[how](`n${id}`, `n${other}`)
       this.network[how](`n${other}`, `n${id}`)
     }
+  }
+
+  private forward(apiKey: number, apiVersion: number, body: Uint8Array): void {
+    const request = { apiKey, apiVersion, clientId: '', principal: 'User:test', body, timeoutMs: 5000 }
+    this.inProcess(1, ({ broker }) => broker?.context.controller.forward(request, () => {}))
   }
 
   private produce(): void {

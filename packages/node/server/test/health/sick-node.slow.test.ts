@@ -77,6 +77,16 @@ describe('a demoted node', () => {
     expect(cluster.demotion(sick)?.cause).toBe('disk')
   })
 
+  it.each(['', '2'])('follows the dynamic setting of the broker resource "%s"', async (resource) => {
+    const cluster = await loaded()
+    cluster.slowDisk(2, 300)
+    for (const isEnabled of [true, false, true]) {
+      cluster.configure(resource, 'auto.demotion.enable', String(isEnabled))
+      await cluster.pass(6_000)
+      expect(cluster.demotion(2) !== null).toBe(isEnabled)
+    }
+  })
+
   it('is found among nine nodes, of which only some ping it', async () => {
     const cluster = await loaded({ size: 9 })
     await cluster.suffer(7, 'a slow link', 5_000)
@@ -93,6 +103,18 @@ describe('no node is demoted', () => {
     }
     expect([...cluster.everDemoted]).toEqual([])
     expect(cluster.partition(0).partitionEpoch).toBe(0)
+  })
+
+  it('for slow disk calls that no write waits for, as when it creates logs', async () => {
+    const cluster = await loaded()
+    const beganMs = cluster.nowMs
+    cluster.machine(2).storage.setPersistentFault({ affects: (path) => path.includes('fresh'), extraUs: 400_000 })
+    for (let topic = 0; topic < 10; topic++) {
+      cluster.createTopic(`fresh${topic}`)
+      await cluster.pass(1_000)
+    }
+    expect(cluster.worstLatencyMs(beganMs)).toBeLessThan(250)
+    expect([...cluster.everDemoted]).toEqual([])
   })
 
   it('in a rolling restart', async () => {
