@@ -1,7 +1,8 @@
 import { startRegistry, topicLog } from '@millrace/registry-server'
 import type { TestCluster } from '@millrace/testing'
-import { expect, it } from 'vitest'
-import { RARE_POINTS, register, Site } from '../restore-site.ts'
+import { expect, it, vi } from 'vitest'
+import { connectTo, run } from '../command.ts'
+import { AUTHORIZER, RARE_POINTS, register, Site } from '../restore-site.ts'
 
 const logOf = (cluster: TestCluster) => cluster.node(1).broker?.context.world.log ?? expect.unreachable()
 
@@ -39,3 +40,14 @@ it.each([
     expect(ids).toEqual([1, 1_000_001, 2_000_001])
   },
 )
+
+it('a registry that may not read the restore count works, and warns', async () => {
+  const properties = { ...RARE_POINTS, ...AUTHORIZER, 'allow.everyone.if.no.acl.found': 'true' }
+  const cluster = await new Site().cluster({ properties })
+  const acl = ['acl', 'add', '--cluster', '--user', '*', ...connectTo(cluster)]
+  expect(await run([...acl, '--allow', 'all'])).toMatchObject({ code: 0 })
+  expect(await run([...acl, '--deny', 'describe-configs'])).toMatchObject({ code: 0 })
+  const warn = vi.spyOn(logOf(cluster), 'warn')
+  expect(await registerLate(cluster, '_schemas', 'string')).toBe(1)
+  expect(warn).toHaveBeenCalledWith(expect.anything(), expect.stringContaining('allow it describe-configs'))
+})

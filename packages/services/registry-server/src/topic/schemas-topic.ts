@@ -1,4 +1,4 @@
-import { ErrorCode, MillraceError, RESTORE_COUNT_SETTING, restoreCount } from '@millrace/base'
+import { ErrorCode, type Logger, MillraceError, RESTORE_COUNT_SETTING, restoreCount } from '@millrace/base'
 import { type Admin, BatchError, type CallOptions, KafkaError, type TopicMetadata } from '@millrace/client'
 
 /** The end of the log, and the ID of its topic. */
@@ -14,6 +14,12 @@ export interface OpenedTopic {
   readonly deleteRetentionMs: number
 }
 
+interface Deps {
+  readonly admin: Admin
+  readonly transactionalId: string
+  readonly log: Logger | null
+}
+
 const DEFAULT_DELETE_RETENTION_MS = 86_400_000
 
 /**
@@ -23,8 +29,10 @@ export class SchemasTopic {
   readonly name: string
   private readonly admin: Admin
   private readonly transactionalId: string
+  private readonly log: Logger | null
 
-  constructor(name: string, admin: Admin, transactionalId: string) {
+  constructor(name: string, { admin, transactionalId, log }: Deps) {
+    this.log = log
     this.name = name
     this.admin = admin
     this.transactionalId = transactionalId
@@ -117,8 +125,12 @@ export class SchemasTopic {
       return Number(configs?.find(({ name }) => name === RESTORE_COUNT_SETTING)?.value ?? 0)
     } catch (error) {
       const cause: unknown = error instanceof BatchError ? error.outcomes[0] : error
-      if (cause instanceof KafkaError && !cause.retriable) return 0
-      throw cause
+      if (!(cause instanceof KafkaError) || cause.retriable) throw cause
+      this.log?.warn(
+        { topic: this.name, error: cause.message },
+        'the registry cannot read the settings of the cluster, and would reuse schema IDs after a restore to a time before its topic existed; on Millrace brokers, allow it describe-configs on the cluster',
+      )
+      return 0
     }
   }
 

@@ -66,7 +66,7 @@ class TopicLog implements RegistryLog {
       client,
       clock,
       log,
-      topic: new SchemasTopic(topic, client.admin, transactionalId),
+      topic: new SchemasTopic(topic, { admin: client.admin, transactionalId, log }),
       listener: {
         opened: listener.opened,
         apply: (record) => {
