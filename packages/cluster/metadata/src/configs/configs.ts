@@ -15,6 +15,7 @@ import {
   MIRROR_SETTINGS,
   mirrorSource,
   parseList,
+  STRICT_GUARDS,
   TOPIC_KEYS,
   topicConfigProblem,
   topicConfigsProblem,
@@ -106,7 +107,7 @@ export function alterConfigs(
  */
 function keptSettings(resource: ConfigResource, stored: Properties): Iterable<string> {
   if (resource.kind !== 'topic')
-    return isClusterWide(resource) ? [MIN_ISR, 'producer.id.first', RESTORE_COUNT_SETTING] : []
+    return isClusterWide(resource) ? [MIN_ISR, 'producer.id.first', RESTORE_COUNT_SETTING, STRICT_GUARDS] : []
   const areInherited = authorizingTopic(resource.name) !== resource.name
   return areInherited ? stored.keys() : [...MIRROR_SETTINGS, DELETE_PROTECTION]
 }

@@ -53,3 +53,10 @@ test.each([
 ] as const)('changing %s "%s" with %j is allowed if it removes nothing', (kind, name, changes, settings) => {
   expect(withProtected(settings, STRICT).configure(kind, name, changes)).toMatchObject([{ error: NONE }])
 })
+
+test('strict guards survive a request that replaces all cluster settings', () => {
+  const cluster = withProtected({}, STRICT)
+  const resources = [{ kind: 4, name: '', configs: [] }]
+  expect(cluster.ask({ kind: 'alterConfigs', resources, validateOnly: false })).toMatchObject([{ error: NONE }])
+  expect(cluster.configure('topic', 'ledger', { 'retention.ms': '1' })).toMatchObject([{ error: POLICY_VIOLATION }])
+})
