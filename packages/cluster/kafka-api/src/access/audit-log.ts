@@ -30,6 +30,15 @@ export class AuditLog {
     this.limited.warn(`denied ${exchange.api.name}`, fields, 'a request was denied')
   }
 
+  /** Logs why a consumer gets no offsets, which its retriable error does not tell. */
+  awaitsUndelete(fields: LogFields): void {
+    this.limited.warn(
+      'awaits undelete',
+      fields,
+      'a consumer waits for the offsets of a deleted topic; undelete the topic, create it again, or stop assigning it',
+    )
+  }
+
   /** Logs a risky request that is served only because guards are not strict. `risk` must be a constant text. */
   unguarded(risk: string, fields: LogFields): void {
     this.limited.warn(risk, fields, `${risk}; set strict.guards.enable=true to prevent this`)

@@ -83,12 +83,16 @@ function awaitedTopics(
   const sinceMs = world.clock.wallMs() - Number(settings.broker('backup.retention.ms'))
   const names = (topics ?? []).map(({ name }) => name)
   const deleted = names.filter((name) => isRecoverable(image, name, sinceMs))
-  if (deleted.length === 0 || settings.hasStrictGuards || names.every((name) => image.topicByName(name) === null))
+  if (deleted.length === 0) return deleted
+  const fields = { group: groupId, topic: deleted[0] }
+  if (settings.hasStrictGuards || names.every((name) => image.topicByName(name) === null)) {
+    audit.awaitsUndelete(fields)
     return deleted
-  audit.unguarded('a consumer of a deleted topic has started, and will ignore its offsets if the topic is undeleted', {
-    group: groupId,
-    topic: deleted[0],
-  })
+  }
+  audit.unguarded(
+    'a consumer of a deleted topic has started, and will ignore its offsets if the topic is undeleted',
+    fields,
+  )
   return []
 }
 

@@ -55,6 +55,7 @@ describe('OffsetFetch', () => {
     expect(client.receive()[0]?.value).toMatchObject({
       errorCode: waits ? ErrorCode.COORDINATOR_LOAD_IN_PROGRESS : ErrorCode.NONE,
     })
+    expect(JSON.stringify(world.log.lines).includes('a consumer waits')).toBe(waits)
   })
 
   test('by name waits until this broker knows whether the topic is still the same one', () => {
