@@ -67,11 +67,16 @@ export async function requireSameTopic(admin: Admin, { name, topicId }: TopicMet
  */
 export async function rejectProtected(admin: Admin, name: string): Promise<void> {
   const topic = scheduleTarget(name) ?? name
-  const configs = await admin.topicConfigs(topic).catch(() => [])
-  if (!configs.some(({ name, value }) => name === DELETE_PROTECTION && parseBoolean(value ?? ''))) return
+  if (!(await isProtected(admin, topic))) return
   throw new MillraceError('REQUEST_REFUSED', `Topic ${topic} has ${DELETE_PROTECTION}=true.`, {
     fix: `If you mean to delete its records, first run: millrace topic alter ${commandText(topic)} --config ${DELETE_PROTECTION}=false`,
   })
+}
+
+/** Whether a topic has delete protection, as far as this user may know. */
+export async function isProtected(admin: Admin, topic: string): Promise<boolean> {
+  const configs = await admin.topicConfigs(topic).catch(() => [])
+  return configs.some(({ name, value }) => name === DELETE_PROTECTION && parseBoolean(value ?? ''))
 }
 
 /**

@@ -122,6 +122,17 @@ test('no command or call deletes a protected topic, its schedule or its records'
   expect(await script('topic delete safe')).toMatchObject({ code: 0 })
 })
 
+test('a script that lowers the retention of a protected topic gets a warning', async () => {
+  await admin.createTopic({ name: 'guarded', configs: { 'delete.protection': 'true' } })
+  const alter = (config: string) => script(`topic alter guarded --config ${config}`)
+  expect(await alter('retention.ms=1h')).toMatchObject({
+    code: 0,
+    stderr: expect.stringMatching(/delete.protection=true.*records older than/),
+  })
+  for (const config of ['retention.ms=2h', 'retention.ms=1h --config delete.protection=false', 'retention.ms=1000'])
+    expect(await alter(config)).toMatchObject({ code: 0, stderr: '' })
+})
+
 test('with a bucket, a deletion whose restore point fails needs a second confirmation', async () => {
   const topics = { scratch: { configs: { 'backup.enable': 'false' } }, orders: {} }
   await using backedUp = await createTestCluster({ tieredStorage: true, topics, timeoutMs: 60_000 })

@@ -1,7 +1,7 @@
 import { describeTopicRisks, viewCluster } from '@millrace/operations'
 import { commandText, durationText, ErrorCode, inheritingCompanions, pluralize, sizeText } from '@millrace/base'
 import { type Client, isAuthorizationError, KafkaError, type RemoteLog, type TopicMetadata } from '@millrace/client'
-import { parseBoolean } from '@millrace/settings'
+import { DELETE_PROTECTION, parseBoolean } from '@millrace/settings'
 import { newReplicas } from '../../balance/replication-factor.ts'
 import { confirm, type ConfirmOptions } from '../../confirm.ts'
 import { type ClusterOptions, withClient } from '../../connect.ts'
@@ -10,6 +10,7 @@ import { note, print, printError, printJson, printTable, displayName } from '../
 import { withProgramName } from '../../program-name.ts'
 import { changeLine, parseChanges, previewChanges, type SettingOptions } from '../../setting-changes.ts'
 import { parseSettings } from '../../setting-units.ts'
+import { isProtected } from '../../topic-effects.ts'
 
 interface CreateOptions extends ClusterOptions {
   readonly partitions?: number
@@ -197,7 +198,8 @@ export async function alterTopic(name: string, options: AlterOptions): Promise<v
     const before = (partitions ?? factor) === undefined ? [] : (await admin.describeTopic(name)).partitions
     if (factor !== undefined) await checkFactor(admin, name, { factor, minInSync: changes['min.insync.replicas'] })
     if (partitions !== undefined && hasSettings) await admin.alterTopicConfigs(name, changes, { validateOnly: true })
-    const effects = () => alterationEffects(admin, name, options)
+    if (hasSettings) await warnIfProtected(admin, name, changes)
+    const effects = () => alterationEffects(admin, name, { changes, partitions })
     if (!(await confirm(options, { question: `Change topic ${name}?`, effects }))) return
     // Skip this step if the partition count already matches, so that an interrupted command can be rerun.
     const grows = partitions !== undefined && before.length !== partitions
@@ -233,14 +235,24 @@ export async function alterTopic(name: string, options: AlterOptions): Promise<v
   })
 }
 
+/** Warns, also in a script, if the cluster accepts settings that put the records of a protected topic at risk. */
+async function warnIfProtected(
+  admin: Client['admin'],
+  name: string,
+  changes: ReturnType<typeof parseChanges>,
+): Promise<void> {
+  const { [DELETE_PROTECTION]: protection = 'true' } = changes
+  if (!parseBoolean(protection ?? '') || !(await isProtected(admin, name))) return
+  for (const effect of await alterationEffects(admin, name, { changes }))
+    note(`Warning: ${DELETE_PROTECTION}=true does not prevent this change. ${effect}`)
+}
+
 /** Validates a change to a topic, and describes what would be lost. */
 async function alterationEffects(
   admin: Client['admin'],
   name: string,
-  options: AlterOptions,
+  { changes, partitions }: Parameters<typeof describeTopicRisks>[2],
 ): Promise<readonly string[]> {
-  const { partitions } = options
-  const changes = parseChanges(options)
   if (Object.keys(changes).length > 0) await admin.alterTopicConfigs(name, changes, { validateOnly: true })
   const risks = await describeTopicRisks(admin, name, { changes, partitions }).catch((error: unknown) => {
     // A user may change a topic's settings without permission to describe it, so a denial is not fatal.
