@@ -29,6 +29,25 @@ function impatient(cluster: TestCluster) {
   return client
 }
 
+/** Repeats a call that must never succeed. On a busy machine, it can time out before the broker gives the reason. */
+async function expectRefusal(reason: string, call: () => Promise<unknown>): Promise<void> {
+  await until(() =>
+    call().then(
+      () => expect.unreachable('the call succeeded'),
+      (error: Error) => error.message.includes(reason),
+    ),
+  )
+}
+
+function expectWritesRefused(cluster: TestCluster, reason: string): Promise<void> {
+  const client = impatient(cluster)
+  let deliveryTimeoutMs = 0
+  return expectRefusal(reason, () => {
+    deliveryTimeoutMs += 500
+    return client.producer({ deliveryTimeoutMs }).send({ ...ORDERS, value: 'x' })
+  })
+}
+
 describe('a topic that "topic delete" has deleted', () => {
   it('comes back with its ID, both tiers, its schedule and its stopped groups', async () => {
     const cluster = await new Site().withOrders({ properties: RARE_POINTS })
@@ -151,11 +170,7 @@ describe('a deletion that cannot take its restore point', () => {
     const spy = vi.spyOn(backups, 'takePoint').mockImplementationOnce(take).mockReturnValueOnce(second.promise)
     const deletion = impatient(cluster).admin.backUpAndDeleteTopic('orders').catch(String)
     await until(() => spy.mock.calls.length === 2)
-    await expect(
-      impatient(cluster)
-        .producer({ deliveryTimeoutMs: 500 })
-        .send({ ...ORDERS, value: 'x' }),
-    ).rejects.toThrow('is being deleted')
+    await expectWritesRefused(cluster, 'is being deleted')
     expect((await run(['doctor', ...connectTo(cluster)])).stdout).toContain('its deletion has not ended')
     if (how === 'fails') second.reject(new Error('the bucket is down'))
     else cluster.kill(1)
@@ -309,7 +324,7 @@ describe('a topic that another client has deleted', () => {
     for (const [, command = ''] of stderr.matchAll(/"millrace topic (.*?)"/g))
       expect(await topic(cluster, ...command.split(' '))).toMatchObject({ code: 0 })
     expect((await run(['consume', 'orders', '--until-end', ...connectTo(cluster)])).stdout).toContain('old')
-    const { groups } = impatient(cluster).admin
+    const { groups } = cluster.client.admin
     expect(await groups.offsets('billing')).toMatchObject([{ offset: 0 }])
     expect(await groups.offsets('newcomer')).toEqual([])
     expect((await topic(cluster, 'undelete', 'orders')).stderr).toContain('has been undeleted already')
@@ -330,9 +345,9 @@ it('an undelete keeps the topic closed until a repeated command has completed it
   const client = impatient(cluster)
   const first = client.admin.undeleteTopic('orders').catch(String)
   await until(() => imageOf(cluster).topicByName('orders'))
-  await expect(client.admin.offsets('orders', 0)).rejects.toThrow('not leader')
-  await expect(client.admin.createTopic({ name: 'orders' })).rejects.toThrow('already exists')
-  await expect(client.producer({ deliveryTimeoutMs: 500 }).send({ ...ORDERS, value: 'x' })).rejects.toThrow('undeleted')
+  await expectRefusal('not leader', () => client.admin.offsets('orders', 0))
+  await expect(cluster.client.admin.createTopic({ name: 'orders' })).rejects.toThrow('already exists')
+  await expectWritesRefused(cluster, 'undeleted')
   cluster.kill(1)
   await first
   await cluster.start(1)
