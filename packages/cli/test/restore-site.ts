@@ -144,5 +144,5 @@ export async function startLocal(...args: string[]) {
   await until(() => output().includes('"bootstrap"'))
   const client = createClient({ bootstrap: [/"bootstrap":\[?"([^"]+)/.exec(output())?.[1] ?? ''] })
   onTestFinished(() => client.close())
-  return { client, stop }
+  return { client, stop, end }
 }

@@ -214,10 +214,18 @@ export function addRestore(program: Command): void {
     .addOption(
       new Option(
         '--data <directory>',
-        'rehearse: restore into a local cluster in this directory, without changing the bucket',
+        'start a local cluster in this directory, as millrace dev does, and restore it',
       ).conflicts('bootstrap'),
     )
-    .option('--take-over', 'with --data: make the local cluster the owner of the bucket, to replace the lost one')
+    .addOption(
+      new Option('--rehearse', 'with --data: only read the bucket, so that its cluster can keep using it').conflicts(
+        'takeOver',
+      ),
+    )
+    .option(
+      '--take-over',
+      'with --data: confirm that the local cluster replaces the lost one as the owner of the bucket',
+    )
     .option('-n, --nodes <count>', 'with --data: number of nodes (default: 1)', unsigned)
     .option('-p, --port <port>', 'with --data: client port of the first node (default: 9092)', unsigned)
     .action(async (url, options, command: Command) => {

@@ -1,13 +1,13 @@
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { run } from '../command.ts'
-import { RARE_POINTS, Site, startLocal, tieringOf, upload } from '../restore-site.ts'
+import { RARE_POINTS, Site, startLocal, tieringOf, until, upload } from '../restore-site.ts'
 
 it('a rehearsal leaves the bucket to its running owner, also with --force and after a restart', async () => {
   const [site, { directory }] = [new Site(), new Site()]
   const production = await site.withOrders({ properties: RARE_POINTS })
   await production.client.admin.backUpCluster()
   const owners = site.files('owners/*')
-  const drill = await startLocal('restore', site.url, '--data', directory, '--force')
+  const drill = await startLocal('restore', site.url, '--data', directory, '--rehearse', '--force')
   expect(await drill.client.admin.offsets('orders', 0)).toEqual({ earliest: 0, latest: 2 })
   await upload(production, 'orders', ['c'])
   await production.client.admin.backUpCluster()
@@ -23,15 +23,32 @@ it('a rehearsal leaves the bucket to its running owner, also with --force and af
   expect([site.files('owners/*'), site.files(key), site.files('restores/*')]).toEqual([owners, [], []])
   expect(tieringOf(production).ownership.state).toBe('owned')
   expect((await production.client.admin.verifyBackup()).damage).toEqual([])
-  expect((await run(['restore', site.url, '--data', directory, '--take-over'])).stderr).toContain('has a rehearsal')
+  expect((await run(['restore', site.url, '--data', directory])).stderr).toContain('has a rehearsal')
 })
 
-it('a local cluster becomes the owner with --take-over', async () => {
+it('a local cluster takes over the bucket of a lost cluster, with a warning', async () => {
   const [site, { directory }] = [new Site(), new Site()]
   const lost = await site.withOrders({ properties: RARE_POINTS })
   await lost.stop(1)
-  const { stop } = await startLocal('restore', site.url, '--data', directory, '--take-over')
+  const { client, stop, end } = await startLocal('restore', site.url, '--data', directory)
+  const { key } = await client.admin.backUpCluster()
   await stop()
+  expect((await end).stderr).toContain('takes over the bucket')
+  expect([site.files('owners/0000000002-*').length, site.files(key).length]).toEqual([1, 1])
+  expect((await run(['restore', site.url, '--data', directory, '--rehearse'])).stderr).toContain('not a rehearsal')
+})
+
+it('the bucket of a stopped cluster with strict guards is taken only with --take-over', async () => {
+  const [site, { directory }] = [new Site(), new Site()]
+  const stopped = await site.withOrders({ properties: { ...RARE_POINTS, 'strict.guards.enable': 'true' } })
+  await until(() => site.files('snapshots/*').length > 0)
+  await stopped.stop(1)
+  expect((await run(['restore', site.url, '--data', directory])).stderr).toContain('or --take-over')
+  expect(site.files('owners/0000000002-*')).toEqual([])
+  await (await startLocal('restore', site.url, '--data', directory, '--take-over')).stop()
   expect(site.files('owners/0000000002-*')).toHaveLength(1)
-  expect((await run(['restore', site.url, '--data', directory])).stderr).toContain('Add --take-over')
+})
+
+it('a rehearsal never restores into a running cluster', async () => {
+  expect((await run(['restore', new Site().url, '--rehearse'])).stderr).toContain('Add --data')
 })

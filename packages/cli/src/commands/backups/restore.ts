@@ -34,6 +34,7 @@ interface Options
   readonly as?: string
   readonly isClusterNamed: boolean
   readonly data?: string
+  readonly rehearse?: boolean
   readonly takeOver?: boolean
   readonly nodes?: number
   readonly port?: number
@@ -70,7 +71,10 @@ export async function restore(url: string | undefined, options: Options): Promis
   await run(async ({ admin }) => printReport(await admin.restoreCluster(url, request), options))
 }
 
-function checkUsage(url: string | undefined, { data, nodes, port, maxReplicationFactor, topic, as }: Options): void {
+function checkUsage(url: string | undefined, options: Options): void {
+  const { data, nodes, port, maxReplicationFactor, topic, as, rehearse } = options
+  if (rehearse === true && data === undefined)
+    throw new UsageError('--rehearse is for a local cluster.', 'Add --data DIRECTORY.')
   if (as !== undefined && topic === undefined)
     throw new UsageError('--as names the copy of one topic.', 'Add --topic NAME.')
   if (url !== undefined && !/^(s3|file):\/\//.test(url))
@@ -130,7 +134,7 @@ async function restoreLocally(
     }),
   )
   if (options.dryRun === true) return printReport(report, options)
-  await chooseOwnership(url, options)
+  await (options.rehearse === true ? beginRehearsal(url, data) : checkTakeover(url, options))
   const { dev } = await import('../nodes/dev.ts')
   const fill = async (client: Client): Promise<void> => {
     printReport(await client.admin.restoreCluster(url, { ...request, maxReplicationFactor }), options)
@@ -150,25 +154,36 @@ async function restoreLocally(
   })
 }
 
-/** Makes the local cluster a rehearsal, which never writes to the bucket, unless the user asks for the bucket. */
-async function chooseOwnership(
-  url: string,
-  { data, takeOver = false }: Options & { readonly data: string },
-): Promise<void> {
-  const isRehearsal = existsSync(overlayDirectory(data))
-  if (takeOver && isRehearsal)
-    throw new UsageError(`${data} has a rehearsal, which cannot take over the bucket.`, 'Choose an empty directory.')
-  if (takeOver) return
+/** Gives the local cluster an overlay, so that it never writes to the bucket. */
+async function beginRehearsal(url: string, data: string): Promise<void> {
   if (nodesWithData(data).length === 0) {
     mkdirSync(overlayDirectory(data), { recursive: true })
     await readBucket(bucketUrlFor(data, url), ({ prepareRehearsal }, store, timers) => prepareRehearsal(store, timers))
-  } else if (!isRehearsal)
+  } else if (!existsSync(overlayDirectory(data)))
+    throw new UsageError(`${data} has a cluster that is not a rehearsal.`, 'Choose an empty directory.')
+}
+
+/**
+ * Guards against a takeover that was meant as a rehearsal. The restore itself refuses while the bucket's owner runs,
+ * but it cannot tell a stopped cluster from a lost one.
+ */
+async function checkTakeover(
+  url: string,
+  { data, takeOver, force }: Options & { readonly data: string },
+): Promise<void> {
+  if (existsSync(overlayDirectory(data)))
     throw new UsageError(
-      `${data} has a cluster that would take over the bucket.`,
-      'Add --take-over, or choose an empty directory for a rehearsal.',
+      `${data} has a rehearsal, which cannot take over the bucket.`,
+      'Add --rehearse, or choose an empty directory.',
+    )
+  if (takeOver === true || force === true) return
+  if (await readBucket(url, ({ ownerHasStrictGuards }, store, timers) => ownerHasStrictGuards(store, timers)))
+    throw new UsageError(
+      'The local cluster would take over the bucket of a cluster with strict.guards.enable=true.',
+      'Add --rehearse to leave the bucket unchanged, or --take-over if that cluster is lost.',
     )
   note(
-    `This is a rehearsal: the bucket is only read, and new backups stay in ${data}. To replace a lost cluster, use --take-over.`,
+    'Warning: the local cluster takes over the bucket, which its previous owner can then no longer use. To leave the bucket unchanged, interrupt this command now and add --rehearse.',
   )
 }
 

@@ -164,6 +164,8 @@ async function withVariables(
   const given = { ...Object.fromEntries(honoured.map(({ key, value }) => [key, value])), ...settings }
   const bucket = given['remote.log.storage.url']
   if (bucket && data !== undefined) given['remote.log.storage.url'] = bucketUrlFor(data, bucket)
+  if (given['remote.log.storage.url'] !== bucket)
+    note(`This cluster is a rehearsal: the bucket is only read, and new backups stay in ${data}.`)
   return nodes.map((node) => ({ ...node, settings: { ...node.settings, ...given } }))
 }
 
