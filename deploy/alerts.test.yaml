@@ -196,6 +196,14 @@ tests:
       - { expr: *firing, eval_time: 90m }
       - { expr: *firing, eval_time: 110m, exp_samples: [{ labels: '{alertname="MillraceReplicasDamaged", instance="n1"}', value: 1 }] }
       - { expr: *firing, eval_time: 170m }
+  - name: a former leader drops acknowledged records when it starts again
+    interval: 1m
+    input_series:
+      - { series: 'millrace_broker_lost_acknowledged_records_total{instance="n1"}', values: 0x3 _x2 2x90 }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 3m }
+      - { expr: *firing, eval_time: 6m, exp_samples: [{ labels: '{alertname="MillraceAcknowledgedRecordsLost", instance="n1"}', value: 1 }] }
+      - { expr: *firing, eval_time: 80m }
   - name: a node has a blocked event loop for more than a tenth of the time
     interval: 1m
     input_series:

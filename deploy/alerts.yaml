@@ -240,6 +240,17 @@ groups:
           summary: "{{ $labels.instance }} has found corrupt or missing logs"
           description: "{{ printf \"%.0f\" $value }} in the last hour."
           runbook_url: docs/operate/runbooks.md#millracereplicasdamaged
+      - alert: MillraceAcknowledgedRecordsLost
+        # A truncation often happens during startup. See MillraceReplicasDamaged for the expression.
+        expr: >-
+          increase(millrace_broker_lost_acknowledged_records_total[1h]) > 0 or millrace_broker_lost_acknowledged_records_total > 0
+          and count_over_time(last_over_time(millrace_broker_lost_acknowledged_records_total[59s999ms])[1h:1m])
+          < scalar(count_over_time(vector(1)[1h:1m]))
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} has dropped acknowledged records"
+          description: "Up to {{ printf \"%.0f\" $value }} in the last hour."
+          runbook_url: docs/operate/runbooks.md#millraceacknowledgedrecordslost
       - alert: MillraceNodeStalls
         # A node whose event loop is blocked for too long loses partition leadership.
         expr: rate(millrace_broker_stalled_seconds_total[5m]) > 0.1
