@@ -218,6 +218,7 @@ export class Follower {
       return
     }
     this.phase = 'truncating'
+    out.losesRecords = target < log.logStart
     if (target > log.endOffset) out.restartAt = target
     else if (target < log.logStart) out.restartAt = 0
     else out.truncateTo = target

@@ -10,6 +10,7 @@ const NO_MESSAGES: readonly PartitionMessage[] = []
 export class Output implements PartitionOutput {
   truncateTo: number | null = null
   restartAt: number | null = null
+  losesRecords = false
   beginEpoch: number | null = null
   adoptPurge: number | null = null
   highWatermark = 0
@@ -24,6 +25,7 @@ export class Output implements PartitionOutput {
   clear(): void {
     this.truncateTo = null
     this.restartAt = null
+    this.losesRecords = false
     this.beginEpoch = null
     this.adoptPurge = null
     this.send = NO_MESSAGES

@@ -324,6 +324,8 @@ export interface PartitionOutput {
   readonly truncateTo: number | null
   /** Delete all records and let the log begin at this offset, then call `step` with `truncated`. */
   readonly restartAt: number | null
+  /** With `restartAt`: whether the leader lacks the deleted records, so that they will not be copied again. */
+  readonly losesRecords: boolean
   /** Leader: add (leaderEpoch, endOffset) to the epoch history before anything is appended. */
   readonly beginEpoch: number | null
   /**

@@ -75,13 +75,13 @@ export class AcknowledgedRecords {
     return this.logs.get(log)?.end ?? 0
   }
 
-  /** Call this after a truncation. `committedEnd` is the high watermark before it. */
-  truncated({ topic, partition, log }: LocalReplica, committedEnd: number): void {
+  /** Call this after a truncation from `firstOffset` on. `committedEnd` is the high watermark before it. */
+  truncated({ topic, partition, log }: LocalReplica, firstOffset: number, committedEnd: number): void {
     const known = this.logs.get(log)
     const end = Math.max(known?.end ?? 0, committedEnd)
-    if (end <= log.endOffset) return
-    this.env.counters.lostAcknowledgedRecords += end - log.endOffset
-    const fields = { topic, partition, firstOffset: log.endOffset, lastOffset: end - 1 }
+    if (end <= firstOffset) return
+    this.env.counters.lostAcknowledgedRecords += end - firstOffset
+    const fields = { topic, partition, firstOffset, lastOffset: end - 1 }
     this.env.partitionLogger.warn(fields, end === committedEnd || known?.isCertain === true ? LOST : MAYBE_LOST)
     if (known !== undefined) known.end = Math.min(known.end, log.endOffset)
   }

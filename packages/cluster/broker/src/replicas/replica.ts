@@ -508,7 +508,7 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
     this.steps = ++deps.counters.replicaSteps
     const { truncateTo, restartAt, beginEpoch, send, alter, failWaitersOfEpoch, quarantine, missingAtLeader } = output
     const truncates = truncateTo !== null || restartAt !== null
-    if (truncates && !this.truncate(truncateTo, restartAt)) return this.owner.restartLater(this)
+    if (truncates && !this.truncate(output)) return this.owner.restartLater(this)
     if (beginEpoch !== null && !this.beginEpoch(beginEpoch)) return
     if (output.adoptPurge !== null) guardedLog.adoptPurge(output.adoptPurge, machine.leaderEpoch)
     if (machine.logStart > log.logStart && !truncates) guardedLog.change(() => log.advanceLogStart(machine.logStart))
@@ -530,12 +530,13 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
    * Truncates the log. If the truncation removes none of the records that are pinned for a restore point, the pin stays
    * valid, so that a former leader can finish its upload.
    */
-  private truncate(truncateTo: number | null, restartAt: number | null): boolean {
-    const { pin, log } = this
+  private truncate({ truncateTo, restartAt, losesRecords }: PartitionOutput): boolean {
+    const { pin, log, knownLogStart } = this
     const isPinned = pin?.generation === log.generation
     if (!this.replicated.truncate(truncateTo, restartAt)) return false
-    if (restartAt === null) this.deps.acknowledged.truncated(this, this.knownWatermark)
-    else this.deps.acknowledged.restarted(log)
+    if (restartAt === null || losesRecords)
+      this.deps.acknowledged.truncated(this, losesRecords ? knownLogStart : log.endOffset, this.knownWatermark)
+    if (restartAt !== null) this.deps.acknowledged.restarted(log)
     if (isPinned && restartAt === null && log.endOffset >= pin.endOffset) pin.generation = log.generation
     return true
   }
