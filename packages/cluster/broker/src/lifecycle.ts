@@ -66,6 +66,7 @@ export class Lifecycle {
   private drainTimer: Timer | null = null
   private controllerTimer: Timer | null = null
   private appliedAtUs = 0
+  private hadStoppedCleanly = false
   /** Whether all log directories failed to open. */
   private openFailed = false
 
@@ -94,6 +95,7 @@ export class Lifecycle {
     if (this.stopDone !== null) return this.finish()
     const { tasks, lags, membership } = this.deps
     this.phase = 'starting'
+    this.hadStoppedCleanly = previousBrokerEpoch >= 0
     tasks.startDiskTasks()
     lags.start()
     this.deps.tiering?.start()
@@ -105,6 +107,9 @@ export class Lifecycle {
     this.deps.disks.usedProducerIds.raise(this.deps.membership.image.nextProducerId)
     this.checkStarted()
     if (this.phase === 'running' && !this.deps.membership.fenced) this.started(null)
+    // The controller may have kept this broker fenced until another one had started.
+    if (this.phase === 'running' && this.startDone !== null && this.hadStoppedCleanly)
+      this.deps.membership.heartbeatSoon()
   }
 
   registrationFailed(error: Error): void {
@@ -158,7 +163,7 @@ export class Lifecycle {
     // Write the final directory generations first, so that the shutdown heartbeat reports them. The controller may
     // approve the shutdown immediately.
     disks.generations.end(() => {
-      if (this.phase === 'draining') this.deps.handovers.leave(() => membership.requestShutdown())
+      if (this.phase === 'draining') this.deps.handovers.leave(membership)
     })
     this.drainTimer = world.timers.after(config.controlledShutdownTimeoutMs * 1000, () => this.drainTimedOut())
     this.watchForController(0)

@@ -308,6 +308,7 @@ export class FakeController {
       appliedIndex,
       wantFence,
       wantShutdown,
+      checkedLeaderships: frame.checkedLeaderships,
       offlineDirectories,
       offlinePaths,
       fullDirectories,

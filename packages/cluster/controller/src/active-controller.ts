@@ -26,6 +26,7 @@ import { type Absences, Liveness, type LivenessConfig } from './liveness.ts'
 import { Proposals, type Rejected } from './proposals.ts'
 import type { Quorum } from './quorum/types.ts'
 import { ReliefDeadlines } from './relief-deadlines.ts'
+import { StartOrder } from './start-order.ts'
 
 export interface ActiveControllerDeps {
   readonly world: World
@@ -113,6 +114,7 @@ export class ActiveController {
     })
     this.sessions = new BrokerSessions({
       relief: new ReliefDeadlines(world, properties),
+      startOrder: new StartOrder(world, deps.liveness.sessionTimeoutMs),
       clocks: new ClockReadings(world.clock, deps.nodeId),
       world,
       quorum,

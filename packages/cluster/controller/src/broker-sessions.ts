@@ -17,6 +17,7 @@ import type { Quorum } from './quorum/types.ts'
 import { flatAddresses } from './quorum/voters-codec.ts'
 import { commitTiers, locateTier } from './tier-requests.ts'
 import type { ReliefDeadlines } from './relief-deadlines.ts'
+import type { StartOrder } from './start-order.ts'
 
 type Frame<K extends BrokerFrame['kind']> = Extract<BrokerFrame, { readonly kind: K }>
 
@@ -29,6 +30,7 @@ export interface BrokerSessionsDeps {
   readonly proposals: Proposals
   readonly liveness: Liveness
   readonly relief: ReliefDeadlines
+  readonly startOrder: StartOrder
   readonly health: ClusterHealth
   readonly clocks: ClockReadings
   readonly term: number
@@ -130,6 +132,7 @@ export class BrokerSessions implements SessionHandler {
       return this.remove(session)
     }
     const old = machine.image.brokers.get(frame.brokerId)
+    this.deps.startOrder.restarted(old)
     const previousIsLive = old !== undefined && liveness.mayBeAlive(old, findPeerEndpoint(frame.listeners))
     if ((frame.nextProducerId ?? 0) > machine.image.nextProducerId)
       world.log.warn(
@@ -196,9 +199,11 @@ export class BrokerSessions implements SessionHandler {
   }
 
   private decideHeartbeat(session: BrokerSession, frame: Frame<'heartbeat'>): void {
-    const { relief, machine } = this.deps
+    const { relief, startOrder, machine } = this.deps
+    const { brokerId } = session
+    const awaitedBrokers = frame.wantFence ? [] : startOrder.awaitedBy(brokerId, machine.image, this.byBroker)
     const mayAwaitRelief = frame.wantShutdown && relief.mayWait(machine.image.brokers.get(session.brokerId))
-    this.deps.proposals.submit({ ...frame, brokerId: session.brokerId, mayAwaitRelief }, (response, index) => {
+    this.deps.proposals.submit({ ...frame, brokerId, mayAwaitRelief, awaitedBrokers }, (response, index) => {
       if (response === null || !session.isOpen) return
       if (response.handedOver > 0) {
         const fields = { broker: session.brokerId, leaderships: response.handedOver }

@@ -389,6 +389,7 @@ describe('the decisions of one turn', () => {
           appliedIndex: broker.image.index,
           wantFence: true,
           wantShutdown: false,
+          checkedLeaderships: null,
           offlineDirectories: [],
           missingAtLeaders: [],
           health: null,

@@ -77,6 +77,7 @@ export abstract class SimpleBroker {
       brokerEpoch: this.epoch,
       appliedIndex: this.image.index,
       wantShutdown: false,
+      checkedLeaderships: null,
       wantFence: false,
       offlineDirectories: [],
       missingAtLeaders: [],

@@ -26,6 +26,7 @@ export { decodeBatch, encodeBatch, encodeRecords, joinBatch, MetadataDecodeError
 export type { MetadataRecord, RecordValue } from './records/records.ts'
 export { wasRemoved } from './security/removed-users.ts'
 export type * from './requests.ts'
+export { addLeadership } from './brokers/planned-stops.ts'
 export { dueSuccessors } from './partitions/handovers.ts'
 export {
   brokersWithout,

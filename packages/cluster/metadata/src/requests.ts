@@ -252,6 +252,10 @@ export interface Requests {
       readonly wantShutdown: boolean
       /** Whether the shutdown may still be postponed until demoted replicas have rejoined the ISRs that need them. */
       readonly mayAwaitRelief?: boolean
+      /** The shutdown is postponed unless this is the digest of the broker's leaderships (see `addLeadership`). */
+      readonly checkedLeaderships?: number | null
+      /** The brokers that may be about to start. This one stays fenced if it would replace one of them from the ELR. */
+      readonly awaitedBrokers?: readonly number[]
       readonly offlineDirectories: readonly Uuid[]
       /** The paths of the offline directories, in the same order. Older brokers do not send them. */
       readonly offlinePaths?: readonly string[]

@@ -41,6 +41,8 @@ export class Handover {
     this.replica = replica
     this.followers = followers
     this.acknowledgedEnd = replica.log.endOffset
+    // Two leaving brokers must not pass the leadership back and forth, because no follower could catch up meanwhile.
+    if (replica.isLeaving()) this.sinceOffer = new Stopwatch(replica.clock)
   }
 
   /** Whether a change is due, or has just been offered. */

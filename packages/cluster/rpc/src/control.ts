@@ -198,6 +198,8 @@ export const Heartbeat = proto('Heartbeat', {
   disks: optional(12, BrokerDisks),
   /** Older releases neither send nor read the evidence. */
   health: optional(21, HealthEvidence),
+  /** A digest of the leaderships that a stopping broker can give up without loss. Without it, any may be moved. */
+  checkedLeaderships: optional(22, sint32),
 })
 export type Heartbeat = TypeOf<typeof Heartbeat>
 

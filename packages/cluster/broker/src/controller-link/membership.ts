@@ -65,6 +65,7 @@ export class Membership implements ControllerSessionHandler, ControllerLink {
   private state: 'starting' | 'running' | 'stopping' | 'stopped' = 'starting'
   /** Whether the metadata image contains this broker's registration for its current epoch. */
   private isApplied = false
+  private checkedLeaderships: number | null = null
   /** The last broker epoch for which we told the controller that our registration was applied. */
   private announcedEpoch = -1
   /** Whether the controller has been told about the damage that log recovery found. */
@@ -131,7 +132,8 @@ export class Membership implements ControllerSessionHandler, ControllerLink {
   }
 
   /** Asks the controller to move all leaderships to other brokers. */
-  requestShutdown(): void {
+  requestShutdown(checkedLeaderships: number | null = null): void {
+    this.checkedLeaderships = checkedLeaderships
     this.state = 'stopping'
     this.heartbeatSoon()
   }
@@ -256,6 +258,7 @@ export class Membership implements ControllerSessionHandler, ControllerLink {
       brokerEpoch: this.brokerEpoch,
       appliedIndex: this.loader.index,
       wantShutdown: this.state === 'stopping',
+      checkedLeaderships: this.checkedLeaderships,
       wantFence: this.state === 'starting',
       clock: this.clock?.reading() ?? null,
       health: this.disks?.health?.() ?? null,

@@ -146,6 +146,36 @@ it('a shutdown loses nothing if the controller ignores handovers, as an older re
   expect(new Set(writes.offsets).size).toBe(writes.offsets.length)
 })
 
+it.each([0, 40, 200])('a leader and its successor, %i ms from the controller, can stop at once', async (ms) => {
+  const writes = await Writes.to([1, 2, 3])
+  const { cluster } = writes
+  for (const host of ['b1', 'b2']) cluster.network.addRoundTrip(host, 'b3', 600_000)
+  cluster.network.addRoundTrip('b2', 'c0', 2_000 * ms)
+  await writes.run(1_000)
+  for (const id of [1, 2]) cluster.broker(id).stop(() => {})
+  await cluster.pass(6_000)
+  expect(writes.state.isr).toEqual([3])
+  expect(writes.state.leaderEpoch).toBeLessThan(5)
+  expect(cluster.named(3, 't').log.endOffset).toBe(writes.offsets.length)
+})
+
+it('a truncation that empties the log reports its acknowledged records', async () => {
+  const writes = await Writes.to([1, 2], { 'min.insync.replicas': '1', 'unclean.leader.election.enable': 'true' })
+  const { cluster } = writes
+  await writes.run(50)
+  await cluster.stop(2)
+  await writes.run(350)
+  cluster.named(1, 't').deleteRecords(30, () => {})
+  cluster.links('cut', 'b1', ['c0', 'b2'])
+  await cluster.pass(100)
+  cluster.controller.fence(1)
+  cluster.start(2)
+  await cluster.pass(2_000)
+  cluster.links('heal', 'b1', ['c0', 'b2'])
+  await cluster.until(() => writes.state.isr.length === 2)
+  expect(cluster.broker(1).status().counters.lostAcknowledgedRecords).toBe(10)
+})
+
 it('a leader with a full disk waits for followers that are behind', async () => {
   const writes = await Writes.to([1, 2, 3])
   writes.delay([2, 3], 1_500)

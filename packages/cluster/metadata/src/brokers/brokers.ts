@@ -13,6 +13,7 @@ import type { MetadataRecord } from '../records/records.ts'
 import type { ResponseOf, RequestOf, Decision, Outcome, RegisterBroker } from '../requests.ts'
 import { PartitionDecider, isActive } from '../partitions/partition-decider.ts'
 import { needsRelief } from './demotions.ts'
+import { awaitsLastLeader, hasUncheckedLeaderships } from './planned-stops.ts'
 
 /** The oldest inter-node protocol that this release accepts. */
 export const OLDEST_PROTOCOL = 1
@@ -208,7 +209,9 @@ export function* heartbeat(
   const waits = request.wantShutdown && request.mayAwaitRelief === true && (yield* needsRelief(context, broker))
   const mark: MetadataRecord[] =
     waits && !broker.awaitsRelief ? [{ name: 'brokerAwaitsRelief', value: { brokerId: broker.id } }] : []
-  const next = stateAfter(broker, waits ? { ...request, wantShutdown: false } : request)
+  const isPostponed = waits || (isActive(broker) && (yield* hasUncheckedLeaderships(context, request)))
+  const wantFence = request.wantFence || (broker.fenced && (yield* awaitsLastLeader(context, request)))
+  const next = stateAfter(broker, { ...request, wantFence, wantShutdown: request.wantShutdown && !isPostponed })
   const { fenced, shuttingDown, fullDirectories } = next
   const hasNewFullDirectory = fullDirectories.some((directory) => !broker.fullDirectories.includes(directory))
   let handedOver = 0
