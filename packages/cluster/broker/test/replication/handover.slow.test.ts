@@ -182,7 +182,7 @@ it('a leader with a full disk waits for followers that are behind', async () => 
   await writes.run(500)
   vi.spyOn(writes.cluster.named(1, 't').directory, 'unwritableReason', 'get').mockReturnValue('full')
   await writes.run(5_000)
-  expect(writes.state.isr).toEqual([2, 3])
+  expect(writes.state.isr.toSorted((a, b) => a - b)).toEqual([2, 3])
   await expectNothingLost(writes)
 })
 
