@@ -1,4 +1,5 @@
 // Loaded before each test file.
+import { flushCompileCache } from 'node:module'
 import { configureGlobal, readConfigureGlobal } from 'fast-check'
 import { afterAll, beforeAll, vi } from 'vitest'
 import { DEFAULTS } from '../../packages/node/testing/src/arguments.ts'
@@ -19,6 +20,10 @@ beforeAll(({}, file) => {
     file.meta.cpuSeconds = (user + system) / 1e6
   }
 })
+
+// Share the compiled modules with the other workers now. If a worker wrote them all when it exits, that could take
+// longer than Vitest waits for it.
+afterAll(() => flushCompileCache())
 
 // Restore the environment, because the worker is reused for the next test file.
 afterAll(() => void vi.unstubAllEnvs())

@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterAll, expect, it } from 'vitest'
+import { afterAll, expect, it, vi } from 'vitest'
 import { type InputOptions, readInputs } from '../../src/service-input.ts'
 
 const directory = mkdtempSync(join(tmpdir(), 'millrace-input-'))
@@ -30,8 +30,10 @@ it('takes keys from a separator or a field, without rounding numbers', () => {
 
 it('reads the lines of consume --json as records, unless they are said to be values', () => {
   const line = '{"partition":9,"key":{"base64":"/w=="},"value":null,"headers":[{"key":"a","value":"b"}]}'
+  using stderr = vi.spyOn(process.stderr, 'write').mockReturnValue(true)
   expect(read(line)).toEqual([{ key: Buffer.of(255), value: null, headers: [{ key: 'a', value: Buffer.from('b') }] }])
   expect(read(line, { inputFormat: 'values' })).toEqual([{ value: line }])
+  expect(stderr).toHaveBeenCalledExactlyOnceWith(expect.stringContaining('use --input-format values'))
 })
 
 it('names the line that it cannot read', () => {

@@ -1,7 +1,7 @@
 import { queryObjects } from 'node:v8'
 import { json } from '@millrace/client'
 import { count, type Stream, streams, testDriver } from '@millrace/streams'
-import { expect, it } from 'vitest'
+import { expect, it, vi } from 'vitest'
 
 /** Returns fake asynchronous calls that the test completes manually. */
 function calls(): {
@@ -182,6 +182,8 @@ it('a timeout keeps no record after its call has completed', async () => {
   const driver = testDriver(app)
   for (let value = 0; value < 100; value++) driver.topic('in').send({ value })
   await driver.settled()
+  // Node warns that `queryObjects` is experimental.
+  using _warnings = vi.spyOn(process, 'emitWarning').mockReturnValue()
   expect(queryObjects(Order, { format: 'count' })).toBeLessThan(20)
   expect(driver.topic('out').read()).toHaveLength(100)
 })

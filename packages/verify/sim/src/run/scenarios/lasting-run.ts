@@ -104,7 +104,7 @@ export class LastingRun {
     return new LastingFault({ plan, cluster, network: env.network, driver, draw: this.draw }, victim, this.active())
   }
 
-  /** Waits out both stages of a probation. All disks become fast, or the repaired node would make the others suspects. */
+  /** Waits out the probation. All disks become fast, or the repaired node would make the others suspects. */
   private async awaitReadmission(): Promise<void> {
     const { driver, invariants } = this.deps
     for (const { machine } of this.brokers) machine.storage.setPersistentFault(null)
