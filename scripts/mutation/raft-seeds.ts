@@ -1,4 +1,4 @@
-// The Raft simulation seeds for mutation testing. This is only a small subset of the seeds of `npm test`, because every
+// The Raft simulation seeds for mutation testing. This is only a small subset of the seeds of the tests, because every
 // seed is run for every surviving mutant.
 import { expect, it } from 'vitest'
 import { RaftSimulation } from '../../packages/verify/sim/src/cores/raft/raft-simulation.ts'

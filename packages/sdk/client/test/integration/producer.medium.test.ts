@@ -94,7 +94,7 @@ describe('a producer against a cluster', () => {
 
   it('sends a file line by line, with back-pressure', async () => {
     const topic = await newTopic()
-    const file = new URL('producer.test.ts', import.meta.url)
+    const file = new URL(import.meta.url)
     const lines: string[] = []
     for await (const line of createInterface({ input: createReadStream(file) })) lines.push(line)
     await using producer = client.producer({ bufferBytes: 1_000 })
