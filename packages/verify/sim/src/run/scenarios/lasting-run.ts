@@ -19,12 +19,6 @@ const S = 1_000_000
 /** The timeout for each step: six times the longest timeout in the nodes' configuration. */
 const BOUND_US = 60 * S
 /**
- * The step timeout for runs with a flapping link. The affected broker always reconnects within its session timeout, so
- * it keeps leading its partitions. The link is up only a quarter of the time, so those partitions need four times as
- * long.
- */
-const FLAPPING_BOUND_US = 4 * BOUND_US
-/**
  * How long to wait for the fault to take effect. Without this wait, clients could succeed while the node is still
  * healthy.
  */
@@ -154,8 +148,7 @@ export class LastingRun {
       const what = missing()
       return what === null ? null : `${this.describe()}\n${what}`
     }
-    const isFlapping = invariant === 'lasting-liveness' && this.deps.plan.kind === 'link-flaps'
-    return this.deps.driver.waitUntil(invariant, why, isFlapping ? FLAPPING_BOUND_US : BOUND_US)
+    return this.deps.driver.waitUntil(invariant, why, BOUND_US)
   }
 
   /** Describes the fault and the controller's view of the cluster. */
