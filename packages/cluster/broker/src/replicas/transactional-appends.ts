@@ -1,6 +1,6 @@
 import { ErrorCode, type World } from '@millrace/base'
 import { encodeMarker, producerEpoch, producerId } from '@millrace/records'
-import type { ProducerIdentity } from '@millrace/transactions'
+import type { ProducerIdentity, ProducerView } from '@millrace/transactions'
 import type { BrokerCounters } from '../metrics.ts'
 import type { HangingTransactions } from '../transactions/hanging-transactions.ts'
 import type { TransactionVerifier } from '../transactions/transaction-verifier.ts'
@@ -94,8 +94,16 @@ export class TransactionalAppends implements ReplicaTransactions, CoordinatedTra
   }
 
   markerError(marker: TransactionMarker): ErrorCode {
+    const { deps, replica } = this
     const appendRejection = this.appends.appendRejection(-1)
-    return appendRejection === ErrorCode.NONE ? this.replica.producers.checkMarker(marker) : appendRejection
+    const error = appendRejection === ErrorCode.NONE ? replica.producers.checkMarker(marker) : appendRejection
+    if (error !== ErrorCode.NONE) return error
+    const previous = this.previousTransaction(marker.producerId, marker.producerEpoch - Number(marker.raisedEpoch))
+    const isInherited = previous !== null && previous.txnStartOffset < replica.machine.epochStart
+    if (!isInherited || !deps.hanging.canEnd(replica)) return ErrorCode.NONE
+    // The coordinator sends the marker again. If it waited here, it could arrive late and end a later transaction.
+    deps.hanging.endPrevious(replica, previous, () => undefined)
+    return ErrorCode.CONCURRENT_TRANSACTIONS
   }
 
   end(marker: TransactionMarker, done: (error: ErrorCode) => void): void {
@@ -122,16 +130,24 @@ export class TransactionalAppends implements ReplicaTransactions, CoordinatedTra
   }
 
   /**
-   * If the coordinator confirms a transaction while one of an earlier epoch is open here, that one has lost its marker.
-   * It must end first, or its records would share the outcome of the new one.
+   * Returns the producer's open transaction if it is from an earlier epoch, and so has lost its marker. It must end
+   * before a batch or marker of this epoch is written, or its records would share the outcome of the later transaction.
    */
+  private previousTransaction(id: number, epoch: number): ProducerView | null {
+    const open = this.replica.producers.openTransaction(id)
+    return open !== null && open.producerEpoch < epoch ? open : null
+  }
+
   private verified(verification: PendingVerification, error: ErrorCode): void {
-    const { replica } = this
-    const { producer } = verification
-    const open = replica.producers.openTransaction(producer.producerId)
-    const done = (): void => this.completed(verification, error)
-    if (error !== ErrorCode.NONE || open === null || open.producerEpoch >= producer.producerEpoch) done()
-    else this.deps.hanging.endPrevious(replica, open, done)
+    const { deps, replica } = this
+    const { producerId: id, producerEpoch: epoch } = verification.producer
+    const previous = this.previousTransaction(id, epoch)
+    if (error !== ErrorCode.NONE || previous === null) return this.completed(verification, error)
+    deps.hanging.endPrevious(replica, previous, () => {
+      const isOpen = !verification.isOutdated && this.previousTransaction(id, epoch) !== null
+      // All clients retry after NOT_ENOUGH_REPLICAS.
+      this.completed(verification, isOpen && deps.hanging.canEnd(replica) ? ErrorCode.NOT_ENOUGH_REPLICAS : error)
+    })
   }
 
   private completed(verification: PendingVerification, error: ErrorCode): void {

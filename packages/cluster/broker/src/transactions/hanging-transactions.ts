@@ -1,5 +1,5 @@
 import { ErrorCode, TRANSACTION_STATE_TOPIC, type World } from '@millrace/base'
-import type { ClusterImage } from '@millrace/metadata'
+import { brokersWithout, type ClusterImage } from '@millrace/metadata'
 import { brokerConfigValue, parseInteger, type Properties } from '@millrace/settings'
 import type { ProducerView, TransactionOutcome } from '@millrace/transactions'
 import type { BrokerRequests } from '../coordinators/runtime/broker-requests.ts'
@@ -66,6 +66,14 @@ export class HangingTransactions {
         if (suspects.length < MAX_SUSPECTS) suspects.push({ replica, leaderEpoch, producer, isOverdue })
     }
     if (suspects.length > 0) this.resolve(suspects, () => undefined)
+  }
+
+  /**
+   * Whether the producer's next transaction must wait if `endPrevious` has not succeeded yet. It must not wait for a
+   * coordinator of an older release, which never reports an outcome.
+   */
+  canEnd(replica: ReplicaState): boolean {
+    return isWritable(replica) && brokersWithout(this.deps.image, 'transactionOutcomes').length === 0
   }
 
   /** Makes one attempt to end a transaction now, because its producer has begun the next one. */

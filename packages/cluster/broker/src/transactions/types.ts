@@ -63,7 +63,7 @@ export interface CoordinatedTransactions {
   confirm(producer: ProducerIdentity, transaction: ProducedTransaction, done: (error: ErrorCode) => void): void
   /** Appends a group coordinator's records, which have no sequence numbers. `confirm` must have succeeded first. */
   appendOffsets(batch: Uint8Array, callback: AppendCallback): void
-  /** Returns the error with which `end` would fail now, or NONE. */
+  /** Returns the error with which `end` would fail now, or NONE. Starts to end a hanging transaction in its way. */
   markerError(marker: TransactionMarker): ErrorCode
   /** Writes the marker that ends the transaction of a producer. `done` is called when it is committed. */
   end(marker: TransactionMarker, done: (error: ErrorCode) => void): void

@@ -1,6 +1,7 @@
 import { ErrorCode, type Reply, TRANSACTION_STATE_TOPIC } from '@millrace/base'
 import type { InitProducerIdResult, TransactionRequest } from '@millrace/transactions'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
+import { TransactionCoordinator } from '../../src/coordinators/transactions/transaction-coordinator.ts'
 import { batchOf } from '../cluster.ts'
 import { VirtualCluster } from '../virtual-cluster.ts'
 
@@ -31,12 +32,12 @@ async function opened(raisesEpoch: boolean) {
       raisesEpoch,
       reply,
     }))
-  const write = async (broker: number): Promise<void> => {
+  const write = async (broker: number, expected: ErrorCode = ErrorCode.NONE): Promise<void> => {
     await add('t')
     const batch = batchOf(['a'], undefined, { ...producer, baseSequence: 0, transactional: true })
     const { transactions } = cluster.named(broker, 't')
     const error = await cluster.answer((done) => transactions.append(batch, -1, done, { transactionalId, raisesEpoch }))
-    expect(error).toBe(ErrorCode.NONE)
+    expect(error).toBe(expected)
   }
   await write(2)
   cluster.kill(3)
@@ -86,6 +87,29 @@ describe('a transaction whose marker is lost in an unclean election', () => {
     await write(3)
     await end(!commit)
     expect(await outcomeAfter(0)).toBe(commit ? 'committed' : 'aborted')
+  })
+
+  it.each([true, false])('is not ended by the marker of the next one (commit: %s)', async (commit) => {
+    const { cluster, end, add, electUnclean, outcomeAfter } = await opened(true)
+    await end(commit)
+    await add('t')
+    await electUnclean()
+    await end(!commit)
+    expect(await outcomeAfter(0)).toBe(commit ? 'committed' : 'aborted')
+    const state = commit ? 'CompleteAbort' : 'CompleteCommit'
+    expect(cluster.broker(1).context.transactions.view(transactionalId)).toMatchObject({ state })
+  })
+
+  it('holds back the next one until a coordinator reports the outcome', async () => {
+    const { end, write, electUnclean, outcomeAfter } = await opened(true)
+    await end(false)
+    await electUnclean()
+    const loading = vi.spyOn(TransactionCoordinator.prototype, 'findProducers')
+    loading.mockReturnValue({ searched: [], ids: new Map() })
+    await write(3, ErrorCode.NOT_ENOUGH_REPLICAS).finally(() => loading.mockRestore())
+    await write(3)
+    await end(true)
+    expect(await outcomeAfter(0)).toBe('aborted')
   })
 
   it('waits for a coordinator that is down', async () => {

@@ -70,6 +70,7 @@ const TABLE = [
       handover: 'handovers',
       demotion: 'demoted brokers',
       deletionGuards: 'guards for deleted topics',
+      transactionOutcomes: 'requests for transaction outcomes',
       controllerTerms: 'recorded controller terms',
     },
     records: ['brokerDemotion', 'brokerAwaitsRelief', 'recoverableTopic', 'controllerTerm'],
