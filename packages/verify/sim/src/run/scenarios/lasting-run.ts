@@ -102,6 +102,8 @@ export class LastingRun {
   private async awaitReadmission(): Promise<void> {
     const { driver, invariants } = this.deps
     for (const { machine } of this.brokers) machine.storage.setPersistentFault(null)
+    // The evidence of the fault's last seconds can still demote the node after its repair.
+    await this.wait('takes-jobs-back', () => (describeDemotion(invariants.image) === null ? this.unbalanced() : null))
     const probationUs = 1_000 * (demotedBrokers(invariants.image)[0]?.demotion?.probationMs ?? HEALTH.probationMs.first)
     await driver.waitUntil('takes-jobs-back', () => describeDemotion(invariants.image), BOUND_US + 2 * probationUs)
   }
