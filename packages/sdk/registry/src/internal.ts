@@ -1,4 +1,5 @@
 // `@millrace/registry/internal` exports what Millrace's other packages need. It may change in any version.
+export { nestingDepth } from '@millrace/schema-model'
 export { avroTypes } from './avro-types.ts'
 export type { AvroTypes } from './avro-types.ts'
 export { parseExactly } from './exact-json.ts'

@@ -5,8 +5,9 @@ const { rawJSON } = JSON as unknown as { readonly rawJSON: (text: string) => obj
 
 /**
  * Matches a string or a bracket. Use it only on valid JSON, because an unterminated string makes matching very slow.
+ * An unterminated string matches too, which keeps the running time linear.
  */
-const TOKEN = /"[^"\\]*(?:\\.[^"\\]*)*"|[[\]{}]/g
+const TOKEN = /"[^"\\]*(?:\\[^][^"\\]*)*"?|[[\]{}]/g
 
 /** Parses JSON. The `numbers` callback receives each number's source text, so that it can preserve precision. */
 export function parseJson(text: string, numbers?: (source: string, value: number) => unknown): unknown {
@@ -40,7 +41,8 @@ export function withoutComments(text: string): string {
   return text.replaceAll(TEXT_OR_COMMENT, (token) => (token.startsWith('"') ? token : ' '))
 }
 
-function nestingDepth(json: string): number {
+/** Returns how deeply the arrays and objects of a text are nested. The text need not be valid JSON. */
+export function nestingDepth(json: string): number {
   let depth = 0
   let max = 0
   for (const [token] of json.matchAll(TOKEN))

@@ -1,7 +1,7 @@
 import { pluralize, countText, html, type MarkupPart } from '@millrace/base'
 import { type DecodedPart, displayValue } from '@millrace/query'
 import type { RecordValue } from '@millrace/registry'
-import { hasFields, valueText } from '@millrace/registry/internal'
+import { hasFields, nestingDepth, valueText } from '@millrace/registry/internal'
 
 /** Limits on how much of a JSON value is displayed. */
 export interface JsonLimits {
@@ -37,19 +37,6 @@ const MAX_LEVELS = 200
 export function shownValue(part: DecodedPart, max = MAX_CHARACTERS): unknown {
   const { text } = part
   return text === null || (text.length <= max && nestingDepth(text) <= MAX_LEVELS) ? displayValue(part) : text
-}
-
-/** Matches a string or a bracket. An unterminated string matches too, which keeps the running time linear. */
-const TOKEN = /"[^"\\]*(?:\\[^][^"\\]*)*"?|[[\]{}]/g
-
-function nestingDepth(text: string): number {
-  let [level, max] = [0, 0]
-  for (const [token] of text.matchAll(TOKEN)) {
-    if (token.startsWith('"')) continue
-    level += token === '[' || token === '{' ? 1 : -1
-    max = Math.max(max, level)
-  }
-  return max
 }
 
 /**
