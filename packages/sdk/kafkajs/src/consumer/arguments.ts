@@ -90,7 +90,7 @@ function parsePosition(
   if (!topic) refuse(`Invalid topic ${topic}`)
   if (!isInteger(partition)) refuse(`Invalid partition ${partition}: use an integer`)
   const parsed = parseOffset(offset)
-  if (parsed < lowest) refuse('Invalid offset ${offset}: it is negative')
+  if (parsed < lowest) refuse(`Invalid offset ${offset}: it is negative`)
   return { topic, partition: Number(partition), offset: parsed }
 }
 
