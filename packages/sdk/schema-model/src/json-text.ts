@@ -3,10 +3,7 @@ import { checkLength, checkNesting, InvalidSchema } from './limits.ts'
 /** TypeScript has no types yet for `JSON.rawJSON`, nor for a reviver's access to the source text. */
 const { rawJSON } = JSON as unknown as { readonly rawJSON: (text: string) => object }
 
-/**
- * Matches a string or a bracket. Use it only on valid JSON, because an unterminated string makes matching very slow.
- * An unterminated string matches too, which keeps the running time linear.
- */
+/** Matches a string or a bracket. An unterminated string matches too, which keeps the running time linear. */
 const TOKEN = /"[^"\\]*(?:\\[^][^"\\]*)*"?|[[\]{}]/g
 
 /** Parses JSON. The `numbers` callback receives each number's source text, so that it can preserve precision. */
