@@ -7,6 +7,7 @@ import type { SplitDecision } from '../split-decision.ts'
 import type { MetadataRecord } from '../records/records.ts'
 import type { ResponseOf, RequestOf, ElectionResult, Outcome } from '../requests.ts'
 import { isActive, PartitionDecider } from './partition-decider.ts'
+import { handsOver } from './handovers.ts'
 import { avoidsLeadership } from './isr-floor.ts'
 
 /**
@@ -82,7 +83,7 @@ function rejected(error: ErrorCode, message: string): Elected {
 
 /**
  * Moves leadership back to the preferred leaders. It visits only partitions whose preferred leader is active but not
- * leading.
+ * leading. A leader that cannot hand over stays until it is upgraded, because replacing it loses `acks=1` records.
  */
 export function* balanceLeaders(
   { state, config, splitter }: MachineContext,
@@ -92,6 +93,7 @@ export function* balanceLeaders(
   let moved = 0
   const elect = (partition: PartitionImage): MetadataRecord | null => {
     if (!partition.isr.includes(partition.replicas[0] as number)) return null
+    if (partition.leader !== -1 && !handsOver(decider.broker(partition.leader))) return null
     const { leader, record } = decider.electPreferred(partition)
     if (leader !== partition.leader) moved++
     return record
