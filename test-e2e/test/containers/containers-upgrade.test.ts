@@ -18,6 +18,7 @@ const RELEASED_IMAGE = `millrace:${LAST_RELEASE}`
 const PROJECT = `millrace-upgrade-${process.pid}`
 const PARTITIONS = 6
 const SEND_INTERVAL_MS = 10
+const MAX_WAIT_MS = 2_000
 const TIMEOUT_MS = 1_800_000
 
 const succeeds = (...args: string[]): boolean => spawnSync('docker', args, { stdio: 'ignore' }).status === 0
@@ -116,6 +117,7 @@ async function underLoad(client: Client, name: string, restart: () => Promise<st
     )
     expect(acknowledged.length).toBeGreaterThan(0)
     expect(failures).toEqual([])
+    expect.soft(longestMs).toBeLessThanOrEqual(MAX_WAIT_MS)
     losses.push(lost)
   }
   return { one: losses[0], all: losses[1] }
@@ -142,8 +144,7 @@ describe.skipIf(!succeeds('info') || !releases.includes(LAST_RELEASE))('under lo
       const { connection, restart } = await startReleased(file, join(directory, file))
       await using client = createClient(connection)
       const upgrade = (): Promise<string> => restart(`--to-version ${VERSION}`)
-      // A 0.2 leader acknowledges acks=1 records until it learns that it was replaced, so their loss is only printed.
-      expect((await underLoad(client, `${file}-upgrade`, upgrade)).all).toEqual([])
+      expect(await underLoad(client, `${file}-upgrade`, upgrade)).toEqual({ one: [], all: [] })
       expect(await upgrade()).toContain('Restarted 0 nodes.')
       expect(await underLoad(client, `${file}-restart`, restart)).toEqual({ one: [], all: [] })
     },

@@ -54,3 +54,8 @@ export async function readMachine(admin: Admin, { ids }: Machine): Promise<Machi
 export function runsVersion({ version }: MachineState, wanted: string): boolean {
   return `${version}.`.startsWith(`${wanted}.`)
 }
+
+/** Whether the machine runs a version that moves leaderships without waiting for `acks=1` records. */
+export function lacksHandover(state: MachineState): boolean {
+  return runsVersion(state, '0.1') || runsVersion(state, '0.2')
+}

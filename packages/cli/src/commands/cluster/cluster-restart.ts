@@ -4,7 +4,7 @@ import type { Client } from '@millrace/client'
 import { judgeStop, nodesText, readNodes, readStopEvidence, type StopCheck, stopEffects } from '@millrace/operations'
 import { type ClusterOptions, withClient } from '../../connect.ts'
 import { displayName, note, print, printJson } from '../../output.ts'
-import { type MachineState, readMachine, runsVersion } from '../../restart/machine-state.ts'
+import { lacksHandover, type MachineState, readMachine, runsVersion } from '../../restart/machine-state.ts'
 import { awaitStop, type Machine, refusalAdvice, selectMachines } from '../../restart/machines.ts'
 import {
   checkDistinct,
@@ -13,6 +13,7 @@ import {
   restartCommands,
   type RestartCommands,
   runCommand,
+  STOP_OLD_NODE,
 } from '../../restart/restart-command.ts'
 import { RestartMarker } from '../../restart/restart-marker.ts'
 import { rollingRestart } from '../../restart/rolling-restart.ts'
@@ -38,10 +39,10 @@ export async function restartCluster(ids: readonly number[], options: RestartOpt
 }
 
 function warnOfOldLeaders(states: ReadonlyMap<Machine, MachineState>): void {
-  const old = [...states].filter(([, state]) => runsVersion(state, '0.2')).flatMap(([{ ids }]) => ids)
+  const old = [...states].filter(([, state]) => lacksHandover(state)).flatMap(([{ ids }]) => ids)
   if (old.length > 0)
     note(
-      `Version 0.2, on ${nodesText(old)}, can lose the records that it acknowledges with acks=1 in the moment that its leaderships move. Records with acks=all are safe.`,
+      `The version before 0.3, on ${nodesText(old)}, can lose the records that it acknowledges with acks=1 in the moment that its leaderships move. Records with acks=all are safe. To prevent the loss, stop these nodes with deploy/${STOP_OLD_NODE}.`,
     )
 }
 
@@ -60,14 +61,14 @@ class ClusterRestart {
   async run(ids: readonly number[]): Promise<void> {
     const { admin } = this.client
     const { dryRun = false, resume, toVersion: version = null, timeout } = this.options
-    const { prepare, template } = this.commands
+    const { prepare, template, oldTemplate } = this.commands
     const { clusterId, nodes } = await readNodes(admin)
     const machines = selectMachines(nodes, ids.length > 0 ? ids : nodes.map(({ id }) => id))
     checkDistinct(template, machines)
     await this.rejectDowntime(machines)
     const states = new Map<Machine, MachineState>()
     for (const machine of machines) states.set(machine, await readMachine(admin, machine))
-    warnOfOldLeaders(states)
+    if (!oldTemplate.includes(STOP_OLD_NODE)) warnOfOldLeaders(states)
     const marker = new RestartMarker([clusterId, template, ids])
     const sinceMs = resume ? marker.read() : null
     if (sinceMs !== null && version === null)
@@ -76,7 +77,10 @@ class ClusterRestart {
     if (!dryRun && sinceMs === null) marker.write()
     const steps = {
       activeController: async () => (await readNodes(admin)).quorum?.activeId ?? null,
-      restart: async (machine: Machine, left: number) => (dryRun ? this.plan(machine) : this.restart(machine, left)),
+      restart: async (machine: Machine, left: number) => {
+        const command = this.commandOf(machine, states.get(machine) as MachineState)
+        return dryRun ? this.plan(machine, command) : this.restart(machine, command, left)
+      },
     }
     const skipped = (await rollingRestart(states, { sinceMs, version }, steps)).flatMap((machine) => machine.ids)
     const reason = version === null ? 'already restarted' : `already on version ${version}`
@@ -100,8 +104,13 @@ class ClusterRestart {
     }
   }
 
-  private plan(machine: Machine): null {
-    const command = commandFor(this.commands.template, machine)
+  private commandOf(machine: Machine, state: MachineState): string {
+    // A machine that did not respond at the start of an upgrade may be serving clients by now.
+    const mayBeOld = state.version === null ? this.options.toVersion !== undefined : lacksHandover(state)
+    return commandFor(mayBeOld ? this.commands.oldTemplate : this.commands.template, machine)
+  }
+
+  private plan(machine: Machine, command: string): null {
     this.report(
       { event: 'planned', nodes: machine.ids, command },
       `Would restart ${nodesText(machine.ids)}: ${command}`,
@@ -109,13 +118,12 @@ class ClusterRestart {
     return null
   }
 
-  private async restart(machine: Machine, left: number): Promise<MachineState> {
+  private async restart(machine: Machine, command: string, left: number): Promise<MachineState> {
     const { ids: nodes } = machine
     const { timeout, toVersion } = this.options
     const check = await awaitStop(this.client, nodes, this.options)
     if (!check.canStop) throw this.refusal(check)
     for (const effect of stopEffects(check)) note(displayName(effect))
-    const command = commandFor(this.commands.template, machine)
     const step = `[${this.begun + 1}/${this.begun + left}]`
     this.begun++
     this.report({ event: 'restarting', nodes, command }, `${step} Restarting ${nodesText(nodes)}: ${command}`)
