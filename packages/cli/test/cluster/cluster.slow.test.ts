@@ -256,7 +256,7 @@ describe('millrace cluster', () => {
     const refused = await command('drain', '2', '--remove')
     expect(refused).toMatchObject({ code: 1, stdout: '' })
     expect(refused.stderr).toMatch(
-      /also a controller, and of the others \(1, 3\) too many do not respond: 3\.\nStart them/,
+      /from the quorum: of the other voters \(1, 3\) too many do not respond: 3\.\nStart them/,
     )
     const brokers = await cluster.client.admin.brokerConfigs(2)
     expect(brokers.find(({ name }) => name === 'cordoned.log.dirs')?.value).toBe('')

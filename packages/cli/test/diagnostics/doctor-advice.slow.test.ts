@@ -33,6 +33,15 @@ test('the advice works while a node is down', async () => {
   expect(await follow(cluster, /2 voters/)).toBe('quorum add-controller 3')
 })
 
+test('the removal of a voter that the quorum needs is refused with the advice of the doctor', async () => {
+  await using cluster = await createTestCluster({ nodes: 3 })
+  await cluster.stop(3)
+  await expect.poll(() => finding(cluster, /Controller 3 is a voter, but does not respond/), SOON).toBeDefined()
+  const { code, stderr } = await run(['quorum', 'remove-controller', '2', ...connectTo(cluster)])
+  expect(code).toBe(1)
+  expect(stderr).toMatch(/too many do not respond: 3\.\n.*millrace quorum remove-controller 3/)
+})
+
 test('the advice works with an unfinished upgrade, a drained broker and a demoted broker', async () => {
   await using cluster = await createTestCluster({ nodes: 3, properties: { 'finalize.new.cluster': 'false' } })
   const { admin } = cluster.client

@@ -149,7 +149,7 @@ export function quorumWithout(votes: QuorumStatus | null, id: number): QuorumSta
   const [problem, remedy] = missing.length > silent.length ? ['keep up', 'Repair'] : ['respond', 'Start']
   throw new MillraceError(
     'REQUEST_REFUSED',
-    `Broker ${id} can't be removed: it is also a controller, and of the others (${voters.join(', ')}) too many do not ${problem}: ${missing.join(', ')}.`,
+    `Node ${id} can't be removed from the quorum: of the other voters (${voters.join(', ')}) too many do not ${problem}: ${missing.join(', ')}.`,
     { fix: `${remedy} them first, or remove them if they are gone: millrace quorum remove-controller ${missing[0]}` },
   )
 }

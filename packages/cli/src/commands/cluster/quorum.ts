@@ -1,7 +1,7 @@
 import { durationText, MillraceError } from '@millrace/base'
 import { parseList } from '@millrace/settings'
 import type { Admin } from '@millrace/client'
-import { quorumMembers, removeVote } from '@millrace/operations'
+import { quorumMembers, quorumWithout, readQuorumStatus, removeVote } from '@millrace/operations'
 import { confirm, type ConfirmOptions } from '../../confirm.ts'
 import { type ClusterOptions, withClient } from '../../connect.ts'
 import { print, printJson, printTable } from '../../output.ts'
@@ -80,6 +80,8 @@ export async function removeController(id: number, options: ClusterOptions & Con
         fix: `The voters are ${voters.map((member) => member.id).join(', ')}.`,
       })
     const others = voters.filter((other) => other !== voter).map((other) => other.id)
+    // The active controller refuses too, but with an error that the client retries until its timeout.
+    if (others.length > 0) quorumWithout(await readQuorumStatus(admin), id)
     const effects = () => [
       `The cluster will depend on a majority of the remaining voters: ${others.join(', ') || 'none'}.`,
     ]
