@@ -30,6 +30,7 @@ test('a demoted broker leaves the write path, is reported everywhere, and leads 
   await expect.poll(() => states(cluster), SOON).toEqual(['1: 1,2', '1: 1,2'])
   expect((await millrace(cluster, 'cluster demote 2')).stderr).toContain('millrace cluster promote 3')
   expect((await millrace(cluster, 'cluster describe')).stdout).toMatch(/^ +3 .* running,demoted /m)
+  expect((await millrace(cluster, 'cluster balance --dry-run')).stderr).toContain('Broker 3 is demoted.')
   const { stdout } = await millrace(cluster, 'doctor --json')
   expect(stdout).toMatch(/Broker 3 is demoted by an operator. New records of \d+ partitions .* It keeps up/)
   expect(stdout).not.toContain('not in sync')

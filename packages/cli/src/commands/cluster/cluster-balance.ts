@@ -1,4 +1,5 @@
 import { sizeText } from '@millrace/base'
+import type { Client } from '@millrace/client'
 import { type ClusterView, finishOngoing, type Plan, planBalance, viewCluster } from '@millrace/operations'
 import { partitionsText, printPlan } from '../../balance/plan-output.ts'
 import {
@@ -12,11 +13,14 @@ import {
 import { withClient } from '../../connect.ts'
 import { note, print, printJson } from '../../output.ts'
 
+const HEALTH_TIMEOUT_MS = 5_000
+
 /** Moves partitions until each broker has its share of replicas, leaders and data. */
 export async function balance(options: MoveOptions): Promise<void> {
   checkMoveOptions(options)
   await withClient(options, async (client) => {
     if (options.cancel === true) return cancelRunning(client, options, () => true)
+    await warnOfDemoted(client)
     if (options.dryRun === true) {
       const view = await viewCluster(client.admin)
       const plan = planBalance(view.brokers, view.partitions)
@@ -57,6 +61,16 @@ function report({ progress, stop }: MoveRun, { moves }: Plan, { json }: MoveOpti
   const what = `${partitionsText(moved)} moved, ${sizeText(bytes)} copied`
   print(stop.aborted ? `Stopped: ${what}.\n` : `The cluster is balanced: ${what}.\n`)
   if (stop.aborted && moves.length > 0) note('Run the same command again to resume.')
+}
+
+/** Warns that the plan counts on demoted brokers. Balancing needs no permission to see their health. */
+async function warnOfDemoted({ admin }: Client): Promise<void> {
+  const health = await admin.health.describe({ timeoutMs: HEALTH_TIMEOUT_MS }).catch(() => null)
+  for (const { id, demotion } of health?.brokers ?? [])
+    if (demotion !== null)
+      note(
+        `Broker ${id} is demoted. It gets its share of replicas now, but its leaderships only after it is readmitted. To see why: millrace doctor`,
+      )
 }
 
 /** Warns about the brokers and partitions that balancing skips, and says why. */
