@@ -127,7 +127,7 @@ async function move(
     })
     accepted.push(topic)
   }
-  await warnOfSharedRacks(client, targets)
+  await warnOfTargets(client, targets)
   const missed = options.wait === true ? await awaitMoves(client, targets) : []
   const failed = new Set(missed.map(({ topic, partition }) => `${topic}-${partition}`))
   if (moves.length === 0 && options.json !== true)
@@ -152,11 +152,14 @@ function missedText({ topic, partition, to, actual }: MissedMove): string {
 }
 
 /**
- * Warns if a partition would have several replicas in one rack. This is only a warning, because the user chose the
- * brokers explicitly.
+ * Warns if a target broker is down, or if a partition would have several replicas in one rack. These are only warnings,
+ * because the user chose the brokers explicitly.
  */
-async function warnOfSharedRacks({ admin }: Client, targets: readonly MoveTarget[]): Promise<void> {
+async function warnOfTargets({ admin }: Client, targets: readonly MoveTarget[]): Promise<void> {
   const { brokers } = await admin.describeCluster()
+  for (const id of new Set(targets.flatMap(({ to }) => to)))
+    if (!brokers.some((broker) => broker.id === id))
+      note(`Broker ${id} is not running, so the moves that need it will wait. Start it, or undo them with --cancel.`)
   const planner = new ReplicaPlanner(brokers, brokers)
   const { length } = targets.filter(({ to }) => planner.spread(to) !== null)
   if (length > 0)

@@ -3,7 +3,7 @@ import { commandText, durationText, ErrorCode, inheritingCompanions, pluralize, 
 import { type Client, isAuthorizationError, KafkaError, type RemoteLog, type TopicMetadata } from '@millrace/client'
 import { DELETE_PROTECTION, parseBoolean } from '@millrace/settings'
 import { newReplicas } from '../../balance/replication-factor.ts'
-import { confirm, type ConfirmOptions } from '../../confirm.ts'
+import { confirm, type ConfirmOptions, showsEffects } from '../../confirm.ts'
 import { type ClusterOptions, withClient } from '../../connect.ts'
 import { partlyDone, UsageError } from '../../failure.ts'
 import { note, print, printError, printJson, printTable, displayName } from '../../output.ts'
@@ -199,7 +199,9 @@ export async function alterTopic(name: string, options: AlterOptions): Promise<v
     if (factor !== undefined) await checkFactor(admin, name, { factor, minInSync: changes['min.insync.replicas'] })
     if (partitions !== undefined && hasSettings) await admin.alterTopicConfigs(name, changes, { validateOnly: true })
     if (hasSettings) await warnIfProtected(admin, name, changes)
-    const effects = () => alterationEffects(admin, name, { changes, partitions })
+    const outage = await outageEffects(admin, name, changes['min.insync.replicas'])
+    if (!showsEffects(options)) for (const effect of outage) note(`Warning: ${effect}`)
+    const effects = async () => [...(await alterationEffects(admin, name, { changes, partitions })), ...outage]
     if (!(await confirm(options, { question: `Change topic ${name}?`, effects }))) return
     // Skip this step if the partition count already matches, so that an interrupted command can be rerun.
     const grows = partitions !== undefined && before.length !== partitions
@@ -288,6 +290,44 @@ function already({ partitions, replicationFactor }: AlterOptions): string {
   return texts.join(' and ')
 }
 
+/** Returns a topic's `min.insync.replicas` after a change. Removing the override leaves the default of `broker`. */
+async function minInSyncAfter(
+  admin: Client['admin'],
+  topic: string,
+  change: string | null | undefined,
+  broker: number | undefined,
+): Promise<number> {
+  if (typeof change === 'string') return Number(change)
+  const isRemoved = change === null && broker !== undefined
+  const settings = isRemoved ? await admin.brokerConfigs(broker) : await admin.topicConfigs(topic)
+  return Number(settings.find(({ name }) => name === 'min.insync.replicas')?.value ?? 1)
+}
+
+/** Describes the partitions that cannot reach a new `min.insync.replicas`, because their brokers are down. */
+async function outageEffects(
+  admin: Client['admin'],
+  topic: string,
+  change: string | null | undefined,
+): Promise<readonly string[]> {
+  if (change === undefined) return []
+  try {
+    const [{ brokers }, { partitions }] = await Promise.all([admin.describeCluster(), admin.describeTopic(topic)])
+    const min = await minInSyncAfter(admin, topic, change, brokers[0]?.id)
+    const running = new Set(brokers.map(({ id }) => id))
+    const { length } = partitions.filter(
+      ({ replicas }) => replicas.filter((id) => running.has(id)).length < Math.min(min, replicas.length),
+    )
+    if (length === 0) return []
+    return [
+      `With min.insync.replicas=${min}, ${pluralize(length, 'partition')} of topic ${topic} will reject writes with acks=all, because too few replicas are running. To see which brokers are down: millrace doctor`,
+    ]
+  } catch (error) {
+    // A user may change a topic's settings without permission to describe it.
+    if (isAuthorizationError(error)) return []
+    throw error
+  }
+}
+
 /** Throws if there are too few brokers, or if the factor is below `min.insync.replicas` and would block writes. */
 async function checkFactor(
   admin: Client['admin'],
@@ -297,11 +337,7 @@ async function checkFactor(
   const view = await viewCluster(admin)
   newReplicas(view, topic, factor)
   const [running] = view.brokers.filter(({ isRunning }) => isRunning)
-  // If the topic's override is being removed, the broker default applies.
-  const isRemoved = minInSync === null && running !== undefined
-  const settings = isRemoved ? await admin.brokerConfigs(running.id) : await admin.topicConfigs(topic)
-  const present = settings.find(({ name }) => name === 'min.insync.replicas')?.value
-  const min = Number(minInSync ?? present ?? 1)
+  const min = await minInSyncAfter(admin, topic, minInSync, running?.id)
   if (min > factor)
     throw new UsageError(
       `Topic ${topic} needs ${min} replicas in sync for a write with acks=all (min.insync.replicas), so it cannot have ${factor}.`,
