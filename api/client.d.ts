@@ -50,6 +50,7 @@ export declare class Admin extends BackupAdmin {
   readonly quotas: QuotaAdmin;
   readonly scram: ScramAdmin;
   readonly features: FeatureAdmin;
+  readonly health: HealthAdmin;
   readonly quorum: QuorumAdmin;
   readonly logDirs: LogDirAdmin;
   readonly nodes: NodeAdmin;
@@ -218,12 +219,33 @@ export declare class BatchReader {
   close(): void;
 }
 
+export interface BrokerDemotion {
+  readonly stage: 'demoted' | 'probation';
+  readonly cause: SlownessCause | 'manual';
+  readonly sinceMs: number;
+  readonly probationMs: number;
+  readonly replicasOutOfSync: number | null;
+  readonly lagMs: number | null;
+}
+
 export interface BrokerDescription {
   readonly id: number;
   readonly host: string;
   readonly port: number;
   readonly rack: string | null;
   readonly fenced: boolean;
+}
+
+export interface BrokerHealth {
+  readonly id: number;
+  readonly isRunning: boolean;
+  readonly demotion: BrokerDemotion | null;
+  readonly suspect: boolean;
+  readonly cause: SlownessCause | null;
+  readonly delayMs: number;
+  readonly peerDelayMs: number;
+  readonly witnesses: readonly number[];
+  readonly notDemotedBecause: 'disabled' | 'exempt' | 'unfinalized' | 'overloaded' | 'limit' | 'backoff' | null;
 }
 
 export interface BucketOptions extends CallOptions {
@@ -384,6 +406,12 @@ export interface ClusterDescription {
   readonly clusterId: string;
   readonly controllerId: number;
   readonly brokers: readonly BrokerDescription[];
+}
+
+export interface ClusterHealth {
+  readonly supportsDemotion: boolean;
+  readonly overloaded: boolean;
+  readonly brokers: readonly BrokerHealth[];
 }
 
 export interface CommitEvent {
@@ -658,6 +686,7 @@ export interface DeletionReport {
   readonly pointAt: number | null;
   readonly hasBucket: boolean;
   readonly problem: string | null;
+  readonly isBackupRequired?: boolean;
 }
 
 export type DeliveryReport<K = Data, V = Data> = {
@@ -937,6 +966,13 @@ export interface HandleEvent {
 export interface HandlerContext {
   readonly attempt: number;
   readonly signal: AbortSignal;
+}
+
+export declare class HealthAdmin {
+  describe(options?: CallOptions): Promise<ClusterHealth | null>;
+  testVoters(options?: CallOptions): Promise<readonly number[] | null>;
+  demote(brokers: readonly number[], options?: CallOptions): Promise<void>;
+  promote(brokers: readonly number[], options?: CallOptions): Promise<void>;
 }
 
 export declare function isAccessError(error: unknown): boolean;
@@ -1658,6 +1694,8 @@ export interface SkippedOffsets extends TopicPartition {
   readonly highWatermark: number;
 }
 
+export type SlownessCause = 'disk' | 'pauses' | 'network' | 'unknown';
+
 /** @deprecated */
 export interface SocketHandler {
   room(): Buffer;
@@ -1720,6 +1758,7 @@ export interface TopicListing extends TopicMetadata {
 
 export interface TopicListOptions extends CallOptions {
   readonly authorizedOperations?: boolean;
+  readonly broker?: number;
 }
 
 export interface TopicMetadata {
