@@ -13,6 +13,9 @@ import type {
 import { Hello } from '@millrace/rpc'
 import { NodeStream } from './node-stream.ts'
 
+/** The rejection of a tunnel that would occupy a reserved connection. */
+export const NO_ROOM: Refusal = { refused: 'its remaining connections are reserved for Raft and replication' }
+
 /** An incoming connection from another node or from this node itself. */
 export interface NodeConnection {
   readonly hello: Hello
@@ -47,6 +50,7 @@ export class NodeStreamListener implements Pick<ByteStreams, 'listen'> {
   accept({ hello, frames, remote, user }: NodeConnection, own: Hello): Accepted | Refusal {
     if (this.acceptBytes === null) return { refused: 'this node does not serve clients now' }
     if (hello.clusterId !== own.clusterId) return { refused: `another cluster: ${hello.clusterId}` }
+    if (frames.usesReserve === true) return NO_ROOM
     const certificateSubject = user ?? undefined
     const stream = new NodeStream({ remote, certificateSubject, timers: this.timers, handler: null })
     stream.frames = frames

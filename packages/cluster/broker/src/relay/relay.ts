@@ -2,6 +2,7 @@ import type { Accepted, Lane, PeerHandler, PeerStream, Refusal, World } from '@m
 import { Hello } from '@millrace/rpc'
 import { findPeerAddress } from '../controller-link/listener-names.ts'
 import type { Membership } from '../controller-link/membership.ts'
+import { NO_ROOM } from '../node-streams/node-stream-listener.ts'
 
 export interface RelayDeps {
   readonly world: World
@@ -24,6 +25,7 @@ export function acceptRelay(deps: RelayDeps, hello: Hello, lane: Lane, inbound: 
   if (clusterId !== own.clusterId) return { refused: `another cluster: ${clusterId}` }
   if (membership.image.brokers.get(nodeId)?.incarnationId !== incarnationId)
     return { refused: `this process of broker ${nodeId} is not registered` }
+  if (lane === 'bulk' && inbound.usesReserve === true) return NO_ROOM
   const address = findPeerAddress(membership.image, relayTo ?? -1)
   if (address === null) return { refused: `broker ${relayTo} is not registered` }
   let outbound: PeerStream | null = null

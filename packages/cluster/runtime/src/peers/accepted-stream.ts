@@ -9,8 +9,14 @@ import { runCallback } from './run-callback.ts'
 /** A stream is closed if the peer sends no hello within this time. */
 const HELLO_TIMEOUT_MS = 5000
 
+interface Arrival {
+  readonly lane: Lane
+  readonly usesReserve: boolean
+}
+
 /** The accepting node's end of a stream. */
 export class AcceptedStream implements PeerStream {
+  readonly usesReserve: boolean
   private readonly call: ServerDuplexStream<Uint8Array, Uint8Array>
   private readonly lane: Lane
   private readonly accept: AcceptPeer
@@ -24,7 +30,8 @@ export class AcceptedStream implements PeerStream {
   private early: Uint8Array[] | null = []
   private earlyBytes = 0
 
-  constructor(call: ServerDuplexStream<Uint8Array, Uint8Array>, lane: Lane, accept: AcceptPeer) {
+  constructor(call: ServerDuplexStream<Uint8Array, Uint8Array>, { lane, usesReserve }: Arrival, accept: AcceptPeer) {
+    this.usesReserve = usesReserve
     this.call = call
     this.lane = lane
     this.accept = accept

@@ -12,6 +12,7 @@ import type {
 } from '@millrace/base'
 import { addressProblem } from '../address-problem.ts'
 import type { PeerSecurity } from '../tls/peer-security.ts'
+import { Channels } from './channels.ts'
 import { watchHttp2Streams } from './http2-streams.ts'
 import { KnownHosts } from './known-hosts.ts'
 import { OpenedStream } from './opened-stream.ts'
@@ -32,6 +33,7 @@ const PROBE_TIMEOUT_MS = 500
 export class GrpcPeers implements Peers {
   private readonly service = peerService()
   private readonly hosts = new KnownHosts()
+  private readonly channels: Channels
   readonly log: RateLimitedLog | null
   readonly security: PeerSecurity | null
 
@@ -42,6 +44,7 @@ export class GrpcPeers implements Peers {
   constructor(log: RateLimitedLog | null = null, security: PeerSecurity | null = null) {
     this.log = log
     this.security = security
+    this.channels = new Channels(security)
     watchHttp2Streams()
   }
 
@@ -53,8 +56,8 @@ export class GrpcPeers implements Peers {
     const problem = addressProblem(to)
     if (problem !== null) return brokenStream(problem, handler)
     this.hosts.refresh(to.host)
-    const security = this.security?.channelTo(to)
-    return new OpenedStream({ to, lane, method: this.service[lane], security }, hello, handler)
+    const channel = this.channels.lease(to, lane)
+    return new OpenedStream({ channel, lane, method: this.service[lane] }, hello, handler)
   }
 
   probe(to: Address, done: (seen: 'refused' | 'alive' | 'unknown') => void): void {

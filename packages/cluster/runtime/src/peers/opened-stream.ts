@@ -1,33 +1,29 @@
 import type { Http2Stream } from 'node:http2'
-import { Client, credentials, status } from '@grpc/grpc-js'
+import { status } from '@grpc/grpc-js'
 import type { ClientDuplexStream, StatusObject } from '@grpc/grpc-js'
-import { type Address, formatAddress, type Lane, type PeerHandler, type PeerStream } from '@millrace/base'
-import type { ChannelSecurity } from '../tls/peer-security.ts'
+import type { Lane, PeerHandler, PeerStream } from '@millrace/base'
+import type { ChannelLease } from './channels.ts'
 import { FrameQueue } from './frame-queue.ts'
 import { type ExpectedStream, expectStream, takeMessages } from './http2-streams.ts'
-import { CHANNEL_OPTIONS } from './peer-service.ts'
 import type { FrameMethod } from './peer-service.ts'
 import { runCallback } from './run-callback.ts'
 
 /** How long to wait for the peer's hello, and how long to wait for the peer to close its side after `close`. */
 const OPEN_TIMEOUT_MS = 5000
 const CLOSE_TIMEOUT_MS = 1000
+/** These statuses end one stream, and do not mean that its connection has failed. */
+const STREAM_STATUSES: ReadonlySet<status> = new Set([status.OK, status.CANCELLED, status.FAILED_PRECONDITION])
 
-/** The target of a stream, and its TLS settings. */
+/** The channel and the gRPC method of a stream. */
 export interface StreamTarget {
-  readonly to: Address
+  readonly channel: ChannelLease
   readonly lane: Lane
   readonly method: FrameMethod
-  readonly security: ChannelSecurity | undefined
 }
 
-/**
- * The end of a stream on the node that opened it. Each stream has its own gRPC channel, which connects once and is
- * closed with the stream. With a shared channel, gRPC's reconnect backoff would delay the next attempt to open a
- * stream.
- */
+/** The end of a stream on the node that opened it. */
 export class OpenedStream implements PeerStream {
-  private readonly client: Client
+  private readonly channel: ChannelLease
   private readonly call: ClientDuplexStream<Uint8Array, Uint8Array>
   private readonly queue: FrameQueue
   private readonly handler: PeerHandler
@@ -38,14 +34,13 @@ export class OpenedStream implements PeerStream {
   private opened = false
   private isEnded = false
 
-  constructor({ to, lane, method, security }: StreamTarget, hello: Uint8Array, handler: PeerHandler) {
+  constructor({ channel, lane, method }: StreamTarget, hello: Uint8Array, handler: PeerHandler) {
     this.handler = handler
-    const options = { ...CHANNEL_OPTIONS, ...security?.options }
-    this.client = new Client(target(to), security?.credentials ?? credentials.createInsecure(), options)
+    this.channel = channel
     const { path, requestSerialize, responseDeserialize } = method
     this.expected = expectStream((stream) => this.takeStream(stream, lane))
     const { metadata } = this.expected
-    this.call = this.client.makeBidiStreamRequest(path, requestSerialize, responseDeserialize, metadata)
+    this.call = channel.client.makeBidiStreamRequest(path, requestSerialize, responseDeserialize, metadata)
     this.queue = new FrameQueue(this.call, () => this.notify(() => handler.drained()))
     this.call.on('data', this.received)
     this.call.on('error', () => {})
@@ -78,6 +73,8 @@ export class OpenedStream implements PeerStream {
   }
 
   private takeStream(stream: Http2Stream, lane: Lane): void {
+    const limit = stream.session?.remoteSettings.maxConcurrentStreams
+    if (limit !== undefined) this.channel.setStreamLimit(limit)
     const invalid = (code: status, details: string): void => this.fail(`${details} (${status[code]})`)
     if (takeMessages(stream, lane, { message: this.received, invalid })) this.queue.useStream(stream)
   }
@@ -92,6 +89,7 @@ export class OpenedStream implements PeerStream {
 
   private fail(problem: string): void {
     this.problem ??= problem
+    this.channel.retire()
     this.call.cancel()
   }
 
@@ -99,7 +97,8 @@ export class OpenedStream implements PeerStream {
   private ended(end: StatusObject): void {
     clearTimeout(this.timeout)
     this.expected.forget()
-    this.client.close()
+    if (!STREAM_STATUSES.has(end.code)) this.channel.retire()
+    this.channel.release()
     if (this.isEnded) return
     this.isEnded = true
     if (this.problem !== null) this.handler.closed('broken', this.problem)
@@ -111,8 +110,4 @@ export class OpenedStream implements PeerStream {
   private notify(callback: () => void): void {
     if (!this.isEnded) runCallback(callback)
   }
-}
-
-function target(address: Address): string {
-  return `dns:${formatAddress(address)}`
 }

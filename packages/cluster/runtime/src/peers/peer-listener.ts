@@ -1,6 +1,6 @@
 import { createServer } from 'node:net'
 import type { AddressInfo, Server as NetServer, Socket } from 'node:net'
-import { Server, ServerCredentials } from '@grpc/grpc-js'
+import { Server, ServerCredentials, status } from '@grpc/grpc-js'
 import type { ServerDuplexStream } from '@grpc/grpc-js'
 import {
   type AcceptPeer,
@@ -22,6 +22,8 @@ import type { peerService } from './peer-service.ts'
  * and TLS handshakes.
  */
 const MAX_CONNECTIONS = 2048
+/** Connections beyond this number are reserved for the cluster itself (see `PeerStream.usesReserve`). */
+const UNRESERVED_CONNECTIONS = 1536
 /** A connection without a stream is closed after this time. */
 const IDLE_TIMEOUT_MS = 10_000
 /** The first byte of every HTTP/2 connection. Neither a Kafka request nor TLS begins with it. */
@@ -29,6 +31,8 @@ const HTTP2_FIRST_BYTE = 'P'.charCodeAt(0)
 
 const NOT_A_NODE =
   'closed a connection that does not come from a node: this port is only for nodes; clients and tools must connect to a Kafka listener (--bootstrap-server, not --bootstrap-controller)'
+const CROWDED =
+  'the port between nodes is nearly full, so schedulers, registries and consoles cannot open more connections: check what connects to it, and upgrade older nodes'
 
 type FrameCall = ServerDuplexStream<Uint8Array, Uint8Array>
 
@@ -41,7 +45,7 @@ export class PeerListener {
   private readonly sockets: NetServer
   private readonly log: RateLimitedLog | null
   /** The connections by remote `host:port`, with their number of streams. */
-  private readonly connections = new Map<string, { readonly socket: Socket; streams: number }>()
+  private readonly connections = new Map<string, { readonly socket: Socket; isReserved: boolean; streams: number }>()
 
   constructor(
     service: ReturnType<typeof peerService>,
@@ -85,7 +89,7 @@ export class PeerListener {
 
   private connected(socket: Socket): void {
     const name = `${socket.remoteAddress}:${socket.remotePort}`
-    const connection = { socket, streams: 0 }
+    const connection = { socket, isReserved: this.connections.size >= UNRESERVED_CONNECTIONS, streams: 0 }
     this.connections.set(name, connection)
     const idle = setTimeout(() => connection.streams === 0 && socket.destroy(), IDLE_TIMEOUT_MS)
     socket.on('error', () => {})
@@ -116,9 +120,15 @@ export class PeerListener {
   }
 
   private accepted(call: FrameCall, lane: Lane, accept: AcceptPeer): void {
+    // A shared connection can outlive the listener.
+    if (!this.sockets.listening)
+      return void call.emit('error', { code: status.UNAVAILABLE, details: 'the node has stopped listening' })
     const connection = this.connections.get(call.getPeer())
     if (connection !== undefined) connection.streams++
     call.once('close', () => connection !== undefined && connection.streams--)
-    void new AcceptedStream(call, lane, accept)
+    if (connection !== undefined && this.connections.size <= UNRESERVED_CONNECTIONS) connection.isReserved = false
+    const usesReserve = connection?.isReserved === true
+    if (usesReserve) this.log?.warn('crowded', { connections: this.connections.size }, CROWDED)
+    void new AcceptedStream(call, { lane, usesReserve }, accept)
   }
 }

@@ -8,6 +8,8 @@ import type { Lane } from '@millrace/base'
 
 /** The max frame size, in both directions. */
 export const MAX_FRAME_BYTES = 16 * 1024 * 1024
+/** The maximum number of streams on one connection. */
+export const MAX_STREAMS = 128
 /**
  * The HTTP/2 flow control window for data sent from the accepting node to the opening node. The other direction keeps
  * the default of 64 KB, so the receiver of bulk data must open the stream. Followers connect to their leader, and a
@@ -52,7 +54,7 @@ export const CHANNEL_OPTIONS: ChannelOptions = {
 
 export const SERVER_OPTIONS: ChannelOptions & { readonly 'grpc.max_connection_idle_ms': number } = {
   ...COMMON_OPTIONS,
-  'grpc.max_concurrent_streams': 16,
+  'grpc.max_concurrent_streams': MAX_STREAMS,
   'grpc.max_connection_idle_ms': 10_000,
 }
 

@@ -218,6 +218,11 @@ export interface Accepted {
 
 export interface PeerStream {
   /**
+   * Whether an incoming stream occupies one of the listener's last connections. They are reserved for Raft, replication
+   * and coordinators, so a stream that tunnels a client must be refused.
+   */
+  readonly usesReserve?: boolean
+  /**
    * Sends a frame, which the caller must not use afterwards. Returns false if the caller should
    * wait for `drained`. Frames sent before `opened` are queued.
    */

@@ -1,0 +1,66 @@
+import { Client, credentials } from '@grpc/grpc-js'
+import { type Address, formatAddress, getOrInsert, type Lane } from '@millrace/base'
+import type { PeerSecurity } from '../tls/peer-security.ts'
+import { CHANNEL_OPTIONS, MAX_STREAMS } from './peer-service.ts'
+
+/** Nodes of every release accept this many streams on one connection. */
+const MIN_STREAMS = 16
+
+/** One stream's use of a gRPC channel. */
+export interface ChannelLease {
+  readonly client: Client
+  /** Records how many streams the peer accepts on one connection. */
+  setStreamLimit(streams: number): void
+  /** Keeps new streams off the channel. After a failure, gRPC's own reconnect backoff would delay them. */
+  retire(): void
+  /** Call this once, when the stream has ended. The channel closes with its last stream. */
+  release(): void
+}
+
+interface Pool {
+  /** The channels that new streams may use. */
+  readonly channels: Set<{ readonly client: Client; streams: number }>
+  streamLimit: number
+}
+
+/**
+ * The gRPC channels to other nodes, each of which is one connection. A control or replication stream has its own, so
+ * that nothing delays it. Bulk streams share channels and connection attempts, because applications determine their
+ * number: every schedule topic has several.
+ */
+export class Channels {
+  private readonly security: PeerSecurity | null
+  private readonly shared = new Map<string, Pool>()
+
+  constructor(security: PeerSecurity | null) {
+    this.security = security
+  }
+
+  lease(to: Address, lane: Lane): ChannelLease {
+    const pool = lane === 'bulk' ? getOrInsert(this.shared, formatAddress(to), emptyPool) : emptyPool()
+    const available = [...pool.channels].find(({ streams }) => streams < pool.streamLimit)
+    const channel = available ?? { client: this.connect(to), streams: 0 }
+    pool.channels.add(channel)
+    channel.streams++
+    return {
+      client: channel.client,
+      setStreamLimit: (streams) => void (pool.streamLimit = Math.min(streams, MAX_STREAMS)),
+      retire: () => void pool.channels.delete(channel),
+      release: () => {
+        if (--channel.streams > 0) return
+        pool.channels.delete(channel)
+        channel.client.close()
+      },
+    }
+  }
+
+  private connect(to: Address): Client {
+    const security = this.security?.channelTo(to)
+    const options = { ...CHANNEL_OPTIONS, ...security?.options }
+    return new Client(`dns:${formatAddress(to)}`, security?.credentials ?? credentials.createInsecure(), options)
+  }
+}
+
+function emptyPool(): Pool {
+  return { channels: new Set(), streamLimit: MIN_STREAMS }
+}
