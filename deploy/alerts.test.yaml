@@ -413,3 +413,16 @@ tests:
     promql_expr_test:
       - { expr: *firing, eval_time: 9m }
       - { expr: *firing, eval_time: 11m, exp_samples: [{ labels: '{alertname="MillraceEventLoopBusy", instance="n1"}', value: 1 }] }
+  - name: abandoned groups fill the budgets of one broker
+    interval: 1m
+    input_series:
+      - { series: 'millrace_broker_state_bytes{instance="n1", kind="groups"}', values: 0+10x10 }
+      - { series: 'millrace_broker_state_budget_bytes{instance="n1", kind="groups"}', values: 100x10 }
+      - { series: 'millrace_broker_unmonitored_groups{instance="n1"}', values: 0+5x10 }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 5m }
+      - expr: *firing
+        eval_time: 9m
+        exp_samples:
+          - { labels: '{alertname="MillraceStateBudgetFillsUp", instance="n1"}', value: 1 }
+          - { labels: '{alertname="MillraceGroupsUnmonitored", instance="n1"}', value: 1 }

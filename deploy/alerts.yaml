@@ -60,6 +60,23 @@ groups:
           runbook_url: docs/operate/runbooks.md#millracevotersmissing
   - name: millrace-groups
     rules:
+      - alert: MillraceStateBudgetFillsUp
+        # When one of three brokers fails, the state of the others grows by half.
+        expr: millrace_broker_state_bytes / millrace_broker_state_budget_bytes > 0.6
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "The memory budget for {{ $labels.kind }} on {{ $labels.instance }} is filling up"
+          description: "It is {{ $value | humanizePercentage }} full. At 100%, the broker refuses new ones."
+          runbook_url: docs/operate/runbooks.md#millracestatebudgetfillsup
+      - alert: MillraceGroupsUnmonitored
+        expr: millrace_broker_unmonitored_groups > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} does not monitor the lag of all its groups"
+          description: "It has left out {{ $value }} groups for lack of memory, so their alerts cannot fire."
+          runbook_url: docs/operate/runbooks.md#millracegroupsunmonitored
       - alert: MillraceGroupLagGrows
         # The lag is over a minute, and consistently larger than ten minutes earlier. The labels stay the same when another node becomes the coordinator.
         expr: >-

@@ -1,6 +1,14 @@
-import { heapBudget, MIN_NODE_BYTES, limitMemory, type Logger, type MemoryUsers, sizeText } from '@millrace/base'
+import {
+  heapBudget,
+  MIN_NODE_BYTES,
+  limitMemory,
+  limitState,
+  type Logger,
+  type MemoryUsers,
+  sizeText,
+} from '@millrace/base'
 import { ownResources } from '@millrace/runtime/cgroup'
-import { setFlagsFromString } from 'node:v8'
+import { getHeapStatistics, setFlagsFromString } from 'node:v8'
 
 const MIB = 2 ** 20
 /** The memory that a supervisor process needs. */
@@ -19,6 +27,7 @@ export function memoryLimit(given?: number): number | null {
 
 /** Scales this process's memory budgets to fit the limit, if there is one. Call it before creating any component. */
 export function fitInto(limitBytes: number | null, users: MemoryUsers, log?: Logger): void {
+  limitState(heapBytes(limitBytes))
   if (limitBytes === null) return
   limitMemory(limitBytes, users)
   // The maximum heap size cannot be changed after startup, so only adjust how fast the heap grows.
@@ -30,6 +39,13 @@ export function fitInto(limitBytes: number | null, users: MemoryUsers, log?: Log
     { limitBytes },
     `${sizeText(limitBytes)} of memory is not enough, so this process may be killed under load: give it at least ${MIN_NODE_BYTES / MIB} MiB`,
   )
+}
+
+/** Returns the heap size that long-lived objects can use. V8's own figure also includes the young generation. */
+function heapBytes(limitBytes: number | null): number {
+  const givenMib = Number(/.*--max-old-space-size=(\d+)/s.exec(nodeOptions())?.[1])
+  if (givenMib > 0) return givenMib * MIB
+  return Math.min(getHeapStatistics().heap_size_limit, heapBudget(limitBytes ?? Infinity).maxBytes)
 }
 
 /** Divides a memory limit among several processes. */
@@ -61,5 +77,9 @@ export function memoryArguments(shareBytes: number | null): MemoryArguments {
 
 /** Whether the user has set this V8 option. */
 function isGiven(option: string): boolean {
-  return [process.env['NODE_OPTIONS'] ?? '', ...process.execArgv].join(' ').replaceAll('_', '-').includes(`--${option}`)
+  return nodeOptions().includes(`--${option}`)
+}
+
+function nodeOptions(): string {
+  return [process.env['NODE_OPTIONS'] ?? '', ...process.execArgv].join(' ').replaceAll('_', '-')
 }

@@ -24,6 +24,7 @@ import type { BrokerInspection } from './inspection.ts'
 import { LagService } from './lag/lag-service.ts'
 import { CurrentShareOffsets } from './lag/share-offsets.ts'
 import type { GroupLags } from './lag/types.ts'
+import type { StateUsage } from './state-budget.ts'
 import { Lifecycle } from './lifecycle.ts'
 import { brokerCounters, type BrokerStatus } from './metrics.ts'
 import { NodeStreams } from './node-streams/node-streams.ts'
@@ -77,6 +78,8 @@ export interface Broker {
   readonly requests: Pick<BrokerRequests, 'serve' | 'send'>
   /** The consumer lag of the groups that this broker coordinates. */
   readonly lags: GroupLags
+  /** Returns the use of each budget for state that clients create. */
+  stateUsage(): Readonly<Record<string, StateUsage>>
   /** Tiered storage, or null if `remote.log.storage.url` is not set. */
   readonly tiering: BrokerTiering | null
   /** Restore points. Null without `remote.log.storage.url`. */
@@ -325,6 +328,11 @@ class BrokerNode implements Broker, BrokerInspection {
     if (hello.purpose === 'requests') return this.requests.accept(hello, stream)
     if (['kafka', 'kafkaUser', 'console'].includes(hello.purpose)) return this.nodeStreams.accept(hello, stream)
     return hello.purpose === 'offsets' ? this.lags.accept(hello, stream) : this.streams.accept(hello, lane, stream)
+  }
+
+  stateUsage(): Readonly<Record<string, StateUsage>> {
+    const { groups, transactions } = this.coordinators
+    return { groups: groups.budget.usage(), transactional_ids: transactions.budget.usage() }
   }
 
   status(): BrokerStatus {

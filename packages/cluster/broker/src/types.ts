@@ -376,6 +376,8 @@ export interface GroupCall<R> {
   readonly groupId: string
   /** Whether to wait a few seconds for a loading coordinator, instead of failing immediately. */
   readonly waitsForLoading?: boolean
+  /** The client that is charged if the request creates state. Without one, the request is exempt from the budget. */
+  readonly client?: string | null
   /**
    * How many bytes of the request the coordinator will keep in memory. If the memory limit for group members is
    * reached, a large request fails with a retriable error.
@@ -383,7 +385,7 @@ export interface GroupCall<R> {
   readonly retainedBytes?: number
   request(reply: Reply<R>): GroupRequest
   completed(response: R): void
-  /** Called with COORDINATOR_LOAD_IN_PROGRESS, COORDINATOR_NOT_AVAILABLE, NOT_COORDINATOR or UNKNOWN_SERVER_ERROR. */
+  /** Called if the coordinator is unavailable or fails, or has no room for a new group (GROUP_MAX_SIZE_REACHED). */
   failed(error: ErrorCode): void
 }
 

@@ -13,6 +13,9 @@ import { ShareGroup } from './share/group.ts'
 import { isShareRecord, type ShareRecord } from './share/group-state.ts'
 import type { CommittedOffset, GroupMemberView, GroupState, GroupView, Rebalance } from './shard-interface.ts'
 
+/** The approximate heap size of a group without its ID, members and offsets. */
+const GROUP_BYTES = 3000
+
 /** The types of groups that commit offsets. */
 export type OffsetGroup = ClassicGroup | ConsumerGroup
 export type Group = OffsetGroup | ShareGroup
@@ -33,10 +36,15 @@ export class GroupRegistry {
   private readonly names: TopicNames
   private readonly groups = new Map<string, Group>()
   private readonly offsets = new Map<string, GroupOffsets>()
+  private bytes = 0
 
   constructor(context: GroupsContext) {
     this.context = context
     this.names = new TopicNames(context.topics)
+  }
+
+  get stateBytes(): number {
+    return this.bytes
   }
 
   get(groupId: string): Group | null {
@@ -91,12 +99,13 @@ export class GroupRegistry {
 
   /** Replaces the group with the same id. */
   put(group: Group): void {
+    if (!this.groups.has(group.groupId)) this.bytes += groupBytes(group.groupId)
     this.groups.set(group.groupId, group)
   }
 
   view(groupId: string): GroupView | null {
     const group = this.groups.get(groupId)
-    return group === undefined ? null : new View(group, this.offsets.get(groupId) ?? null)
+    return group === undefined ? null : new View(group, this.offsets.get(groupId) ?? null, this.pending)
   }
 
   /** Removes the group if it has no members, records or offsets. Returns whether the group still exists. */
@@ -107,7 +116,7 @@ export class GroupRegistry {
     if (!isGone) return true
     const hasOffsets = this.hasOffsets(groupId)
     if (hasOffsets && group.type !== 'classic') this.put(this.newClassic(groupId))
-    else if (!hasOffsets) this.groups.delete(groupId)
+    else if (!hasOffsets) this.remove(groupId)
     return hasOffsets
   }
 
@@ -150,9 +159,15 @@ export class GroupRegistry {
       offsets = new GroupOffsets(this.context.topics)
       this.offsets.set(groupId, offsets)
     }
+    this.bytes -= offsets.bytes
     offsets.replay(record)
+    this.bytes += offsets.bytes
     if (offsets.isEmpty) this.offsets.delete(groupId)
     else this.ensure(groupId)
+  }
+
+  private remove(groupId: string): void {
+    if (this.groups.delete(groupId)) this.bytes -= groupBytes(groupId)
   }
 
   private ensure(groupId: string): void {
@@ -177,18 +192,24 @@ export class GroupRegistry {
       this.put(classic)
       classic.replay(record)
     } else if (group?.type === 'classic') {
-      this.groups.delete(groupId)
+      this.remove(groupId)
       if (this.hasOffsets(groupId)) this.ensure(groupId)
     }
   }
+}
+
+function groupBytes(groupId: string): number {
+  return GROUP_BYTES + 2 * groupId.length
 }
 
 class View implements GroupView {
   readonly groupId: string
   private readonly group: Group
   private readonly committed: GroupOffsets | null
+  private readonly pending: PendingOffsets
 
-  constructor(group: Group, offsets: GroupOffsets | null) {
+  constructor(group: Group, offsets: GroupOffsets | null, pending: PendingOffsets) {
+    this.pending = pending
     this.groupId = group.groupId
     this.group = group
     this.committed = offsets
@@ -220,6 +241,16 @@ class View implements GroupView {
 
   get rebalances(): readonly Rebalance[] {
     return this.group.rebalances
+  }
+
+  get offsetCount(): number {
+    return this.committed?.count ?? 0
+  }
+
+  get idleSinceMs(): number | null {
+    const { group } = this
+    if (group.type === 'share' || group.state !== 'Empty' || this.pending.hasGroup(this.groupId)) return null
+    return Math.max(0, group.emptyMs, this.committed?.lastCommitMs ?? 0)
   }
 
   offsets(): Iterable<CommittedOffset> {

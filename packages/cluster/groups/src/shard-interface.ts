@@ -63,6 +63,8 @@ export interface RebalanceCause {
 
 /** The state machine of one partition of `__consumer_offsets`: its groups and their offsets. */
 export interface GroupShard extends CoordinatorMachine<GroupRequest> {
+  /** The approximate heap size of the groups and their committed offsets. */
+  readonly stateBytes: number
   loaded(nowMs: number, wallMs?: number): GroupDecision
   handle(request: GroupRequest, nowMs: number, wallMs?: number): GroupDecision
   /** Times out sessions and rebalances, removes expired offsets, and reacts to changed topics. */
@@ -110,6 +112,12 @@ export interface GroupView {
   readonly members: number
   /** The total size of the subscriptions and assignments that clients have sent for the members. */
   readonly memberBytes: number
+  readonly offsetCount: number
+  /**
+   * When the group last had a member or a commit. It is null while the group has members or offsets in an open
+   * transaction, and for share groups, which do not record that time.
+   */
+  readonly idleSinceMs: number | null
   offsets(): Iterable<CommittedOffset>
   /** Returns the committed offset of a partition, or null if there is none. */
   offset(topic: string, partition: number): CommittedOffset | null

@@ -60,6 +60,10 @@ class Shard implements GroupShard {
     this.topicsVersion = topics.version
   }
 
+  get stateBytes(): number {
+    return this.registry.stateBytes
+  }
+
   get nextDueMs(): number {
     if (this.topics.version !== this.topicsVersion) return 0
     return Math.max(Math.min(this.due.earliestMs, this.expiry.dueMs), this.graceUntilMs ?? 0)

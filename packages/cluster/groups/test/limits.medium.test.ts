@@ -87,3 +87,16 @@ test('long rebalance reasons are truncated and do not stay in memory', () => {
   expect(kept[0]?.causes[0]?.detail).toHaveLength(255)
   expect(megabytes() - before).toBeLessThan(10)
 })
+
+test('a group is idle only without members, and its memory is counted once', () => {
+  const harness = new ShardHarness()
+  harness.commit({ 't:0': 1 })
+  const { stateBytes } = harness.shard
+  const { memberId } = harness.joinNew({}).response
+  expect(harness.shard.group('g')?.idleSinceMs).toBeNull()
+  harness.leave({ memberId })
+  expect(harness.shard.group('g')).toMatchObject({ idleSinceMs: expect.any(Number), offsetCount: 1 })
+  harness.beat('m', 0, { groupId: 'g', topicNames: ['t'] })
+  expect(harness.shard.group('g')).toMatchObject({ type: 'consumer', idleSinceMs: null })
+  expect(harness.shard.stateBytes).toBe(stateBytes)
+})

@@ -188,7 +188,8 @@ const FIXES: Readonly<Partial<Record<number, string>>> = {
   [ErrorCode.INVALID_SESSION_TIMEOUT]:
     'Choose a session timeout between group.min.session.timeout.ms and group.max.session.timeout.ms of the brokers.',
   [ErrorCode.INCONSISTENT_GROUP_PROTOCOL]: 'Give all members of the group the same assignor, or use another group.',
-  [ErrorCode.GROUP_MAX_SIZE_REACHED]: 'Start fewer members, or raise group.max.size of the brokers.',
+  [ErrorCode.GROUP_MAX_SIZE_REACHED]:
+    'Start fewer members, or raise group.max.size of the brokers. If the group is new, the broker has no memory for more groups: delete idle ones with millrace group prune.',
   [ErrorCode.FENCED_INSTANCE_ID]: 'Give each member a unique instance id: another one has joined with this id.',
   [ErrorCode.INVALID_TRANSACTION_TIMEOUT]:
     'Choose a transaction timeout of at most transaction.max.timeout.ms of the brokers.',

@@ -24,6 +24,7 @@ import { acceptOffsetRequests, type OffsetStreamsDeps } from './offset-streams.t
 import type { GroupLag, GroupLags, Position } from './types.ts'
 import { SharePositions, type SharePositionsDeps } from './share-positions.ts'
 import { BoundsCollector } from './bounds-collector.ts'
+import { selectMonitored } from './monitored-groups.ts'
 import { WatchedGroup } from './watched-group.ts'
 import { type WatchedLog, WatchedLogs } from './watched-logs.ts'
 
@@ -33,6 +34,7 @@ import { type WatchedLog, WatchedLogs } from './watched-logs.ts'
 const MAX_CLOCK_ERROR_MS = 60_000
 /** How many record timestamps one scan reads from the logs. */
 const MAX_TIMES = 100
+const MIN_SWEEP_SIZE = 1000
 
 export interface LagServiceDeps extends OffsetStreamsDeps, SharePositionsDeps {
   readonly world: World
@@ -46,6 +48,7 @@ export interface LagServiceDeps extends OffsetStreamsDeps, SharePositionsDeps {
  */
 export class LagService implements GroupLags {
   scannedMs: number | null = null
+  unmonitored = 0
   private readonly deps: LagServiceDeps
   private readonly intervalMs: number
   private readonly collector: BoundsCollector
@@ -59,6 +62,8 @@ export class LagService implements GroupLags {
   private time: SteadyTime
   private timer: Timer | null = null
   private scans = 0
+  /** Without scans, unmonitored groups are forgotten when this many groups are watched. */
+  private sweepSize = MIN_SWEEP_SIZE
 
   constructor(deps: LagServiceDeps) {
     this.deps = deps
@@ -98,13 +103,23 @@ export class LagService implements GroupLags {
 
   rebalanced(rebalance: Rebalance): void {
     this.watched(rebalance.groupId).rebalances.add(rebalance)
+    if (this.intervalMs > 0 || this.groups.size < this.sweepSize) return
+    const { ids } = selectMonitored(this.deps.groups.views())
+    for (const groupId of this.groups.keys()) if (!ids.has(groupId)) this.groups.delete(groupId)
+    this.sweepSize = MIN_SWEEP_SIZE + 2 * this.groups.size
+  }
+
+  private *monitored(): Iterable<GroupView> {
+    const { ids, omitted } = selectMonitored(this.deps.groups.views())
+    this.unmonitored = omitted
+    for (const group of this.deps.groups.views()) if (ids.has(group.groupId)) yield group
   }
 
   // Reports.
 
   *all(): Iterable<GroupLag> {
     const retentions = new Map<string, Retention>()
-    for (const group of this.deps.groups.views()) yield this.report(group, retentions)
+    for (const group of this.monitored()) yield this.report(group, retentions)
   }
 
   of(group: GroupView): GroupLag {
@@ -184,7 +199,7 @@ export class LagService implements GroupLags {
 
   /** Collects the logs that groups have committed offsets for, each once. */
   private *collect(): Steps {
-    for (const group of this.deps.groups.views()) {
+    for (const group of this.monitored()) {
       yield
       for (const commit of this.positions.of(group)) {
         const topic = this.findTopic(commit.topic, commit.partition)
@@ -201,7 +216,7 @@ export class LagService implements GroupLags {
   }
 
   private *comparisons(): Steps {
-    for (const group of this.deps.groups.views()) {
+    for (const group of this.monitored()) {
       const watched = this.watched(group.groupId)
       yield
       for (const commit of this.positions.of(group)) {

@@ -100,7 +100,9 @@ export interface GroupLag {
 export interface GroupLags {
   /** When the last scan ended, in milliseconds since 1970; null before the first one. */
   readonly scannedMs: number | null
-  /** Computes each group's lag lazily, so that the caller can yield between groups. */
+  /** How many groups the last scan or call of `all` left out for lack of memory. */
+  readonly unmonitored: number
+  /** Computes each monitored group's lag lazily, so that the caller can yield between groups. */
   all(): Iterable<GroupLag>
   of(group: GroupView): GroupLag
 }

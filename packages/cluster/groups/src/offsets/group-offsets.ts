@@ -3,6 +3,10 @@ import type { TopicsView } from '../config.ts'
 import type { RecordNamed } from '../records/kinds.ts'
 import type { CommittedOffset } from '../shard-interface.ts'
 
+/** The approximate heap sizes of a commit and of a topic's map of commits, without their texts. */
+const COMMIT_BYTES = 250
+const TOPIC_BYTES = 250
+
 /** The committed offset of a partition. */
 export interface Commit extends CommittedOffset {
   /** The expiry time if the commit specified its own retention time, or else -1. */
@@ -29,9 +33,23 @@ export class GroupOffsets {
   readonly unread = new Set<string>()
   private readonly view: TopicsView
   private readonly topics = new Map<string, Map<number, Commit>>()
+  private readonly totals = { count: 0, bytes: 0, lastCommitMs: -1 }
 
   constructor(view: TopicsView) {
     this.view = view
+  }
+
+  get count(): number {
+    return this.totals.count
+  }
+
+  /** The approximate heap size of the offsets. */
+  get bytes(): number {
+    return this.totals.bytes + this.topics.size * TOPIC_BYTES
+  }
+
+  get lastCommitMs(): number {
+    return this.totals.lastCommitMs
   }
 
   get isEmpty(): boolean {
@@ -72,6 +90,8 @@ export class GroupOffsets {
   replay({ key, value }: RecordNamed<'offsetCommit'>): void {
     const { topic, partition } = key
     const commits = this.topics.get(topic)
+    const replaced = commits?.get(partition)
+    if (replaced !== undefined) this.account(replaced, -1)
     if (value === null) {
       commits?.delete(partition)
       if (commits?.size !== 0) return
@@ -85,5 +105,13 @@ export class GroupOffsets {
     if (unreadMs !== -1) this.unread.add(topic)
     if (commits === undefined) this.topics.set(topic, new Map([[partition, commit]]))
     else commits.set(partition, commit)
+    this.account(commit, 1)
+  }
+
+  private account({ topic, metadata, commitMs }: Commit, sign: 1 | -1): void {
+    const { totals } = this
+    totals.count += sign
+    totals.bytes += sign * (COMMIT_BYTES + topic.length + 2 * metadata.length)
+    totals.lastCommitMs = Math.max(totals.lastCommitMs, commitMs)
   }
 }

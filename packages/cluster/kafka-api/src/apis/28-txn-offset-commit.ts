@@ -3,6 +3,7 @@ import type { OffsetCommitResponse } from '@millrace/groups'
 import type { TxnOffsetCommitRequest, TxnOffsetCommitResponse } from '@millrace/protocol'
 import { Operation } from '@millrace/security'
 import { type AccessRule } from '../access/access.ts'
+import { budgetedClient } from '../connections/budgeted-client.ts'
 import type { Exchange } from '../connections/exchange.ts'
 import { withCurrentMetadata } from '../controller/current-metadata.ts'
 import { RequestedPartitions } from '../groups/requested-partitions.ts'
@@ -76,6 +77,7 @@ function commit(
   const cancel = deps.broker.groups.submitInTransaction<OffsetCommitResponse>(
     {
       groupId,
+      client: budgetedClient(exchange),
       // Wait for the coordinator to load, because kafkajs does not retry this request.
       waitsForLoading: true,
       request: (reply) => {

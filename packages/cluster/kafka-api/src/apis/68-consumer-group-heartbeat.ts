@@ -3,7 +3,7 @@ import type { ConsumerHeartbeat } from '@millrace/groups'
 import type { ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse } from '@millrace/protocol'
 import type { Exchange } from '../connections/exchange.ts'
 import { callCoordinator, clientHost } from '../groups/coordinator-requests.ts'
-import { failedHeartbeat, heartbeatResponse, subscriptionBytes } from '../groups/heartbeats.ts'
+import { failedHeartbeat, heartbeatResponse, refusedHeartbeat, subscriptionBytes } from '../groups/heartbeats.ts'
 import { topicAccess } from '../groups/topic-access.ts'
 import type { HandlerDeps } from '../handler-deps.ts'
 
@@ -27,7 +27,7 @@ export function consumerGroupHeartbeat(
     retainedBytes: subscriptionBytes(heartbeat.topicNames),
     request: (reply: ConsumerHeartbeat['reply']): ConsumerHeartbeat => ({ ...heartbeat, reply }),
     toResponse: heartbeatResponse,
-    failed: (error: ErrorCode) => failedHeartbeat(error, null),
+    failed: refusedHeartbeat,
   }
   callCoordinator(exchange, coordinatorRequest, deps)
 }

@@ -1,9 +1,8 @@
-import type { ErrorCode } from '@millrace/base'
 import type { ShareHeartbeat } from '@millrace/groups'
 import type { ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse } from '@millrace/protocol'
 import type { Exchange } from '../connections/exchange.ts'
 import { callCoordinator, clientHost } from '../groups/coordinator-requests.ts'
-import { failedHeartbeat, heartbeatResponse, subscriptionBytes } from '../groups/heartbeats.ts'
+import { heartbeatResponse, refusedHeartbeat, subscriptionBytes } from '../groups/heartbeats.ts'
 import type { HandlerDeps } from '../handler-deps.ts'
 
 /**
@@ -21,7 +20,7 @@ export function shareGroupHeartbeat(
     retainedBytes: subscriptionBytes(topicNames),
     request: (reply: ShareHeartbeat['reply']): ShareHeartbeat => ({ kind: 'shareHeartbeat', ...heartbeat, reply }),
     toResponse: heartbeatResponse,
-    failed: (error: ErrorCode) => failedHeartbeat(error, null),
+    failed: refusedHeartbeat,
   }
   callCoordinator(exchange, coordinatorRequest, deps)
 }

@@ -2,6 +2,7 @@ import { ErrorCode } from '@millrace/base'
 import type { GroupRequest, Reply } from '@millrace/groups'
 import { whenCoordinatorStarted } from '../connections/coordinator-wait.ts'
 import { ResponseSize } from '../connections/response-size.ts'
+import { budgetedClient } from '../connections/budgeted-client.ts'
 import type { Exchange } from '../connections/exchange.ts'
 import { forEachSliced } from '../connections/time-slicing.ts'
 import type { HandlerDeps } from '../handler-deps.ts'
@@ -95,6 +96,7 @@ export function collectResults<R, Result, Response>(
     if (size.isReached) return complete(at, overLimit)
     const cancel = deps.broker.groups.submit<R>({
       groupId: request.groupId,
+      client: budgetedClient(exchange),
       waitsForLoading: request.waitsForLoading ?? false,
       retainedBytes: request.retainedBytes ?? 0,
       request: (reply) => request.request(reply),

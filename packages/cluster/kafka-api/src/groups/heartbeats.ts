@@ -41,3 +41,9 @@ export function groupHeartbeatAccess({
   const isAllowed = (subscribedTopicNames ?? []).every((name) => permissions.mayTopic(Operation.DESCRIBE, name))
   return isAllowed ? null : { response: failedHeartbeat(TOPIC_DENIED.errorCode, TOPIC_DENIED.errorMessage) }
 }
+
+/** Returns the response to a heartbeat that did not reach its group. */
+export function refusedHeartbeat(error: ErrorCode): ConsumerGroupHeartbeatResponse {
+  const message = 'the broker has no memory for new groups: reuse a group ID, or run millrace group prune'
+  return failedHeartbeat(error, error === ErrorCode.GROUP_MAX_SIZE_REACHED ? message : null)
+}

@@ -1,6 +1,7 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { Broker, BrokerCounters, BrokerStatus, DirectoryStatus, GroupLag, PartitionLag } from '@millrace/broker'
 import { type Exposition, gauge, histogram, type MetricFamily, OFFSETS_TOPIC, sum } from '@millrace/base'
+import { addBudgetMetrics } from './budget-metrics.ts'
 import { addShareMetrics } from './share-metrics.ts'
 import { addTieringMetrics } from './tiering-metrics.ts'
 
@@ -224,6 +225,7 @@ export async function addBrokerMetrics(into: Exposition, broker: Broker, invalid
     addGroup(into, cluster, group)
     await yieldAfter(12 + 3 * group.partitions.length)
   }
+  addBudgetMetrics(into, broker)
   for (const replica of broker.context.replicas.all()) {
     const { topic, partition } = replica
     const latest = replica.latestOffset(-1, 0)

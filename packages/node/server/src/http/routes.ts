@@ -158,6 +158,7 @@ function listGroups(broker: Broker): object {
     node: config.nodeId,
     surveyedAt: isoTime(broker.lags.scannedMs),
     groups: Array.from(broker.lags.all(), groupSummary),
+    unmonitored: broker.lags.unmonitored,
     otherNodes: [...image.brokers.values()]
       .filter(({ id, fenced }) => id !== config.nodeId && !fenced)
       .map(({ id }) => ({ node: id, url: nodeUrl(broker, id) })),
@@ -166,7 +167,10 @@ function listGroups(broker: Broker): object {
 
 function describeGroup(broker: Broker, view: GroupView): object {
   const detail = groupDetail(broker.lags.of(view), view.describeMembers())
-  return { node: broker.context.config.nodeId, surveyedAt: isoTime(broker.lags.scannedMs), ...detail }
+  const { config, world } = broker.context
+  const nowMs = world.clock.earliestMs?.() ?? world.clock.wallMs()
+  const idleMs = view.idleSinceMs === null ? null : Math.max(0, nowMs - view.idleSinceMs)
+  return { node: config.nodeId, surveyedAt: isoTime(broker.lags.scannedMs), idleMs, ...detail }
 }
 
 /** The URL of another node's HTTP endpoint; null if it has none. */

@@ -25,12 +25,14 @@ import type { PartitionImage } from '@millrace/metadata'
 import type { ProducerIdentity } from '@millrace/transactions'
 import type { MetadataDelta } from '../../controller-link/metadata-delta.ts'
 import type { SharePartitionKey, ShareStates } from '../../share/types.ts'
+import type { StateBudget } from '../../state-budget.ts'
 import type { ProducedTransaction, TransactionMarker } from '../../transactions/types.ts'
 import type { GroupCall, Groups, ListedGroups } from '../../types.ts'
 import type { CoordinatedReplica } from '../runtime/coordinated-replica.ts'
 import { CoordinatorRuntime, type CoordinatorBroker } from '../runtime/coordinator-runtime.ts'
 import type { Shard } from '../runtime/shard.ts'
 import type { SteadyTime } from '../runtime/steady-time.ts'
+import { GROUP_BUDGET } from './group-budget.ts'
 import { commitTimeoutMs, groupsConfig, offsetsTopicSettings } from './settings.ts'
 import { ImageTopics } from './topics.ts'
 
@@ -93,12 +95,17 @@ export class GroupCoordinator implements Groups {
     })
     this.runtime = new CoordinatorRuntime(host, {
       topic: offsetsTopicSettings(file),
+      budget: GROUP_BUDGET,
       commitTimeoutMs: commitTimeoutMs(file),
       createMachine: () => machines.createShard(config, this.topics, host.world.random),
       partitionOf: (groupId, partitions) => machines.partitionOf(groupId, partitions),
       decided: (decision) => this.report(decision),
       loaded: (shard) => this.removeOffsetsOfMissing(shard),
     })
+  }
+
+  get budget(): StateBudget {
+    return this.runtime.budget as StateBudget
   }
 
   get time(): SteadyTime {

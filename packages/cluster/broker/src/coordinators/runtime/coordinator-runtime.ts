@@ -1,5 +1,6 @@
-import { type CoordinatorMachine, ErrorCode, type World } from '@millrace/base'
+import { type CoordinatorMachine, ErrorCode, sum, type World } from '@millrace/base'
 import type { PartitionImage } from '@millrace/metadata'
+import { StateBudget, type StateKind } from '../../state-budget.ts'
 import type { CoordinatedReplica } from './coordinated-replica.ts'
 import { InternalTopic, type InternalTopicBroker, type InternalTopicSettings } from './internal-topic.ts'
 import { Shard, type ShardHost } from './shard.ts'
@@ -12,9 +13,19 @@ export interface CoordinatorBroker extends InternalTopicBroker {
   serving(): boolean
 }
 
+/** Limits the state that clients create in all shards of a coordinator. */
+export interface CoordinatorBudget<Request, Machine> extends Omit<StateKind, 'usedBytes'> {
+  /** The error for a refused request. */
+  readonly error: ErrorCode
+  usedBytes(machine: Machine): number
+  /** Returns the group or transactional ID that the request would create, or null if it creates none. */
+  newId(machine: Machine, request: Request): string | null
+}
+
 /** What distinguishes one kind of coordinator from the others. */
 export interface CoordinatorKind<Request, Machine extends CoordinatorMachine<Request>> {
   readonly topic: InternalTopicSettings
+  readonly budget?: CoordinatorBudget<Request, Machine>
   /** How long a response waits for the commit of its records. */
   readonly commitTimeoutMs: number
   /** The partition of the topic that stores this group or transactional id. */
@@ -37,6 +48,7 @@ export class CoordinatorRuntime<Request, Machine extends CoordinatorMachine<Requ
   readonly world: World
   readonly time: SteadyTime
   readonly replays: WorkQueue
+  readonly budget: StateBudget | null
   private readonly broker: CoordinatorBroker
   private readonly kind: CoordinatorKind<Request, Machine>
   private readonly topic: InternalTopic
@@ -49,6 +61,7 @@ export class CoordinatorRuntime<Request, Machine extends CoordinatorMachine<Requ
     this.time = new SteadyTime(broker.world.clock)
     this.replays = new WorkQueue(broker.world.timers)
     this.topic = new InternalTopic(broker, kind.topic)
+    this.budget = kind.budget === undefined ? null : this.createBudget(kind.budget)
   }
 
   /** The shards on this broker, including those that are loading. */
@@ -120,7 +133,20 @@ export class CoordinatorRuntime<Request, Machine extends CoordinatorMachine<Requ
     this.byPartition.clear()
   }
 
+  private createBudget(budget: CoordinatorBudget<Request, Machine>): StateBudget {
+    const usedBytes = (): number =>
+      sum(Array.from(this.shards(), ({ machine }) => (machine === null ? 0 : budget.usedBytes(machine))))
+    return new StateBudget(this.world, { ...budget, usedBytes })
+  }
+
   // Methods called by the shards.
+
+  admit(machine: Machine, request: Request, client: string | null): ErrorCode {
+    const { budget } = this.kind
+    if (budget === undefined || client === null) return ErrorCode.NONE
+    const id = budget.newId(machine, request)
+    return id === null || this.budget?.admit(id, client) === true ? ErrorCode.NONE : budget.error
+  }
 
   get commitTimeoutMs(): number {
     return this.kind.commitTimeoutMs

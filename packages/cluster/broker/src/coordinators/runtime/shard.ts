@@ -34,6 +34,8 @@ export interface ShardRequest<Request, R> extends Requester<R> {
    * immediately with COORDINATOR_LOAD_IN_PROGRESS.
    */
   readonly waitsForLoading?: boolean
+  /** The client that is charged if the request creates state. Without one, the request is exempt from the budget. */
+  readonly client?: string | null
   /** Creates the request for the state machine. */
   request(reply: Reply<R>): Request
 }
@@ -45,6 +47,8 @@ export interface ShardHost<Request, Machine extends CoordinatorMachine<Request>>
   /** How long a response waits for the commit of its records. */
   readonly commitTimeoutMs: number
   createMachine(): Machine
+  /** Returns an error if the request would create state for which there is no room. */
+  admit(machine: Machine, request: Request, client: string | null): ErrorCode
   /** False while the broker is starting or recovering from a pause. */
   isServing(): boolean
   /** Called with each result of the state machine, before its records are appended. */
@@ -145,6 +149,11 @@ export class Shard<Request, Machine extends CoordinatorMachine<Request>> impleme
     const rejection = this.appendRejection
     if (rejection !== ErrorCode.NONE && !current.isReadOnly(request)) {
       call.failed(coordinatorError(rejection))
+      return NOTHING
+    }
+    const refusal = this.host.admit(current, request, call.client ?? null)
+    if (refusal !== ErrorCode.NONE) {
+      call.failed(refusal)
       return NOTHING
     }
     requests.add(id, reply, call)

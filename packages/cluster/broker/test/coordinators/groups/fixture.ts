@@ -27,6 +27,7 @@ export class FakeShard implements GroupShard {
   readonly ticks: number[] = []
   /** The size of the member metadata that each group reports. */
   memberBytes = 0
+  readonly stateBytes = 0
   /** The deleted partitions, formatted as `<topic>/<first partition>`. */
   readonly gone: string[] = []
   parked: CoordinatorResponse[] = []
@@ -150,6 +151,8 @@ function viewOf(groupId: string, memberBytes = 0): GroupView {
     generation: 0,
     members: 0,
     memberBytes,
+    offsetCount: 1,
+    idleSinceMs: 0,
     offsets: () => [{ topic: groupId, partition: 0, offset: 0, leaderEpoch: -1, metadata: '', commitMs: 0 }],
     offset: () => null,
     describeMembers: () => [],
