@@ -1,6 +1,20 @@
 import type { ApplicationKind } from '@millrace/client'
 import { type Command, Option } from 'commander'
-import { collect, integer, joinLists, onlyOnce, unsigned, withCluster, withConfirmation } from './options.ts'
+import {
+  collect,
+  durationOption,
+  integer,
+  joinLists,
+  onlyOnce,
+  unsigned,
+  withCluster,
+  withConfirmation,
+} from './options.ts'
+
+const HTTP_OPTION = [
+  '--http <host:port,...>',
+  'HTTP endpoints of the nodes (default: those that the brokers report)',
+] as const
 
 export function addGroup(program: Command): void {
   const group = program
@@ -24,6 +38,19 @@ export function addGroup(program: Command): void {
   withCluster(withConfirmation(group.command('delete <groups...>')))
     .description('delete groups that have no active members, and their offsets')
     .action(async (groups, options) => (await import('../commands/groups/group.ts')).deleteGroups(groups, options))
+  withCluster(withConfirmation(group.command('prune <pattern>')))
+    .description('delete the idle groups that match a pattern such as "test-*", and their offsets')
+    .addOption(
+      durationOption('--idle-for', 'minimum time without members and commits', {
+        min: '0s',
+        max: '3650d',
+        fallback: '1d',
+      }),
+    )
+    .option(...HTTP_OPTION)
+    .action(async (pattern, options) =>
+      (await import('../commands/groups/group-prune.ts')).pruneGroups(pattern, options),
+    )
   addGroupLag(group)
   addGroupReset(group)
   addGroupConfig(group)
@@ -47,20 +74,16 @@ function addGroupConfig(group: Command): void {
 
 function addGroupLag(group: Command): void {
   const load = () => import('../commands/groups/group-lag.ts')
-  const http = [
-    '--http <host:port,...>',
-    'HTTP endpoints of the nodes (default: those that the brokers report)',
-  ] as const
   withCluster(group.command('lag [groups...]'))
     .description(
       'show consumer lag in records and time, waiting retries, and when retention will delete unread records',
     )
-    .option(...http)
+    .option(...HTTP_OPTION)
     .action(async (groups, options) => (await load()).groupLag(groups, options))
   withCluster(group.command('rebalances <group>'))
     .description('show the recent rebalances of a group: cause, duration and partitions moved')
     .option('--moves', 'list each partition that moved, with its old and new owner')
-    .option(...http)
+    .option(...HTTP_OPTION)
     .action(async (name, options) => (await load()).groupRebalances(name, options))
 }
 

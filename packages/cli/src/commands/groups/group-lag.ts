@@ -92,7 +92,8 @@ function causesText(causes: readonly RebalanceCause[]): string {
   return more > 0 ? `${shown.join(', ')} and ${more} more` : shown.join(', ')
 }
 
-async function findEndpoints(options: LagOptions): Promise<readonly HttpEndpoint[]> {
+/** Returns the HTTP endpoints of `--http`, or else those that the brokers report. */
+export async function findEndpoints(options: LagOptions): Promise<readonly HttpEndpoint[]> {
   if (options.http === undefined)
     return withClient(options, async (client, connection) => httpEndpoints(client, await httpAccess(connection)))
   watchReader({ outlivesReader: false })
@@ -129,11 +130,17 @@ async function findRetries(
  */
 async function showAll(endpoints: readonly HttpEndpoint[], options: LagOptions): Promise<void> {
   const responses = await Promise.allSettled(
-    endpoints.map((endpoint) => getJson<{ readonly groups: readonly GroupSummary[] }>(endpoint, '/groups')),
+    endpoints.map((endpoint) =>
+      getJson<{ readonly groups: readonly GroupSummary[]; readonly unmonitored?: number }>(endpoint, '/groups'),
+    ),
   )
   const summaries = responses
     .flatMap((response) => (response.status === 'fulfilled' ? response.value.groups : []))
     .toSorted((a, b) => (a.group < b.group ? -1 : 1))
+  for (const response of responses) {
+    const count = response.status === 'fulfilled' ? (response.value.unmonitored ?? 0) : 0
+    if (count > 0) note(`A broker has left out ${pluralize(count, 'group')} for lack of memory. Delete idle groups.`)
+  }
   const responding = endpoints.filter((_, at) => responses[at]?.status === 'fulfilled')
   const retries = await findRetries(
     responding,
@@ -227,7 +234,7 @@ const MAX_ATTEMPTS = 10
 const PAUSE_MS = 300
 
 /** Sends a request to the group's coordinator, waiting if the coordinator is still loading or not yet elected. */
-async function fetchGroup<T>(endpoints: readonly HttpEndpoint[], name: string, what: string): Promise<T> {
+export async function fetchGroup<T>(endpoints: readonly HttpEndpoint[], name: string, what: string): Promise<T> {
   const path = `/groups/${encodeURIComponent(name)}${what}`
   for (let tries = 1; ; tries++) {
     try {
