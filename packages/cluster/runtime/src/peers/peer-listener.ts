@@ -36,6 +36,13 @@ const CROWDED =
 
 type FrameCall = ServerDuplexStream<Uint8Array, Uint8Array>
 
+interface Connection {
+  readonly socket: Socket
+  readonly idle: NodeJS.Timeout
+  isReserved: boolean
+  streams: number
+}
+
 /**
  * The port on which other nodes open streams. Connections are accepted here and then passed to gRPC, so that this
  * class can handle a port in use, a lack of file descriptors and connections that send nothing.
@@ -45,7 +52,7 @@ export class PeerListener {
   private readonly sockets: NetServer
   private readonly log: RateLimitedLog | null
   /** The connections by remote `host:port`, with their number of streams. */
-  private readonly connections = new Map<string, { readonly socket: Socket; isReserved: boolean; streams: number }>()
+  private readonly connections = new Map<string, Connection>()
 
   constructor(
     service: ReturnType<typeof peerService>,
@@ -89,9 +96,10 @@ export class PeerListener {
 
   private connected(socket: Socket): void {
     const name = `${socket.remoteAddress}:${socket.remotePort}`
-    const connection = { socket, isReserved: this.connections.size >= UNRESERVED_CONNECTIONS, streams: 0 }
-    this.connections.set(name, connection)
     const idle = setTimeout(() => connection.streams === 0 && socket.destroy(), IDLE_TIMEOUT_MS)
+    const isReserved = this.connections.size >= UNRESERVED_CONNECTIONS
+    const connection: Connection = { socket, idle, isReserved, streams: 0 }
+    this.connections.set(name, connection)
     socket.on('error', () => {})
     socket.on('close', () => {
       clearTimeout(idle)
@@ -125,7 +133,10 @@ export class PeerListener {
       return void call.emit('error', { code: status.UNAVAILABLE, details: 'the node has stopped listening' })
     const connection = this.connections.get(call.getPeer())
     if (connection !== undefined) connection.streams++
-    call.once('close', () => connection !== undefined && connection.streams--)
+    call.once('close', () => {
+      // The next stream of a shared connection may already be on its way.
+      if (connection !== undefined && --connection.streams === 0) connection.idle.refresh()
+    })
     if (connection !== undefined && this.connections.size <= UNRESERVED_CONNECTIONS) connection.isReserved = false
     const usesReserve = connection?.isReserved === true
     if (usesReserve) this.log?.warn('crowded', { connections: this.connections.size }, CROWDED)
