@@ -6,7 +6,10 @@ test('the log names the client that creates the most, also when another one is r
   const log = new MemoryLogger()
   const clock = { monotonicUs: () => 0, wallMs: () => 0 }
   let used = 0
-  const budget = new StateBudget({ log, clock }, { name: 'groups', fix: 'prune', usedBytes: () => used, budgetBytes: () => 1000 })
+  const budget = new StateBudget(
+    { log, clock },
+    { name: 'groups', fix: 'prune', usedBytes: () => used, budgetBytes: () => 1000 },
+  )
   for (; used < 1000; used++) expect(budget.admit(`g${used}`, used % 4 === 1 ? 'checkout' : `app-${used}`)).toBe(true)
   expect(budget.admit('mail', 'mailer')).toBe(false)
   expect(log.lines.map(({ fields }) => fields)).toMatchObject([

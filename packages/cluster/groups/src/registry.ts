@@ -14,7 +14,7 @@ import { isShareRecord, type ShareRecord } from './share/group-state.ts'
 import type { CommittedOffset, GroupMemberView, GroupState, GroupView, Rebalance } from './shard-interface.ts'
 
 /** The approximate heap size of a group without its ID, members and offsets. */
-const GROUP_BYTES = 3000
+const GROUP_BYTES = { classic: 3000, consumer: 7000, share: 7000 }
 
 /** The types of groups that commit offsets. */
 export type OffsetGroup = ClassicGroup | ConsumerGroup
@@ -99,7 +99,7 @@ export class GroupRegistry {
 
   /** Replaces the group with the same id. */
   put(group: Group): void {
-    if (!this.groups.has(group.groupId)) this.bytes += groupBytes(group.groupId)
+    this.bytes += groupBytes(group) - groupBytes(this.get(group.groupId))
     this.groups.set(group.groupId, group)
   }
 
@@ -167,7 +167,8 @@ export class GroupRegistry {
   }
 
   private remove(groupId: string): void {
-    if (this.groups.delete(groupId)) this.bytes -= groupBytes(groupId)
+    this.bytes -= groupBytes(this.get(groupId))
+    this.groups.delete(groupId)
   }
 
   private ensure(groupId: string): void {
@@ -198,8 +199,8 @@ export class GroupRegistry {
   }
 }
 
-function groupBytes(groupId: string): number {
-  return GROUP_BYTES + 2 * groupId.length
+function groupBytes(group: Group | null): number {
+  return group === null ? 0 : GROUP_BYTES[group.type] + 2 * group.groupId.length
 }
 
 class View implements GroupView {

@@ -88,7 +88,7 @@ test('long rebalance reasons are truncated and do not stay in memory', () => {
   expect(megabytes() - before).toBeLessThan(10)
 })
 
-test('a group is idle only without members, and its memory is counted once', () => {
+test('a group is idle only without members, and its memory follows its type', () => {
   const harness = new ShardHarness()
   harness.commit({ 't:0': 1 })
   const { stateBytes } = harness.shard
@@ -98,5 +98,5 @@ test('a group is idle only without members, and its memory is counted once', () 
   expect(harness.shard.group('g')).toMatchObject({ idleSinceMs: expect.any(Number), offsetCount: 1 })
   harness.beat('m', 0, { groupId: 'g', topicNames: ['t'] })
   expect(harness.shard.group('g')).toMatchObject({ type: 'consumer', idleSinceMs: null })
-  expect(harness.shard.stateBytes).toBe(stateBytes)
+  expect(harness.shard.stateBytes).toBe(stateBytes + 4000)
 })
