@@ -331,8 +331,7 @@ class BrokerNode implements Broker, BrokerInspection {
   }
 
   stateUsage(): Readonly<Record<string, StateUsage>> {
-    const { groups, transactions } = this.coordinators
-    return { groups: groups.budget.usage(), transactional_ids: transactions.budget.usage() }
+    return { groups: this.coordinators.groups.budget.usage() }
   }
 
   status(): BrokerStatus {
