@@ -50,3 +50,22 @@ it('lag monitoring leaves out the groups that have been idle longest, and counts
   expect((await group('lag')).stderr).toContain('left out 2 groups')
   expect(await metric('unmonitored_groups')).toBe(2)
 })
+
+it('a new transactional ID waits for room, while a known one restarts', async () => {
+  const write = (transactionalId: string): Promise<unknown> =>
+    cluster.client
+      .producer({ transactionalId })
+      .transaction((transaction) => transaction.send({ topic: 't', value: 'x' }))
+  await write('known')
+  const used = await metric('state_bytes{kind="transactional_ids"}')
+  using limit = limitState(8 * used)
+  const waiting = write('other')
+  await expect
+    .poll(() => metric('state_refusals_total{kind="transactional_ids"}'), { timeout: 20_000 })
+    .toBeGreaterThan(0)
+  await write('known')
+  expect(await metric('state_bytes{kind="transactional_ids"}')).toBe(used)
+  limit[Symbol.dispose]()
+  await waiting
+  expect(await metric('state_bytes{kind="transactional_ids"}')).toBe(2 * used)
+})

@@ -331,7 +331,8 @@ class BrokerNode implements Broker, BrokerInspection {
   }
 
   stateUsage(): Readonly<Record<string, StateUsage>> {
-    return { groups: this.coordinators.groups.budget.usage() }
+    const { groups, transactions } = this.coordinators
+    return { groups: groups.budget.usage(), transactional_ids: transactions.budget.usage() }
   }
 
   status(): BrokerStatus {

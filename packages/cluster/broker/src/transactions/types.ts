@@ -12,6 +12,8 @@ export interface TransactionCall<R> {
   readonly transactionalId: string
   /** Whether to wait a few seconds for a loading coordinator, instead of failing immediately. */
   readonly waitsForLoading?: boolean
+  /** The client that is charged if the request creates state. Without one, the request is exempt from the budget. */
+  readonly client?: string | null
   request(reply: Reply<R>): TransactionRequest
   completed(response: R): void
   /** Called with COORDINATOR_LOAD_IN_PROGRESS, COORDINATOR_NOT_AVAILABLE, NOT_COORDINATOR or UNKNOWN_SERVER_ERROR. */

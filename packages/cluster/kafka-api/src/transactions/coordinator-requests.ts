@@ -1,6 +1,7 @@
 import { ErrorCode, type Reply } from '@millrace/base'
 import type { TransactionRequest } from '@millrace/transactions'
 import { whenCoordinatorStarted } from '../connections/coordinator-wait.ts'
+import { budgetedClient } from '../connections/budgeted-client.ts'
 import type { Exchange } from '../connections/exchange.ts'
 import type { HandlerDeps } from '../handler-deps.ts'
 
@@ -29,6 +30,7 @@ export function callTransactionCoordinator<R, Response>(
     const cancel = transactions.submit<R>({
       transactionalId,
       request,
+      client: budgetedClient(exchange),
       completed: (response) => respond(() => toResponse(response)),
       failed: (error) => respond(() => failed(error)),
     })

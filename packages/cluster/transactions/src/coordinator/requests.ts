@@ -139,6 +139,8 @@ export interface TransactionView extends TransactionalProducer {
 
 /** The state machine of one partition of `__transaction_state`. */
 export interface TransactionShard extends CoordinatorMachine<TransactionRequest> {
+  /** The approximate heap size of the transactional IDs. */
+  readonly stateBytes: number
   /**
    * Returns live views of all transactions. Do not store them, because they change as the coordinator's state changes.
    */

@@ -31,6 +31,8 @@ const { Empty, Ongoing, PrepareCommit, PrepareAbort, CompleteCommit, CompleteAbo
 
 /** The maximum length of a transactional ID in characters. It must fit into a record key of 32,767 bytes. */
 const MAX_ID_LENGTH = 10_000
+/** The approximate heap size of an idle transactional ID, without its text. */
+const ID_BYTES = 600
 
 /** Collects the output of one call to the state machine. `dateMs` is the wall-clock time for timestamps in the log. */
 class TransactionDecisionBuilder extends DecisionBuilder<TransactionRecord> {
@@ -85,11 +87,16 @@ class Shard implements TransactionShard {
   private readonly open = new Set<Transaction>()
   private readonly expiry: IdExpiry
   private timeoutCheckMs = 0
+  private idCharacters = 0
 
   constructor(config: TransactionsConfig, host: TransactionsHost) {
     this.config = config
     this.host = host
     this.expiry = new IdExpiry(config, this.all)
+  }
+
+  get stateBytes(): number {
+    return this.all.size * ID_BYTES + 2 * this.idCharacters
   }
 
   get nextDueMs(): number {
@@ -177,12 +184,13 @@ class Shard implements TransactionShard {
   private apply({ transactionalId, state }: TransactionRecord): void {
     const known = this.all.get(transactionalId)
     if (state === null) {
-      this.all.delete(transactionalId)
+      if (this.all.delete(transactionalId)) this.idCharacters -= transactionalId.length
       if (known !== undefined) this.open.delete(known)
       return
     }
     const transaction = known ?? new Transaction(transactionalId, state)
     transaction.replay(state)
+    if (known === undefined) this.idCharacters += transactionalId.length
     this.all.set(transactionalId, transaction)
     if (transaction.isOpen) this.open.add(transaction)
     else this.open.delete(transaction)

@@ -1,6 +1,7 @@
 /** The heap that a broker spends on the state that clients leave behind, in bytes. */
 export interface StateBudgets {
   readonly groups: number
+  readonly transactionalIds: number
   /** The memory for the lag history and the metric series of groups. */
   readonly lagMonitoring: number
 }
@@ -23,5 +24,5 @@ export function limitState(heapBytes: number): Disposable {
 /** The shares of coordinators are small, because a failover can double their state, and cannot be refused. */
 function divideHeap(heapBytes: number): StateBudgets {
   const eighth = Math.floor(heapBytes / 8)
-  return { groups: eighth, lagMonitoring: 2 * eighth }
+  return { groups: eighth, transactionalIds: eighth, lagMonitoring: 2 * eighth }
 }

@@ -1,4 +1,4 @@
-import { ErrorCode, TRANSACTION_STATE_TOPIC } from '@millrace/base'
+import { ErrorCode, STATE_BUDGETS, TRANSACTION_STATE_TOPIC } from '@millrace/base'
 import { groupPartition } from '@millrace/groups'
 import type { PartitionImage } from '@millrace/metadata'
 import {
@@ -11,10 +11,11 @@ import {
 } from '@millrace/transactions'
 import { brokerConfigValue, parseInteger, type Properties } from '@millrace/settings'
 import type { ProducerIdBlocks } from '../../controller-link/producer-id-blocks.ts'
+import type { StateBudget } from '../../state-budget.ts'
 import type { MarkerWriter } from '../../transactions/marker-writer.ts'
 import type { TransactionCall, Transactions } from '../../transactions/types.ts'
 import type { CoordinatedReplica } from '../runtime/coordinated-replica.ts'
-import { CoordinatorRuntime, type CoordinatorBroker } from '../runtime/coordinator-runtime.ts'
+import { CoordinatorRuntime, type CoordinatorBroker, type CoordinatorBudget } from '../runtime/coordinator-runtime.ts'
 import type { InternalTopicSettings } from '../runtime/internal-topic.ts'
 
 export interface TransactionCoordinatorDeps {
@@ -32,6 +33,17 @@ export interface TransactionCoordinatorDeps {
  */
 const COMMIT_TIMEOUT_MS = 25_000
 
+/** New IDs get an error that clients retry. Old IDs are never evicted, because Flink needs them to recover. */
+const ID_BUDGET: CoordinatorBudget<TransactionRequest, TransactionShard> = {
+  name: 'transactional IDs',
+  fix: 'make the top client reuse its transactional ID and lower transactional.id.expiration.ms, or add memory',
+  error: ErrorCode.COORDINATOR_LOAD_IN_PROGRESS,
+  budgetBytes: () => STATE_BUDGETS.transactionalIds,
+  usedBytes: (machine) => machine.stateBytes,
+  newId: (machine, { kind, transactionalId }) =>
+    kind === 'initProducer' && machine.transaction(transactionalId) === null ? transactionalId : null,
+}
+
 /** Coordinates the transactional IDs stored in the `__transaction_state` partitions that this broker leads. */
 export class TransactionCoordinator implements Transactions {
   readonly writeMarkers: Transactions['writeMarkers']
@@ -45,6 +57,7 @@ export class TransactionCoordinator implements Transactions {
     this.writeMarkers = endTransactions
     this.runtime = new CoordinatorRuntime(broker, {
       topic: transactionTopicSettings(properties),
+      budget: ID_BUDGET,
       commitTimeoutMs: COMMIT_TIMEOUT_MS,
       // Transactional IDs are hashed to partitions in the same way as group IDs.
       partitionOf: groupPartition,
@@ -54,6 +67,10 @@ export class TransactionCoordinator implements Transactions {
           writeMarkers: (ended) => this.endEverywhere(ended),
         }),
     })
+  }
+
+  get budget(): StateBudget {
+    return this.runtime.budget as StateBudget
   }
 
   submit<R>(call: TransactionCall<R>): () => void {
