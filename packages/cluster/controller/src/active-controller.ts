@@ -38,7 +38,7 @@ export interface ActiveControllerDeps {
   readonly clusterId: string
   readonly term: number
   readonly previousLeader: number | null
-  /** The absences of the previous term, if this node was the active controller in it. */
+  /** The absences of this node's last term as the active controller, unless they have expired. */
   readonly absences: Absences | null
   /** Called when the quorum rejects an entry. This node must then stop making decisions in this term. */
   readonly rejected: Rejected

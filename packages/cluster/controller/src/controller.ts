@@ -1,4 +1,4 @@
-import { assert, ErrorCode } from '@millrace/base'
+import { assert, ErrorCode, HEALTH } from '@millrace/base'
 import type { Accepted, Done, Lane, PeerHandler, PeerStream, Refusal, Steps, Uuid, World } from '@millrace/base'
 import type { Properties } from '@millrace/settings'
 import {
@@ -104,7 +104,7 @@ class ControllerNode implements Controller, QuorumListener {
    */
   private previousLeader: number | null = null
   /** The absences at the end of this node's last term as the active controller. */
-  private absences: Absences | null = null
+  private lastTerm: { readonly absences: Absences; readonly endedUs: number } | null = null
   private reportedLevel: number | null = null
   private stopped = false
 
@@ -245,7 +245,7 @@ class ControllerNode implements Controller, QuorumListener {
       clusterId,
       term,
       previousLeader: this.previousLeader,
-      absences: this.previousLeader === null ? this.absences : null,
+      absences: this.recentAbsences(),
       rejected: (proposedIndex) => this.rejected(term, proposedIndex),
     })
     this.previousLeader = null
@@ -255,6 +255,14 @@ class ControllerNode implements Controller, QuorumListener {
   /** Stops the node when a committed entry cannot be applied. Either a newer release wrote it, or there is a bug. */
   private cannotApply(error: unknown): void {
     this.world.fatal('broken-invariant', error)
+  }
+
+  /** Absences expire once another controller has had the time to fence those brokers. */
+  private recentAbsences(): Absences | null {
+    if (this.lastTerm === null) return null
+    const ageMs = (this.world.clock.monotonicUs() - this.lastTerm.endedUs) / 1000
+    const isRecent = ageMs < HEALTH.absenceSessions * this.config.sessionTimeoutMs
+    return isRecent || this.previousLeader === null ? this.lastTerm.absences : null
   }
 
   private livenessConfig(): LivenessConfig {
@@ -269,7 +277,7 @@ class ControllerNode implements Controller, QuorumListener {
     const { activeController } = this
     this.activeController = null
     this.world.log.info({ term: activeController.term, leader }, 'this node is no longer the active controller')
-    this.absences = activeController.absences
+    this.lastTerm = { absences: activeController.absences, endedUs: this.world.clock.monotonicUs() }
     activeController.end(leader, Math.max(activeController.term, this.leadershipState.term))
   }
 

@@ -116,8 +116,8 @@ export class Liveness {
 
   /**
    * Starts watching the brokers in the metadata. The previous controller's node may be dead, so it is probed
-   * immediately. A controller that succeeds itself goes on counting `absences`. Otherwise a frozen broker would never
-   * be fenced while the quorum is so unstable that each term is shorter than a session.
+   * immediately. A controller that was active recently goes on counting `absences`. Otherwise a frozen broker would
+   * never be fenced while the quorum is so unstable that each term is shorter than a session.
    */
   start(previousLeader: number | null, absences: Absences | null): void {
     for (const broker of this.actions.image.brokers.values())

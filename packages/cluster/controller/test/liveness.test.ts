@@ -193,6 +193,22 @@ describe('a new controller', () => {
     expect(one.epoch).toBeGreaterThan(0)
   })
 
+  test.each([
+    [5_000, true],
+    [60_000, false],
+  ])('that alternates with another one every %i ms adds up the silence of a frozen broker: %s', (awayMs, isFenced) => {
+    const { cluster, two } = takenOver()
+    for (let term = 0; term < 3; term++) {
+      cluster.quorum.lead()
+      cluster.time.pass(10)
+      two.join()
+      cluster.time.pass(4_000)
+      cluster.quorum.follow(200)
+      cluster.time.pass(awayMs)
+    }
+    expect([fenced(cluster, 1), fenced(cluster, 2)]).toEqual([isFenced, false])
+  })
+
   test('probes the node of the previous controller at once', () => {
     const { cluster } = pair()
     cluster.quorum.follow(1)

@@ -11,6 +11,8 @@ export const HEALTH = {
   logDiskStallSessions: 1,
   /** A broker is fenced if its connection broke and no probe can connect to it for this long. */
   lostBrokerMs: 2_500,
+  /** A controller that is active again within this time goes on counting the silence of absent brokers. */
+  absenceSessions: 3,
   /** A broker that reaches no controller for this long counts as isolated. */
   isolationSessions: 1,
   /** After a pause of this length, a broker stops serving until the controller confirms its epoch. */
@@ -42,6 +44,8 @@ export const HEALTH = {
   shortWindowMs: 3_000,
   /** The window in which recurring stalls are summed. */
   longWindowMs: 20_000,
+  /** Short stalls are a lasting delay if they fill this share of the long window. */
+  frequentShare: 1 / 3,
   /** The interval of reports while there is a delay. A suspicion must outlast it, so that all brokers have reported. */
   reportMs: 500,
   /** A suspect has at least this delay, and at least `peerRatio` times the delay of its peers. */
@@ -56,6 +60,8 @@ export const HEALTH = {
 
   /** How long a demoted broker must be well to rejoin the ISRs, and again to lead. Each relapse doubles it. */
   probationMs: { first: 30_000, max: 3_600_000 },
+  /** Each stage takes this many probation times if a delay remains that is too small for a demotion. */
+  tolerableProbations: 10,
   /** A demotion is undone if it has not halved the delay for this long. */
   undoAfterMs: 60_000,
   /** How long no broker is demoted after a demotion was undone. It doubles each time. */
