@@ -66,14 +66,15 @@ export class DelayWindow {
 
   /**
    * Summarizes the waits. The median of the short window reveals a steady delay quickly, and the mean of the long
-   * window reveals stalls that recur.
+   * window reveals stalls that recur. Its upper third reveals short but frequent stalls, as from packet loss.
    */
   delay(nowMs: number): Delay {
     const waits = this.current(nowMs)
     if (waits.length === 0) return NO_DELAY
     const others = withoutWorstIncident(waits)
-    const steadyMs = median(shares(others, nowMs, HEALTH.shortWindowMs))
-    const recurringMs = mean(shares(others, nowMs, HEALTH.longWindowMs))
+    const steadyMs = exceededFor(1 / 2, shares(others, nowMs, HEALTH.shortWindowMs))
+    const long = shares(others, nowMs, HEALTH.longWindowMs)
+    const recurringMs = Math.max(mean(long), exceededFor(HEALTH.frequentShare, long))
     const recentMs = mean(shares(waits, nowMs, HEALTH.shortWindowMs))
     return { lastingMs: Math.round(Math.max(steadyMs, recurringMs)), recentMs: Math.round(recentMs) }
   }
@@ -119,7 +120,10 @@ function mean(all: readonly Share[]): number {
   return all.reduce((sum, { lengthMs, share }) => sum + lengthMs * share, 0)
 }
 
-function median(all: readonly Share[]): number {
+/** Returns the greatest length for which the waits of at least that length fill this fraction of the window. */
+function exceededFor(fraction: number, all: readonly Share[]): number {
   let covered = 0
-  return all.toSorted((a, b) => b.lengthMs - a.lengthMs).find(({ share }) => (covered += share) >= 0.5)?.lengthMs ?? 0
+  return (
+    all.toSorted((a, b) => b.lengthMs - a.lengthMs).find(({ share }) => (covered += share) >= fraction)?.lengthMs ?? 0
+  )
 }
