@@ -64,7 +64,8 @@ export class ClusterHealth {
     if (evidence === null) return
     this.reports.set(brokerId, { brokerEpoch, evidence, receivedUs: world.clock.monotonicUs() })
     const delays = [evidence.disk, evidence.pauses, ...evidence.peers.flatMap(({ pings, acks }) => [pings, acks])]
-    const hasDemotion = (image.brokers.get(brokerId)?.demotion ?? null) !== null
+    // Any broker's report starts the timer, because a demoted broker may be down.
+    const hasDemotion = [...image.brokers.values()].some(({ demotion }) => demotion !== null)
     if (hasDemotion || delays.some(({ lastingMs }) => lastingMs >= HEALTH.slowMs)) this.wake(TICK_MS)
   }
 

@@ -14,6 +14,8 @@ export interface JudgedBroker {
 export interface Verdict extends Omit<BrokerHealth, 'notDemotedBecause'> {
   /** Whether the evidence shows that the broker is healthy now. Without evidence, it is neither well nor a suspect. */
   readonly isWell: boolean
+  /** Like `isWell`, but it allows any delay that is too small for a demotion. */
+  readonly isTolerable: boolean
 }
 
 export interface Judgement {
@@ -47,14 +49,18 @@ export function judge(brokers: readonly JudgedBroker[]): Judgement {
   const peers = ranked.filter(({ machine }) => machine !== slowMachine)
   const peerDelayMs = peers[peers.length >> 1]?.worstMs ?? 0
   const haveMostReported = peers.length * 2 > measured.filter(({ machine }) => machine !== slowMachine).length
+  // If a machine has many more brokers than the others, only some of them are pinged.
+  const witnessed = new Set(measured.filter(({ hasWitness }) => hasWitness).map(({ machine }) => machine))
   const verdicts = measured.map((broker): Verdict => {
     const { id, delayMs, worstMs, witnesses } = broker
     const standsOut = haveMostReported && delayMs >= HEALTH.peerRatio * peerDelayMs
     const suspect = delayMs >= HEALTH.slowMs && (overloaded || (standsOut && !isBusiest(broker, peers)))
     // At full load, even the fastest peer has a delay.
     const commonMs = ranked.find(({ machine }) => machine !== broker.machine)?.delayMs ?? 0
-    const isWell = broker.evidence !== null && broker.hasWitness && worstMs <= HEALTH.slowMs / 2 + commonMs
-    return { id, suspect, cause: suspect ? broker.cause : null, delayMs, peerDelayMs, witnesses, isWell }
+    const isKnown = broker.evidence !== null && witnessed.has(broker.machine)
+    const isWell = isKnown && worstMs <= HEALTH.slowMs / 2 + commonMs
+    const isTolerable = isWell || (isKnown && worstMs < HEALTH.slowMs)
+    return { id, suspect, cause: suspect ? broker.cause : null, delayMs, peerDelayMs, witnesses, isWell, isTolerable }
   })
   return { overloaded, verdicts }
 }

@@ -30,6 +30,8 @@ interface Durations {
   suspectMs: number
   wellMs: number
   absentMs: number
+  /** The number of the machine's brokers that were serving at the last step. */
+  serving: number
   /** How long another machine has been about as slow, and how long none has. Both continue into the probation. */
   unhelpfulMs: number
   helpfulMs: number
@@ -142,10 +144,14 @@ export class DemotionPolicy {
     if (demotion === null) return null
     const brokerIds = brokers.filter((broker) => broker.demotion !== null).map(({ id }) => id)
     const own = verdictsOn(brokers, situation)
-    const isPresent = own.length === brokers.length
-    // A single hiccup only stops the count. A lasting delay or an absence starts it again.
-    if (isPresent && own.every(({ isWell }) => isWell)) durations.wellMs += elapsedMs
-    else if (!isPresent || own.some(({ delayMs }) => delayMs >= HEALTH.slowMs)) durations.wellMs = 0
+    const hasLeft = own.length === 0 || own.length < durations.serving
+    durations.serving = own.length
+    // A single hiccup only stops the count. A lasting delay or a fencing starts it again. A broker that stays down
+    // does not hold back the others on its machine.
+    if (hasLeft) durations.wellMs = 0
+    else if (own.every(({ isWell }) => isWell)) durations.wellMs += elapsedMs
+    else if (own.every(({ isTolerable }) => isTolerable)) durations.wellMs += elapsedMs / HEALTH.tolerableProbations
+    else if (own.some(({ delayMs }) => delayMs >= HEALTH.slowMs)) durations.wellMs = 0
     if (demotion.stage === 'readmitted')
       return durations.wellMs < HEALTH.probationMs.max ? null : { reason: 'forgotten', brokerIds, demotion: null }
 
@@ -174,7 +180,7 @@ function confirmationMs({ id, delayMs, witnesses }: Verdict): number {
 function durationsIn(stage: Durations['stage'], old: Durations | undefined): Durations {
   if (old?.stage === stage) return old
   const { helpfulMs = 0, unhelpfulMs = 0 } = (stage === 'probation' ? old : undefined) ?? {}
-  return { stage, suspectMs: 0, wellMs: 0, absentMs: 0, helpfulMs, unhelpfulMs }
+  return { stage, suspectMs: 0, wellMs: 0, absentMs: 0, serving: 0, helpfulMs, unhelpfulMs }
 }
 
 function verdictsOn(brokers: readonly PolicyBroker[], { verdicts }: Judgement): readonly Verdict[] {

@@ -70,7 +70,9 @@ describe('in random clusters', () => {
       expect(overloaded).toBe(false)
       expect(verdicts).toMatchObject(
         verdicts.map(({ id }) =>
-          id % 1000 === sick ? { suspect: true, cause, isWell: false } : { suspect: false, isWell: true },
+          id % 1000 === sick
+            ? { suspect: true, cause, isWell: false, isTolerable: false }
+            : { suspect: false, isWell: true },
         ),
       )
     }))
@@ -101,6 +103,14 @@ describe('in random clusters', () => {
       )
       expect(suspects(brokers).filter((id) => id !== sick)).toEqual([])
       expect(judge(brokers).verdicts.filter(({ isWell }, at) => isWell && brokers[at]?.evidence === null)).toEqual([])
+    }))
+
+  it('a broker that nobody pings is well only if its machine has a witness', () =>
+    forSeeds((random) => {
+      const brokers = reports(random, {})
+      const first = brokers[0] as JudgedBroker
+      const { verdicts } = judge([{ ...first, id: 7000 }, { ...first, id: 99, machine: '99' }, ...brokers])
+      expect(verdicts.filter(({ isWell }) => !isWell).map(({ id }) => id)).toEqual([99])
     }))
 
   it('reports about an earlier process do not count', () =>

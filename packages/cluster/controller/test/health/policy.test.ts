@@ -5,6 +5,7 @@ import { DemotionPolicy, type PolicyBroker, type Situation } from '../../src/hea
 class Scenario {
   readonly policy = new DemotionPolicy()
   delayMs = 400
+  hasSmallDelay = false
   brokers: readonly PolicyBroker[] = [1, 1001, 2, 3].map((id) => ({
     id,
     machine: String(id % 1000),
@@ -28,7 +29,8 @@ class Scenario {
           delayMs: suspect ? this.delayMs : 0,
           peerDelayMs: 0,
           witnesses: [],
-          isWell: !suspect,
+          isWell: !suspect && !this.hasSmallDelay,
+          isTolerable: !suspect,
         }
       })
     return { brokers: this.brokers, verdicts, overloaded: slow.length > 1, wallMs: 0 }
@@ -68,6 +70,21 @@ it.each([[[1, 1001]], [[1001]]])('a machine is not readmitted while brokers %j k
   const scenario = new Scenario()
   scenario.pass(1, [1001])
   for (let flap = 0; flap < 5; flap++) expect([...scenario.pass(20), ...scenario.pass(2, [], absent)]).toEqual([])
+})
+
+it('a machine is readmitted although one of its brokers never returns', () => {
+  const scenario = new Scenario()
+  scenario.pass(1, [1001])
+  expect(scenario.pass(600, [], [1, 1001])).toEqual([])
+  expect(scenario.pass(65, [], [1001])).toEqual(['recovering 1,1001', 'recovered 1,1001'])
+})
+
+it('a delay that is too small for a demotion postpones the readmission, but does not prevent it', () => {
+  const scenario = new Scenario()
+  scenario.pass(1, [2])
+  scenario.hasSmallDelay = true
+  expect(scenario.pass(290)).toEqual([])
+  expect(scenario.pass(320)).toEqual(['recovering 2', 'recovered 2'])
 })
 
 it('a demotion that only moved the delay is undone, and the next one waits', () => {

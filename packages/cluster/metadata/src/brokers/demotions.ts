@@ -56,7 +56,9 @@ function changedBrokers(image: ClusterImage, { brokerIds, demotion }: RequestOf<
   const manual = named.find((old) => isDemoted(old) && old.demotion?.cause === 'manual')
   if (manual !== undefined && demotion.cause !== 'manual')
     throw new Rejected(ErrorCode.POLICY_VIOLATION, `an operator demoted broker ${manual.id}, and has to promote it`)
-  if (avoidsLeadership({ demotion })) checkOneMachine(image, named)
+  // The way back is always open, even if the demoted brokers no longer share a machine.
+  const isRecovering = demotion.stage === 'probation' && named.every(isDemoted)
+  if (avoidsLeadership({ demotion }) && !isRecovering) checkOneMachine(image, named)
   return named.map((old) => ({ ...old, demotion }))
 }
 

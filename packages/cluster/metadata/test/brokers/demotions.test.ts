@@ -52,6 +52,15 @@ describe('a demotion', () => {
     expect(cluster.demote([2]).error).toBe(ErrorCode.NONE)
   })
 
+  test('can end after one of its brokers has moved to another host', () => {
+    const cluster = withRacks({ 1: 'a', 2: 'a', 1001: 'a' })
+    cluster.demote([1, 1001])
+    const endpoints = [{ name: 'PEER', host: 'replacement', port: 9000, securityProtocol: 'PLAINTEXT' }]
+    cluster.register(1, { rack: 'a', endpoints, directories: [directory(0)] })
+    expect(cluster.demote([1], { stage: 'probation' }).error).toBe(ErrorCode.NONE)
+    expect(cluster.demote([1]).error).toBe(ErrorCode.POLICY_VIOLATION)
+  })
+
   test('by an operator is not ended automatically', () => {
     const cluster = demoted([1, 2, 3])
     cluster.demote([3], { cause: 'manual' })
