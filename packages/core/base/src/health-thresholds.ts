@@ -46,6 +46,8 @@ export const HEALTH = {
   longWindowMs: 20_000,
   /** Short stalls are a lasting delay if they fill this share of the long window. */
   frequentShare: 1 / 3,
+  /** A single ack that is this late is a lasting delay, if the peer answers pings. */
+  stuckAckMs: 6_000,
   /** The interval of reports while there is a delay. A suspicion must outlast it, so that all brokers have reported. */
   reportMs: 500,
   /** A suspect has at least this delay, and at least `peerRatio` times the delay of its peers. */

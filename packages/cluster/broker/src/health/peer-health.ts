@@ -67,7 +67,14 @@ export class PeerHealth {
   evidence(nowMs: number): PeerEvidence {
     const { brokerId, brokerEpoch, pinger, acks } = this
     const isUnreachable = pinger.timeouts > 0
-    return { brokerId, brokerEpoch, pings: pinger.waits.delay(nowMs), acks: acks.delay(nowMs), isUnreachable }
+    const pings = pinger.waits.delay(nowMs)
+    const { lastingMs, recentMs } = acks.delay(nowMs)
+    // The lag of a demoted peer delays no write, and can be long while it catches up.
+    const isOverdue = !this.isDemoted && acks.waitingMs(nowMs) >= HEALTH.stuckAckMs
+    // A peer that answers pings is not paused. Its disk may hang, or its link may drop only large packets.
+    const isStuck = isOverdue && pings.recentMs < HEALTH.slowMs
+    const ackDelay = { lastingMs: isStuck ? recentMs : lastingMs, recentMs }
+    return { brokerId, brokerEpoch, pings, acks: ackDelay, isUnreachable }
   }
 
   private lacks({ machine, image, outOfService }: BrokerReplica, offset: number): boolean {

@@ -117,10 +117,14 @@ export class DemotionPolicy {
     const others = situation.verdicts.filter((verdict) => !own.includes(verdict))
     durations.absentMs = own.length === 0 ? durations.absentMs + elapsedMs : 0
     const isSpare = durations.wellMs > 0 || durations.absentMs >= HEALTH.longWindowMs
+    // A delay that follows the load must not move the demotion in circles, so a relapse needs more proof.
+    const mayDisplace = (other: PolicyBroker): boolean =>
+      other.forbidden === null &&
+      durations.helpfulMs >= (other.demotion === null ? HEALTH.shortWindowMs : HEALTH.longWindowMs)
     const isAllowed = ({ id }: Verdict): boolean =>
-      situation.brokers.some((broker) => broker.id === id && broker.forbidden === null)
+      situation.brokers.some((broker) => broker.id === id && mayDisplace(broker))
     const isBlocking = !situation.overloaded && others.some((other) => other.suspect && isAllowed(other))
-    if (isSpare && isBlocking && durations.helpfulMs >= HEALTH.longWindowMs)
+    if (isSpare && isBlocking)
       return {
         reason: 'displaced',
         brokerIds,

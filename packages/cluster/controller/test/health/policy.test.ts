@@ -107,6 +107,13 @@ it.each([
   expect(scenario.pass(2, [3], absent)).toEqual(['displaced 2', 'sick 3'])
 })
 
+it('a demotion follows a fault that moves on soon, but not back again', () => {
+  const scenario = new Scenario()
+  scenario.pass(8, [2])
+  expect(scenario.pass(8, [3])).toEqual(['displaced 2', 'sick 3'])
+  expect(scenario.pass(61, [2])).toEqual(['recovering 3', 'unhelpful 3'])
+})
+
 it('a small delay that no other broker has seen must outlast a burst of I/O', () => {
   const scenario = new Scenario()
   scenario.delayMs = 180
