@@ -39,3 +39,18 @@ it('a demoted replica takes the place of a healthy one that vanishes', async () 
   await cluster.pass(20_000)
   expect(cluster.worstLatencyMs(beganMs)).toBeLessThan(15_000)
 })
+
+it('a broker that has just recovered makes room for the next sick one', async () => {
+  const cluster = await withDemoted(2)
+  await cluster.suffer(3, 'a slow disk', 25_000)
+  expect([2, 3].map((id) => cluster.demotion(id)?.stage)).toEqual(['readmitted', 'demoted'])
+})
+
+it('a broker whose disk hangs is demoted before its directory counts as stalled', async () => {
+  const cluster = await new SickCluster().start()
+  await cluster.load()
+  const [sick] = cluster.standbys
+  cluster.slowDisk(sick, Infinity)
+  await cluster.pass(8_000)
+  expect([...cluster.everDemoted]).toEqual([sick])
+})
