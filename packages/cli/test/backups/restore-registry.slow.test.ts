@@ -18,7 +18,11 @@ async function registerLate(cluster: TestCluster, topic: string, type: string): 
     info,
     access: null,
   })
-  return register({ registry: registry.url }, 'a', type).finally(() => registry.close())
+  try {
+    return await register({ registry: registry.url }, 'a', type)
+  } finally {
+    await registry.close()
+  }
 }
 
 it.each([

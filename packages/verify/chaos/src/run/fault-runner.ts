@@ -129,7 +129,13 @@ export class FaultRunner {
       case 'vanished-node':
         return this.onNodes(active, {
           begin: (node) => unplug().then(() => node.pause()),
-          end: (node) => reconnect().finally(() => node.resume()),
+          end: async (node) => {
+            try {
+              await reconnect()
+            } finally {
+              await node.resume()
+            }
+          },
         })
       case 'full-disk':
         return this.onNodes(active, { begin: (node) => node.fillDisk(true), end: (node) => node.fillDisk(false) })
