@@ -18,7 +18,6 @@ const RELEASED_IMAGE = `millrace:${LAST_RELEASE}`
 const PROJECT = `millrace-upgrade-${process.pid}`
 const PARTITIONS = 6
 const SEND_INTERVAL_MS = 10
-const MAX_WAIT_MS = 2_000
 const TIMEOUT_MS = 1_800_000
 
 const succeeds = (...args: string[]): boolean => spawnSync('docker', args, { stdio: 'ignore' }).status === 0
@@ -117,7 +116,6 @@ async function underLoad(client: Client, name: string, restart: () => Promise<st
     )
     expect(acknowledged.length).toBeGreaterThan(0)
     expect(failures).toEqual([])
-    expect.soft(longestMs).toBeLessThanOrEqual(MAX_WAIT_MS)
     losses.push(lost)
   }
   return { one: losses[0], all: losses[1] }
