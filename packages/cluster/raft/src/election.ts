@@ -55,6 +55,9 @@ export function campaign(node: RaftNode, transfer: boolean): void {
   node.role = 'candidate'
   node.leader = null
   clearVotes(node)
+  // Each term without a leader extends the wait, because a voter with a slow disk may need longer to persist its vote.
+  const failedTerms = node.log.lastTerm === 0 ? 0 : node.term - node.log.lastTerm - 1
+  node.electionDeadline += Math.min(failedTerms, MAX_TIMEOUTS - 2) * node.config.electionTicks
   requestVotes(node, 'vote', node.term, transfer)
 }
 

@@ -54,3 +54,13 @@ it('a broker whose disk hangs is demoted before its directory counts as stalled'
   await cluster.pass(8_000)
   expect([...cluster.everDemoted]).toEqual([sick])
 })
+
+it('a controller is elected although a vote takes longer than an election timeout', async () => {
+  const cluster = await withDemoted(2)
+  const lost = cluster.controller
+  cluster.stopLoad()
+  cluster.slowDisk(2, 2_500)
+  cluster.links('cut', lost)
+  await cluster.pass(90_000)
+  expect(cluster.image.brokers.get(lost)?.fenced).toBe(true)
+})
