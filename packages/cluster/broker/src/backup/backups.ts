@@ -1,7 +1,7 @@
 import { exponentialBackoff, type World } from '@millrace/base'
 import { brokerConfigValue, parseInteger, type Properties, hasStrictGuards } from '@millrace/settings'
 import { type BrokerCall, Bucket, ownerName } from '@millrace/tiering'
-import { isLoading } from '@millrace/metadata'
+import { avoidsLeadership, isLoading } from '@millrace/metadata'
 import type { TrustedClock } from '../clock/trusted-clock.ts'
 import type { Membership } from '../controller-link/membership.ts'
 import { MetadataRefresh } from '../controller-link/metadata-refresh.ts'
@@ -55,7 +55,7 @@ export interface BackupsDeps {
 
 /**
  * Handles restore points on one broker. The active broker with the lowest ID, called the taker, schedules them for the
- * whole cluster.
+ * whole cluster. A demoted broker is the last choice, because all writes wait for the taker during a cut.
  */
 export class Backups {
   /** How many of this broker's attempts to take or expire restore points have failed. */
@@ -339,7 +339,8 @@ export class Backups {
   private get takerId(): number {
     const brokers = [...this.deps.membership.image.brokers.values()]
     const active = brokers.filter(({ fenced, shuttingDown }) => !fenced && !shuttingDown)
-    return active.length === 0 ? -1 : Math.min(...active.map(({ id }) => id))
+    active.sort((a, b) => Number(avoidsLeadership(a)) - Number(avoidsLeadership(b)) || a.id - b.id)
+    return active[0]?.id ?? -1
   }
 
   /**

@@ -1,5 +1,12 @@
 import { isInternalTopic, scheduleTarget, SCHEMAS_TOPIC, type Steps, toChunks } from '@millrace/base'
-import { type ClusterImage, wasCreatedWithBackups, topicClosure, topicSource, brokersWithout } from '@millrace/metadata'
+import {
+  avoidsLeadership,
+  type ClusterImage,
+  wasCreatedWithBackups,
+  topicClosure,
+  topicSource,
+  brokersWithout,
+} from '@millrace/metadata'
 import { parseBoolean, type Properties } from '@millrace/settings'
 import type { BackupStatus } from './backup-calls.ts'
 
@@ -50,9 +57,27 @@ export function closedTopics(image: ClusterImage): BackupStatus['closedTopics'] 
   })
 }
 
-/** Returns the unfenced brokers, all of which take part in a restore point. */
 export function unfencedBrokers({ brokers }: ClusterImage): number[] {
   return [...brokers.values()].filter(({ fenced }) => !fenced).map(({ id }) => id)
+}
+
+/**
+ * Returns the brokers that take part in a cut. All writes wait for the slowest of them, so a demoted broker takes part
+ * only if it leads a covered partition.
+ */
+export function* cutParticipants(image: ClusterImage, coverage: { coversAll: boolean }): Steps<number[]> {
+  const participants: number[] = []
+  for (const id of unfencedBrokers(image))
+    if (!avoidsLeadership(image.brokers.get(id)) || (yield* leadsCovered(image, id, coverage))) participants.push(id)
+  return participants
+}
+
+function* leadsCovered(image: ClusterImage, brokerId: number, coverage: { coversAll: boolean }): Steps<boolean> {
+  for (const chunk of toChunks(image.partitionsOf(brokerId), 10_000)) {
+    if (chunk.some(({ leader, topic }) => leader === brokerId && isCovered(image, topic, coverage))) return true
+    yield
+  }
+  return false
 }
 
 /**

@@ -22,7 +22,14 @@ import {
 import type { TrustedClock } from '../clock/trusted-clock.ts'
 import { type BackupCalls, BackupError, type TakenPoint } from './backup-calls.ts'
 import { ClusterCut } from './cluster-cut.ts'
-import { countUncovered, coversAllTopics, isCovered, metadataMarks, unfencedBrokers } from './coverage.ts'
+import {
+  countUncovered,
+  coversAllTopics,
+  cutParticipants,
+  isCovered,
+  metadataMarks,
+  unfencedBrokers,
+} from './coverage.ts'
 
 const RETENTION = ['retention.ms', 'retention.bytes', 'cleanup.policy']
 const UNFINISHED_MS = 3_600_000
@@ -76,7 +83,8 @@ export class PointTaker {
     try {
       await this.writer.open()
       await this.deps.confirm()
-      const { brokers, coversAll } = this
+      const { coversAll } = this
+      const brokers = await this.deps.bucket.runInTurns(cutParticipants(this.deps.image, { coversAll }))
       const marks = await this.prepare(brokers, { coversAll })
       const isSame = marks.length === this.marks.length && marks.every((mark, at) => mark === this.marks[at])
       if (isRequested) await this.writer.verify()
@@ -127,10 +135,6 @@ export class PointTaker {
       const topic = image.topics.get(topicId)
       return topic !== undefined && isCovered(image, topic.name, { coversAll })
     })
-  }
-
-  private get brokers(): number[] {
-    return unfencedBrokers(this.deps.image)
   }
 
   private get coversAll(): boolean {
@@ -195,6 +199,6 @@ export class PointTaker {
         await call(brokerId, 'protect', { kept, purgeable: [] })
       }
     }
-    await Promise.allSettled(this.brokers.map(inform))
+    await Promise.allSettled(unfencedBrokers(image).map(inform))
   }
 }

@@ -116,6 +116,41 @@ it('holds acknowledgements during a cut, and releases them if the taker stalls',
   expect(await site.values()).toBe('x')
 })
 
+describe('with a demoted broker', () => {
+  async function demote({ cluster }: Site, id: number): Promise<void> {
+    const demotion = { stage: 'demoted', cause: 'manual', sinceMs: 0, probationMs: 0 } as const
+    cluster.controller.commit([{ name: 'brokerDemotion', value: { brokerId: id, demotion } }])
+    await cluster.pass(3000)
+  }
+
+  it.each([1, 2])('does not wait for the slow link of broker %i', async (slow) => {
+    const site = await Site.with({}, { replicas: [1, 2, 3] })
+    const { cluster } = site
+    await cluster.write(1)
+    await demote(site, slow)
+    for (const id of cluster.running) {
+      const { requests, context } = cluster.broker(id)
+      const send = requests.send.bind(requests)
+      vi.spyOn(requests, 'send').mockImplementation((...args) => {
+        const isSlow = args[0] !== id && [args[0], id].includes(slow)
+        context.world.timers.after(isSlow ? 600_000 : 0, () => send(...args))
+      })
+    }
+    await site.take()
+    expect(await site.values()).toBe('ab')
+  })
+
+  it.each([[[1]], [[1, 2]]])('saves the partitions that it still leads, among the brokers %j', async (replicas) => {
+    const site = await Site.with({}, { replicas })
+    const { cluster } = site
+    await cluster.topic('u', [[1]])
+    await demote(site, 1)
+    await cluster.answer((done) => cluster.named(1, 'u').produced.append(batchOf(['x']), -1, done))
+    await site.take()
+    expect(await site.values()).toBe('x')
+  })
+})
+
 it('reuses the memory of its packs and reads without mixing up their records', async () => {
   using _limits = overrideLimits({ packBytes: 8192, uploadPieceBytes: 1 })
   const site = await Site.with({})
