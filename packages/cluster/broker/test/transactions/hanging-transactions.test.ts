@@ -138,3 +138,16 @@ it('a new leader leaves a transaction in progress to its producer', async () => 
   await end(true)
   expect(await outcomeAfter(0)).toBe('committed')
 })
+
+it.each([true, false])('a new leader takes the marker of an inherited transaction (new epochs: %s)', async (raises) => {
+  const { end, electUnclean, outcomeAfter } = await opened(raises)
+  await electUnclean()
+  await end(true)
+  expect(await outcomeAfter(0)).toBe('committed')
+})
+
+it.each([true, false])('an inherited transaction still times out (new epochs: %s)', async (raises) => {
+  const { electUnclean, outcomeAfter } = await opened(raises)
+  await electUnclean()
+  expect(await outcomeAfter(45_000)).toBe('aborted')
+})

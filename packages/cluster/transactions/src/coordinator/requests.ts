@@ -146,4 +146,6 @@ export interface TransactionShard extends CoordinatorMachine<TransactionRequest>
    */
   transactions(): Iterable<TransactionView>
   transaction(transactionalId: string): TransactionView | null
+  /** Returns the transactional ID that has this producer ID now, or null if none has. */
+  transactionalIdOf(producerId: number): string | null
 }

@@ -1,5 +1,5 @@
 import { assert, type Decision, DecisionBuilder, ErrorCode, type Reply } from '@millrace/base'
-import type { InitProducerIdResult, ProducerIdentity } from '../producer-ids.ts'
+import type { InitProducerIdResult } from '../producer-ids.ts'
 import { IdExpiry } from './id-expiry.ts'
 import { nextHistory } from './outcomes.ts'
 import type {
@@ -17,7 +17,7 @@ import type {
   TransactionView,
   VerifyPartitions,
 } from './requests.ts'
-import { RAISES_EPOCH, Transaction, withPartitions } from './transaction.ts'
+import { errorResult, RAISES_EPOCH, toInitResult, Transaction, withPartitions } from './transaction.ts'
 import {
   decodeTransactionRecord,
   encodeTransactionRecord,
@@ -84,6 +84,7 @@ class Shard implements TransactionShard {
   private readonly config: TransactionsConfig
   private readonly host: TransactionsHost
   private readonly all = new Map<string, Transaction>()
+  private readonly byProducer = new Map<number, Transaction>()
   private readonly open = new Set<Transaction>()
   private readonly expiry: IdExpiry
   private timeoutCheckMs = 0
@@ -170,7 +171,13 @@ class Shard implements TransactionShard {
     return this.all.get(transactionalId) ?? null
   }
 
+  transactionalIdOf(producerId: number): string | null {
+    return this.byProducer.get(producerId)?.transactionalId ?? null
+  }
+
   checkInvariants(): void {
+    for (const [producerId, { transactionalId }] of this.byProducer)
+      assert(this.all.get(transactionalId)?.producerId === producerId, 'the index of producer IDs is outdated')
     for (const transaction of this.all.values()) {
       transaction.checkInvariants()
       assert(this.open.has(transaction) === transaction.isOpen, 'the set of open transactions is wrong')
@@ -183,6 +190,7 @@ class Shard implements TransactionShard {
 
   private apply({ transactionalId, state }: TransactionRecord): void {
     const known = this.all.get(transactionalId)
+    if (known !== undefined && known.producerId !== state?.producerId) this.byProducer.delete(known.producerId)
     if (state === null) {
       if (this.all.delete(transactionalId)) this.idCharacters -= transactionalId.length
       if (known !== undefined) this.open.delete(known)
@@ -192,6 +200,7 @@ class Shard implements TransactionShard {
     transaction.replay(state)
     if (known === undefined) this.idCharacters += transactionalId.length
     this.all.set(transactionalId, transaction)
+    this.byProducer.set(state.producerId, transaction)
     if (transaction.isOpen) this.open.add(transaction)
     else this.open.delete(transaction)
   }
@@ -465,12 +474,4 @@ class Shard implements TransactionShard {
     if (openMs >= transaction.timeoutMs) this.prepare(transaction, ABORT, out)
     else if (openMs >= this.config.timeoutCheckMs) this.transitionTo(transaction, { openMs }, out)
   }
-}
-
-function toInitResult({ producerId, producerEpoch }: ProducerIdentity): InitProducerIdResult {
-  return { error: ErrorCode.NONE, producerId, producerEpoch }
-}
-
-function errorResult(error: ErrorCode): InitProducerIdResult {
-  return { error, producerId: -1, producerEpoch: -1 }
 }

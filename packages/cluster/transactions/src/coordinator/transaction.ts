@@ -1,5 +1,5 @@
 import { assert, ErrorCode } from '@millrace/base'
-import { LAST_EPOCH, type ProducerIdentity } from '../producer-ids.ts'
+import { type InitProducerIdResult, LAST_EPOCH, type ProducerIdentity } from '../producer-ids.ts'
 import { outcomeInEpoch } from './outcomes.ts'
 import type {
   AddPartitions,
@@ -192,4 +192,12 @@ export function withPartitions(present: TransactionPartitions, added: Transactio
     else for (const partition of partitions) known.add(partition)
   }
   return Array.from(topics, ([topic, partitions]) => ({ topic, partitions: [...partitions] }))
+}
+
+export function toInitResult({ producerId, producerEpoch }: ProducerIdentity): InitProducerIdResult {
+  return { error: ErrorCode.NONE, producerId, producerEpoch }
+}
+
+export function errorResult(error: ErrorCode): InitProducerIdResult {
+  return { error, producerId: -1, producerEpoch: -1 }
 }

@@ -105,8 +105,10 @@ export class TransactionCoordinator implements Transactions {
     for (const { machine, replica } of this.runtime.shards()) {
       if (machine === null || !this.runtime.isServing()) continue
       searched.push(replica.partition)
-      for (const { producerId, transactionalId } of machine.transactions())
-        if (producerIds.has(producerId)) ids.set(producerId, transactionalId)
+      for (const producerId of producerIds) {
+        const transactionalId = machine.transactionalIdOf(producerId)
+        if (transactionalId !== null) ids.set(producerId, transactionalId)
+      }
     }
     return { searched, ids }
   }
