@@ -17,7 +17,7 @@ import { SNAPSHOTS_PREFIX, snapshotsIn } from '../format/snapshot.ts'
 import { POINTS_PREFIX, parsePointListing } from '../points/keys.ts'
 import { decodeHeartbeat, encodeHeartbeat, type Heartbeat, heartbeatKey, REMOVAL_LEASE_SHARE } from './heartbeat.ts'
 import { claimKey, type ListedOwner, type Owner, OWNERS_PREFIX, ownersIn } from './owners.ts'
-import { type OwnershipState, ownershipProblem } from './ownership-state.ts'
+import { mayAwaitRestore, type OwnershipState, ownershipProblem } from './ownership-state.ts'
 
 export interface OwnershipDeps {
   readonly world: Pick<World, 'clock' | 'timers' | 'log' | 'random'>
@@ -97,6 +97,7 @@ export class BucketOwnership {
    */
   private postponedGeneration: number | null = null
   private refusal: Refusal | null = null
+  private refusalLevel: 'info' | 'error' = 'error'
   /**
    * If this cluster's claim object is missing from the bucket, the operator should recreate it with this
    * `Owner.counter`. The value is taken from the newest snapshot, so that future snapshots sort after the existing
@@ -401,10 +402,12 @@ export class BucketOwnership {
   }
 
   private refuse(refusal: Refusal): void {
-    const isNew = this.refusal !== refusal
+    const level = refusal === 'foreign' && mayAwaitRestore(this.deps.image) ? 'info' : 'error'
+    const isNew = this.refusal !== refusal || this.refusalLevel !== level
+    this.refusalLevel = level
     this.refusal = refusal
     this.lease = this.removalLease = null
-    if (isNew) this.deps.world.log.error({ problem: this.problem }, 'this cluster does not own its bucket')
+    if (isNew) this.deps.world.log[level]({ problem: this.problem }, 'this cluster does not own its bucket')
     // `superseded` is final. In the other states, keep checking, because this cluster can still become the owner
     // through a restore.
     this.checkAfter(refusal === 'superseded' ? Infinity : RETRY_MS)

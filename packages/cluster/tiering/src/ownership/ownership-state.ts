@@ -1,5 +1,5 @@
-import type { IoError, ObjectStore } from '@millrace/base'
-import type { ClusterImage } from '@millrace/metadata'
+import { type IoError, isInternalTopic, type ObjectStore, SCHEMAS_TOPIC } from '@millrace/base'
+import { type ClusterImage, restoreAttempt } from '@millrace/metadata'
 import { POINTS_PREFIX } from '../points/keys.ts'
 import { heartbeatKey } from './heartbeat.ts'
 import { claimKey } from './owners.ts'
@@ -22,6 +22,13 @@ export const OWNERSHIP_STATES = [
   'outdated',
 ] as const
 export type OwnershipState = (typeof OWNERSHIP_STATES)[number]
+
+/** Whether a foreign bucket is to be expected: every restore begins with a cluster that has no topics of its own. */
+export function mayAwaitRestore(image: Pick<ClusterImage, 'topics' | 'table'>): boolean {
+  for (const { name } of image.topics.values())
+    if (!isInternalTopic(name) && name !== SCHEMAS_TOPIC) return restoreAttempt(image) !== null
+  return true
+}
 
 interface Details {
   readonly store: Pick<ObjectStore, 'url'>

@@ -343,3 +343,15 @@ test('a heartbeat that was postponed before an outage does not delay the fence o
   time.pass(15_000)
   expect(generations.get(token)).toBe(before + 1)
 })
+
+test('a foreign bucket is logged as an error only once the cluster has topics', () => {
+  const { time, log, bucket, broker } = scene()
+  const error = vi.spyOn(log, 'error')
+  bucket.objects.set('topics/orders/0', new Uint8Array(1))
+  const { image } = broker()
+  time.pass(3000)
+  expect(error).not.toHaveBeenCalled()
+  image.topics.set('id', { name: 'orders' })
+  time.pass(3000)
+  expect(error).toHaveBeenCalledOnce()
+})

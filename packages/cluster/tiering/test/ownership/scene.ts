@@ -58,6 +58,7 @@ export function scene(seed = 0, leaseMs = LEASE_MS) {
     bucket.objects.set(snapshotKey(ownerName({ counter, token }), 1, token), new Uint8Array(1))
   return {
     time,
+    log: world.log,
     bucket,
     newBucket,
     claims,
