@@ -1,5 +1,6 @@
-import { type Admin, findAuthorizationError } from '@millrace/client'
-import { readNodes, voterHealth } from '@millrace/operations'
+import { MillraceError } from '@millrace/base'
+import { type Admin, ConnectionError, findAuthorizationError, TimeoutError } from '@millrace/client'
+import { NoControllerError, readNodes, voterHealth } from '@millrace/operations'
 import type { Machine } from './machines.ts'
 
 const NODE_TIMEOUT = { timeoutMs: 3_000 }
@@ -45,9 +46,18 @@ export async function readMachine(admin: Admin, { ids }: Machine): Promise<Machi
   } catch (error) {
     const denial = findAuthorizationError(error)
     if (denial !== null) throw denial
-    const problem = `it does not respond (${(error as Error).message})`
-    return { problem, startedMs: -Infinity, version: null, commit: null }
+    return { problem: problemOf(error as Error), startedMs: -Infinity, version: null, commit: null }
   }
+}
+
+/** A node that restarts is expected to be unreachable, so only other errors are quoted. */
+function problemOf(error: Error): string {
+  if (error instanceof NoControllerError) return 'no active controller responds'
+  const isDown =
+    error instanceof MillraceError
+      ? error.code === 'UNREACHABLE'
+      : error instanceof TimeoutError || error instanceof ConnectionError
+  return isDown ? 'it does not respond' : `its state cannot be read (${error.message})`
 }
 
 /** Whether the machine runs this version. `0.3` matches any `0.3.x`. */

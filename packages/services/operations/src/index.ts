@@ -49,5 +49,5 @@ export type {
 export { inferSchemaType } from './schema-type.ts'
 export { isPublicSetting } from './secret-settings.ts'
 export { describeTopicRisks } from './apply/resources/topic-risks.ts'
-export { checkStop, judgeStop, nodesText, type StopCheck, stopEffects } from './stop-check.ts'
-export { type ClusterNode, groupByMachine, readNodes, readStopEvidence } from './stop-evidence.ts'
+export { checkStop, judgeStop, nodesText, refusalWithoutController, type StopCheck, stopEffects } from './stop-check.ts'
+export { type ClusterNode, groupByMachine, NoControllerError, readNodes, readStopEvidence } from './stop-evidence.ts'

@@ -10,7 +10,7 @@ import {
 import { findAuthorizationError, type TopicPartition } from '@millrace/client'
 import { awaitBacklogs } from './backlog.ts'
 import { type AdminClient, pause } from './cluster-view.ts'
-import { type ReadEvidence, readStopEvidence } from './stop-evidence.ts'
+import { NoControllerError, type ReadEvidence, readStopEvidence } from './stop-evidence.ts'
 
 const POLL_MS = 1_000
 const MAX_NAMES = 10
@@ -64,10 +64,18 @@ async function settledEvidence(
   }
 }
 
+/** Returns the refusal for a cluster that has no active controller. Any other error is thrown again. */
+export function refusalWithoutController(error: unknown, nodes: readonly number[]): StopCheck {
+  if (!(error instanceof NoControllerError)) throw error
+  return judgeStop(noEvidence(error), nodes, {})
+}
+
 function noEvidence(error: Error): ReadEvidence {
   const denial = findAuthorizationError(error)
   if (denial !== null) throw denial
-  const unknown = [`The state of the cluster cannot be read: ${error.message}`]
+  const unknown = [
+    error instanceof NoControllerError ? error.message : `The state of the cluster cannot be read: ${error.message}`,
+  ]
   return { runningBrokers: new Set(), voters: [], partitions: [], unknown, backlogs: [] }
 }
 

@@ -7,7 +7,14 @@ import {
   type StopEvidence,
   toChunks,
 } from '@millrace/base'
-import type { Admin, ConfigEntry, LogDir, TopicMetadata } from '@millrace/client'
+import {
+  type Admin,
+  type ConfigEntry,
+  KafkaError,
+  type LogDir,
+  TimeoutError,
+  type TopicMetadata,
+} from '@millrace/client'
 import type { Backlog } from './backlog.ts'
 import { succeededItems } from './cluster-view.ts'
 import { describeQuorum, type QuorumStatus, toQuorumStatus, voterHealth } from './quorum.ts'
@@ -40,11 +47,24 @@ export interface ReadEvidence extends StopEvidence {
   readonly backlogs: readonly Backlog[]
 }
 
+/** The error of a request that needs the active controller, and got no response from one. */
+export class NoControllerError extends TimeoutError {
+  override readonly fix: string = 'Start the controllers that are down. For details: millrace doctor'
+}
+
+/** A timeout points to the controllers only if a broker has responded to another request. */
+async function explainTimeout(cause: unknown, brokerResponse: Promise<unknown>): Promise<never> {
+  if (!(cause instanceof TimeoutError || (cause instanceof KafkaError && cause.retriable))) throw cause
+  await brokerResponse
+  throw new NoControllerError('No active controller responds, so the quorum may have lost its majority.', { cause })
+}
+
 /** Lists the brokers and controllers by ID. Throws if there is no active controller. */
 export async function readNodes(admin: Admin): Promise<ClusterNodes> {
+  const cluster = admin.describeCluster({ includeFenced: true })
   const [{ clusterId, brokers }, quorum] = await Promise.all([
-    admin.describeCluster({ includeFenced: true }),
-    describeQuorum(admin),
+    cluster,
+    describeQuorum(admin).catch((error: unknown) => explainTimeout(error, cluster)),
   ])
   const nodes = new Map<number, ClusterNode>()
   for (const { id } of [...(quorum?.voters ?? []), ...(quorum?.observers ?? [])]) {
@@ -63,7 +83,11 @@ export function groupByMachine(nodes: readonly ClusterNode[]): readonly (readonl
 
 /** Reads the state of the quorum, and of all partitions that have a replica on one of the `stopping` nodes. */
 export async function readStopEvidence(admin: Admin, stopping: readonly number[]): Promise<ReadEvidence> {
-  const [{ nodes, quorum }, synced] = await Promise.all([readNodes(admin), admin.health.testVoters()])
+  const listing = readNodes(admin)
+  const [{ nodes, quorum }, synced] = await Promise.all([
+    listing,
+    admin.health.testVoters().catch((error: unknown) => explainTimeout(error, listing)),
+  ])
   const voters = voterHealth(quorum).map(({ id, isHealthy }) => ({
     id,
     isHealthy: isHealthy && synced?.includes(id) !== false,

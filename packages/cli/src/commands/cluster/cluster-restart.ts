@@ -1,7 +1,15 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { durationText, MillraceError, pluralize } from '@millrace/base'
 import type { Client } from '@millrace/client'
-import { judgeStop, nodesText, readNodes, readStopEvidence, type StopCheck, stopEffects } from '@millrace/operations'
+import {
+  judgeStop,
+  nodesText,
+  readNodes,
+  readStopEvidence,
+  refusalWithoutController,
+  type StopCheck,
+  stopEffects,
+} from '@millrace/operations'
 import { type ClusterOptions, withClient } from '../../connect.ts'
 import { displayName, note, print, printJson } from '../../output.ts'
 import { lacksHandover, type MachineState, readMachine, runsVersion } from '../../restart/machine-state.ts'
@@ -62,7 +70,9 @@ class ClusterRestart {
     const { admin } = this.client
     const { dryRun = false, resume, toVersion: version = null, timeout } = this.options
     const { prepare, template, oldTemplate } = this.commands
-    const { clusterId, nodes } = await readNodes(admin)
+    const { clusterId, nodes } = await readNodes(admin).catch((error: unknown) => {
+      throw this.refusal(refusalWithoutController(error, ids))
+    })
     const machines = selectMachines(nodes, ids.length > 0 ? ids : nodes.map(({ id }) => id))
     checkDistinct(template, machines)
     await this.rejectDowntime(machines)
@@ -160,7 +170,10 @@ class ClusterRestart {
 
   private refusal(check: StopCheck): MillraceError {
     if (this.options.json === true) printJson({ event: 'refused', ...check })
-    const lines = [`Cannot stop ${nodesText(check.nodes)}.`, ...stopEffects(check).map((effect) => displayName(effect))]
+    const lines = [
+      `Cannot stop ${check.nodes.length > 0 ? nodesText(check.nodes) : 'any node'}.`,
+      ...stopEffects(check).map((effect) => displayName(effect)),
+    ]
     return new MillraceError('REQUEST_REFUSED', lines.join('\n  '), { fix: refusalAdvice(check) })
   }
 
