@@ -15,7 +15,7 @@ describe.skipIf(missing !== null)(`a leader${why}`, () => {
 
   afterAll(() => slow?.stop())
 
-  it('answers its clients and stays leader when its disk becomes slow', async () => {
+  it('answers its clients and, without automatic demotion, stays leader when its disk becomes slow', async () => {
     const seen = await slow.suffer({ writesPerSecond: 2, seconds: 10 })
     expect(seen.leaders).toEqual([LEADER])
     expect(seen.acknowledged).toBeGreaterThan(0)

@@ -59,7 +59,7 @@ export class SlowLeader {
 
   /** Prepares the cluster. Call `start` next, and always call `stop`. */
   static async prepare(): Promise<SlowLeader> {
-    return new SlowLeader(await ProcessCluster.prepare(3, []), new MountedDisk(400))
+    return new SlowLeader(await ProcessCluster.prepare(3, ['auto.demotion.enable=false']), new MountedDisk(400))
   }
 
   async start(): Promise<void> {
