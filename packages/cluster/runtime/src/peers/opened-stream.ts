@@ -11,8 +11,11 @@ import { runCallback } from './run-callback.ts'
 /** How long to wait for the peer's hello, and how long to wait for the peer to close its side after `close`. */
 const OPEN_TIMEOUT_MS = 5000
 const CLOSE_TIMEOUT_MS = 1000
-/** These statuses end one stream, and do not mean that its connection has failed. */
-const STREAM_STATUSES: ReadonlySet<status> = new Set([status.OK, status.CANCELLED, status.FAILED_PRECONDITION])
+/**
+ * These statuses leave a connection fit for new streams. CANCELLED does not: a server closes a connection on which too
+ * many streams are reset, and all its other streams break.
+ */
+const STREAM_STATUSES: ReadonlySet<status> = new Set([status.OK, status.FAILED_PRECONDITION])
 
 /** The channel and the gRPC method of a stream. */
 export interface StreamTarget {

@@ -30,7 +30,7 @@ async function listening() {
     new Promise((closed) => {
       peers.open(listener.address, lane, HELLO, { ...IGNORE, opened: () => closed('open'), closed })
     })
-  return { listener, accepted, open }
+  return { peers, listener, accepted, open }
 }
 
 it('only bulk streams share a channel, up to the limit of the peer, and not after a failure', () => {
@@ -77,4 +77,23 @@ it('only the last connections of a crowded port are reserved', async () => {
   }
   expect([await open('bulk'), await open('control')]).toEqual(['open', 'open'])
   expect(accepted.map(({ usesReserve }) => usesReserve)).toEqual([false, false, true])
+})
+
+it('streams that are cancelled, or closed in the middle of a frame, do not harm their connection', async () => {
+  const { peers, listener, accepted, open } = await listening()
+  await open('bulk')
+  const frame = new Uint8Array(200_000)
+  const use = (isCancelled: boolean): Promise<string> =>
+    new Promise((closed) => {
+      const opened = (): void => {
+        stream.send(frame)
+        for (const other of accepted.splice(1)) other.close('done')
+      }
+      const stream: PeerStream = peers.open(listener.address, 'bulk', HELLO, { ...IGNORE, opened, closed })
+      if (isCancelled) setImmediate(() => stream.close('not needed'))
+    })
+  for (let round = 0; round < 36; round++)
+    expect(await Promise.all(Array.from({ length: 50 }, () => use(round >= 6)))).not.toContain('broken')
+  expect(await open('bulk')).toBe('open')
+  expect(accepted[0]?.send(HELLO)).toBe(true)
 })
