@@ -114,8 +114,8 @@ export interface GroupView {
   readonly memberBytes: number
   readonly offsetCount: number
   /**
-   * When the group last had a member or a commit. It is null while the group has members or offsets in an open
-   * transaction, and for share groups, which do not record that time.
+   * When the group last had a member or a commit. It is null while the group has members, even pending ones, or
+   * offsets in an open transaction. It is also null if the time is unknown, as it is for share groups.
    */
   readonly idleSinceMs: number | null
   offsets(): Iterable<CommittedOffset>

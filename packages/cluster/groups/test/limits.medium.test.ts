@@ -100,3 +100,10 @@ test('a group is idle only without members, and its memory follows its type', ()
   expect(harness.shard.group('g')).toMatchObject({ type: 'consumer', idleSinceMs: null })
   expect(harness.shard.stateBytes).toBe(stateBytes + 4000)
 })
+
+test.for([false, true])('a group that a member is about to join is not idle (with offsets: %s)', (hasOffsets) => {
+  const harness = new ShardHarness()
+  if (hasOffsets) harness.commit({ 't:0': 1 })
+  harness.join({})
+  expect(harness.shard.group('g')).toMatchObject({ state: 'Empty', idleSinceMs: null })
+})
