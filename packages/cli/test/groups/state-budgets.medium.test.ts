@@ -48,6 +48,8 @@ it('lag monitoring leaves out the groups that have been idle longest, and counts
   using _ = limitState(80_000)
   expect(await listed('lag')).toEqual(['a', 'd'])
   expect((await group('lag')).stderr).toContain('left out 2 groups')
+  expect((await group('lag', 'b')).stderr).toContain('Group b is not monitored')
+  expect((await group('lag', 'a')).stderr).not.toContain('not monitored')
   expect(await metric('unmonitored_groups')).toBe(2)
 })
 

@@ -40,7 +40,12 @@ export async function groupLag(names: readonly string[], options: LagOptions): P
   if (names.length === 0) return showAll(endpoints, options)
   const retries = await findRetries(endpoints, names, options)
   for (const name of new Set(names)) {
-    const group = { ...(await fetchGroup<GroupLag>(endpoints, name, '')), retries: retries.get(name) }
+    const lag = await fetchGroup<GroupLag & { readonly unmonitored?: boolean }>(endpoints, name, '')
+    if (lag.unmonitored === true)
+      note(
+        `Group ${displayName(name)} is not monitored for lack of memory, so ignore its status. For its lag, run millrace group describe.`,
+      )
+    const group = { ...lag, retries: retries.get(name) }
     if (options.json === true) printJson(group)
     else showGroup(group)
   }

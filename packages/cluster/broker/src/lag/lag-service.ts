@@ -62,6 +62,7 @@ export class LagService implements GroupLags {
   private time: SteadyTime
   private timer: Timer | null = null
   private scans = 0
+  private monitoredIds: ReadonlySet<string> = new Set()
   /** Without scans, unmonitored groups are forgotten when this many groups are watched. */
   private sweepSize = MIN_SWEEP_SIZE
 
@@ -112,6 +113,7 @@ export class LagService implements GroupLags {
   private *monitored(): Iterable<GroupView> {
     const { ids, omitted } = selectMonitored(this.deps.groups.views())
     this.unmonitored = omitted
+    this.monitoredIds = ids
     for (const group of this.deps.groups.views()) if (ids.has(group.groupId)) yield group
   }
 
@@ -120,6 +122,10 @@ export class LagService implements GroupLags {
   *all(): Iterable<GroupLag> {
     const retentions = new Map<string, Retention>()
     for (const group of this.monitored()) yield this.report(group, retentions)
+  }
+
+  isMonitored(groupId: string): boolean {
+    return this.unmonitored === 0 || this.monitoredIds.has(groupId)
   }
 
   of(group: GroupView): GroupLag {

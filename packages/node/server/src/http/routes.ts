@@ -170,7 +170,8 @@ function describeGroup(broker: Broker, view: GroupView): object {
   const { config, world } = broker.context
   const nowMs = world.clock.earliestMs?.() ?? world.clock.wallMs()
   const idleMs = view.idleSinceMs === null ? null : Math.max(0, nowMs - view.idleSinceMs)
-  return { node: config.nodeId, surveyedAt: isoTime(broker.lags.scannedMs), idleMs, ...detail }
+  const omitted = broker.lags.isMonitored(view.groupId) ? {} : { unmonitored: true }
+  return { node: config.nodeId, surveyedAt: isoTime(broker.lags.scannedMs), idleMs, ...omitted, ...detail }
 }
 
 /** The URL of another node's HTTP endpoint; null if it has none. */
