@@ -152,6 +152,7 @@ export class Liveness {
     if (old?.incarnationId === incarnationId) {
       old.connected = true
       old.silentUs = 0
+      old.lostUs = 0
       old.timeouts = 0
       old.grace = null
     } else this.brokers.set(brokerId, newLiveness(incarnationId, true))

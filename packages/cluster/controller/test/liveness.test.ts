@@ -76,6 +76,19 @@ describe('a broker whose connection breaks', () => {
     expect(fenced(cluster, 2)).toBe(false)
   })
 
+  test('has the full time to reconnect after each connection, however brief', () => {
+    const { cluster, one } = pair()
+    cluster.dials.answers.set('b1:9000', 'unknown')
+    one.break()
+    cluster.time.pass(1700)
+    one.join()
+    one.break()
+    cluster.time.pass(1700)
+    expect(fenced(cluster, 1)).toBe(false)
+    cluster.time.pass(1800)
+    expect(fenced(cluster, 1)).toBe(true)
+  })
+
   test('is not fenced while its address sometimes answers', () => {
     const { cluster, one, two } = pair()
     one.break()
