@@ -398,6 +398,7 @@ export class ControllerSession {
     if (this.phase !== 'idle' || this.retryTimer !== null) return
     this.retryTimer = this.world.timers.after(this.backoff.nextUs(), () => {
       this.retryTimer = null
+      this.redirects = 0
       this.connect(this.controllers.nextCandidate())
     })
   }

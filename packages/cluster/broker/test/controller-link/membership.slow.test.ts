@@ -225,6 +225,18 @@ describe('a broker and its controller', () => {
     await eventually(() => expect(membership.controllerId).toBe(100))
   })
 
+  it('follow redirects again after each delay', async () => {
+    const network = new DirectNetwork()
+    const standby = new FakeController({ name: 'c0', network })
+    const named = new FakeController({ name: 'c1', network })
+    standby.notLeader = { leaderId: 101, term: 3 }
+    named.notLeader = { leaderId: -1, term: 3 }
+    member(network, ['c0', 'c1'])
+    await eventually(() => expect(standby.received.length).toBeGreaterThan(8))
+    // The named node is tried in its own turn, and once more for each redirect.
+    expect(named.received.length).toBeGreaterThanOrEqual(2 * (standby.received.length - 1))
+  })
+
   it('disconnect if the controller does not answer, and connect again later', async () => {
     const network = new DirectNetwork()
     const controller = new FakeController({ name: 'c0', network })
