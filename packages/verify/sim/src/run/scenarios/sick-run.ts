@@ -84,7 +84,15 @@ export class SickRun implements ScenarioRun {
     await load.pass(typeof second.fault === 'object' ? MEASURED_US : S)
     // A flapping link may be down so often that the cluster has in effect lost two nodes.
     if (sickness.kind === 'link-flaps') await load.inject('the link stops flapping', () => this.repairs.shift()?.())
-    await load.awaitWrites('writes-resume', this.writableWithout(load.nodeAt(second.position)), RESUMED_US)
+    const failed = load.nodeAt(second.position)
+    // Outages remove a replica even below the floor. If the last complete one then fails, no election is clean.
+    const mayLoseBoth = sickness.kind === 'link-flaps' && typeof second.fault !== 'object'
+    const writers = this.writableWithout(failed).filter(
+      ({ partition: { replicas, isr, elr } }) =>
+        !(mayLoseBoth && replicas.length === 2 && replicas.includes(victim)) ||
+        [...isr, ...elr].some((id) => id !== failed),
+    )
+    await load.awaitWrites('writes-resume', writers, RESUMED_US)
   }
 
   private async runVanished(): Promise<void> {
