@@ -122,8 +122,11 @@ export class Liveness {
   start(previousLeader: number | null, absences: Absences | null): void {
     for (const broker of this.actions.image.brokers.values())
       if (!broker.fenced) this.brokers.set(broker.id, newLiveness(broker.incarnationId, false))
+    // An absent broker may have returned in another controller's term, so it gets the usual time to connect.
+    const { sessionTimeoutMs, takeoverMs } = this.config
+    const maxSilentUs = previousLeader === null ? Infinity : Math.max(0, sessionTimeoutMs - takeoverMs) * 1000
     for (const [id, broker] of this.brokers) {
-      broker.silentUs = absences?.get(broker.incarnationId) ?? 0
+      broker.silentUs = Math.min(absences?.get(broker.incarnationId) ?? 0, maxSilentUs)
       this.awaited.add(id)
     }
     if (this.awaited.size === 0) this.actions.allAccountedFor()

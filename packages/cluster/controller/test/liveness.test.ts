@@ -222,6 +222,20 @@ describe('a new controller', () => {
     expect([fenced(cluster, 1), fenced(cluster, 2)]).toEqual([isFenced, false])
   })
 
+  test('lets a broker connect that was absent for most of a session before another controller served it', () => {
+    const { cluster, one } = takenOver()
+    cluster.quorum.lead()
+    cluster.time.pass(8_700)
+    cluster.quorum.follow(200)
+    cluster.time.pass(20_000)
+    cluster.quorum.lead()
+    cluster.time.pass(900)
+    expect(fenced(cluster, 1)).toBe(false)
+    one.join()
+    cluster.time.pass(1_000)
+    expect([fenced(cluster, 1), fenced(cluster, 2)]).toEqual([false, true])
+  })
+
   test('probes the node of the previous controller at once', () => {
     const { cluster } = pair()
     cluster.quorum.follow(1)
