@@ -43,6 +43,13 @@ it('a full budget refuses only new groups, until idle ones are pruned', async ()
   expect(await metric('state_bytes{kind="groups"}')).toBe(0)
 })
 
+it.each(['consumer', 'classic'] as const)('a full budget refuses a new group of the %s protocol', async (protocol) => {
+  await commit('shop')
+  using _ = limitState(8 * (await metric('state_bytes{kind="groups"}')))
+  await using consumer = cluster.client.consumer({ group: 'new', topics: ['t'], protocol })
+  await expect(consumer.run(() => {})).rejects.toMatchObject({ codeName: 'GROUP_MAX_SIZE_REACHED' })
+})
+
 it('lag monitoring leaves out the groups that have been idle longest, and counts them', async () => {
   for (const name of ['a', 'b', 'c', 'd', 'a']) await commit(name).then(() => sleep(5))
   using _ = limitState(80_000)

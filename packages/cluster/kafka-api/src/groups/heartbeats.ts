@@ -1,5 +1,5 @@
 // What ConsumerGroupHeartbeat and ShareGroupHeartbeat have in common. Their responses have the same fields.
-import type { ErrorCode } from '@millrace/base'
+import { ErrorCode } from '@millrace/base'
 import type { ConsumerHeartbeatResponse as HeartbeatResult } from '@millrace/groups'
 import type { ConsumerGroupHeartbeatResponse, ShareGroupHeartbeatRequest } from '@millrace/protocol'
 import { Operation } from '@millrace/security'
