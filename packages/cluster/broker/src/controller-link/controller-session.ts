@@ -174,7 +174,7 @@ export class ControllerSession {
     this.retry()
   }
 
-  private connect(controller: KnownController): void {
+  private connect(controller: KnownController, helloTimeoutUs?: number): void {
     if (this.phase !== 'idle') return
     this.retryTimer?.cancel()
     this.retryTimer = null
@@ -192,7 +192,7 @@ export class ControllerSession {
       this.streamHandler(connection),
     )
     this.stream.send(BrokerFrame.encode({ kind: 'register', ...this.handler.register() }))
-    this.waitFor(exponentialBackoff(HELLO_TIMEOUT_US, this.failures))
+    this.waitFor(helloTimeoutUs ?? exponentialBackoff(HELLO_TIMEOUT_US, this.failures))
   }
 
   private waitFor(timeoutUs: number): void {
@@ -273,9 +273,11 @@ export class ControllerSession {
     this.disconnect('not the leader')
     const named = this.controllers.find(leaderId)
     if (named === undefined) {
-      // The quorum is electing a controller. That is quick, so go back to the shortest retry delay.
+      // The quorum is electing a controller. That is quick, so go back to the shortest retry delay. The next node
+      // may be the frozen one that caused the election, so it gets the shortest timeout. If it is only slow and wins,
+      // its voters redirect us to it with the full timeout.
       this.backoff.reset()
-      return this.retry()
+      return this.retry(HELLO_TIMEOUT_US.first)
     }
     if (term < this.highestTerm) return this.retry()
     this.redirects = newer ? 0 : this.redirects + 1
@@ -394,12 +396,12 @@ export class ControllerSession {
     if (wasActive) this.handler.lost()
   }
 
-  private retry(): void {
+  private retry(helloTimeoutUs?: number): void {
     if (this.phase !== 'idle' || this.retryTimer !== null) return
     this.retryTimer = this.world.timers.after(this.backoff.nextUs(), () => {
       this.retryTimer = null
       this.redirects = 0
-      this.connect(this.controllers.nextCandidate())
+      this.connect(this.controllers.nextCandidate(), helloTimeoutUs)
     })
   }
 }
