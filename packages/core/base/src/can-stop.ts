@@ -21,8 +21,11 @@ export function isHealthyVoter(
   return voter.logEnd > 1 && voter.lastCaughtUpMs >= Math.max(0, nowMs - VOTER_EVIDENCE_MS)
 }
 
-/** A demoted broker keeps up if none of its replicas is further behind than this. */
-export const MAX_STANDBY_LAG_MS = 10_000
+/**
+ * A demoted broker keeps up if none of its replicas is further behind than this. It must be below `HEALTH.stuckAckMs`,
+ * or a broker that was just demoted for a hung disk would count.
+ */
+export const MAX_STANDBY_LAG_MS = 5_000
 
 /** The replication state of a partition. */
 export interface ReplicatedPartition {

@@ -20,3 +20,9 @@ it.each([true, false])(
   },
   120_000,
 )
+
+it('can-stop does not count on a broker that was just demoted for a hung disk', async () => {
+  const plan = drawPlan(409_469_790_285, 'maintenance')
+  expect(plan.maintenance).toMatchObject({ degradation: 'stalled-disk', degradedMs: 4_159 })
+  expect((await runPlan(plan)).violation).toBeNull()
+}, 120_000)
