@@ -83,8 +83,8 @@ export const SUITES: Readonly<Record<string, Settings>> = {
 export default defineConfig({
   test: {
     projects: Object.entries(SUITES).map(([name, settings]) => ({ test: { name, ...EVERY_SUITE, ...settings } })),
-    // Run two workers per core, because many tests spend their time waiting for processes, sockets and timeouts.
-    maxWorkers: 2 * availableParallelism(),
+    // One extra worker uses the time in which others wait. More would be slower, as each compiles the code again.
+    maxWorkers: availableParallelism() + 1,
     coverage: { include: [`${PACKAGES}/src/**/*.ts`], reporter: ['json'], reportOnFailure: true },
   },
 })

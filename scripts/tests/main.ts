@@ -34,7 +34,7 @@ npm run lint                 types of the tests, and the lint rules that need ty
   --since COMMIT         like --changed, for all changes since the branch left this commit
   --cpu-budget           also fails if a fast file uses too much CPU time
   --name PATTERN         only the tests whose names match this regular expression
-  --workers N            the number of test files at once (default: two for each core)
+  --workers N            the number of test files at once (default: one more than the cores)
   --coverage             prints the line coverage of each package, and writes coverage/coverage-final.json
   --times FILE           appends the seconds and the path of each test file
   --without-simulation   skips the simulated cluster
