@@ -13,6 +13,8 @@ import type { ScenarioDeps, ScenarioRun } from './scenario-run.ts'
 import { disableAutoDemotion, SteadyLoad } from './steady-load.ts'
 
 const S = 1_000_000
+/** How long the controller keeps trying to remove a voter. */
+const REMOVAL_TIMEOUT_US = 10 * S
 /** After an action, the quorum and the partitions that worked before must work again within this time. */
 const HARMLESS_US = 15 * S
 /** How long the operator keeps asking whether a node can stop. */
@@ -28,6 +30,8 @@ export class MaintenanceRun implements ScenarioRun {
   private repair = (): void => undefined
   /** Until this time, the degraded node may lose the records that it has acknowledged with acks=1. */
   private crashedUntilUs = 0
+  /** A voter removal that has timed out at the client can still take effect until this time. */
+  private removalPendingUntilUs = 0
 
   constructor(plan: MaintenancePlan, deps: ScenarioDeps) {
     this.plan = plan
@@ -130,7 +134,11 @@ export class MaintenanceRun implements ScenarioRun {
 
   private changeVoter({ quorum }: Admin, action: 'addVoter' | 'removeVoter', id: number): Promise<void> {
     const voter = { id, directoryId: this.directoryIds.get(id) as string }
-    if (action === 'removeVoter') return quorum.removeVoter(voter)
+    if (action === 'removeVoter')
+      return quorum.removeVoter(voter).catch((error: unknown) => {
+        this.removalPendingUntilUs = this.deps.schedule.nowUs + REMOVAL_TIMEOUT_US
+        throw error
+      })
     return quorum.addVoter({ ...voter, listeners: [{ name: 'CONTROLLER', host: hostOf(id), port: 9093 }] })
   }
 
@@ -225,6 +233,8 @@ export class MaintenanceRun implements ScenarioRun {
     })
     await load.pass(S)
     this.endCrash()
+    const pendingUs = this.removalPendingUntilUs - this.deps.schedule.nowUs
+    if (pendingUs > 0) await load.pass(pendingUs)
     await this.insist(async (admin) => {
       await disableAutoDemotion(admin)
       for (const { id } of demotedBrokers(invariants.image)) await admin.health.promote([id])
