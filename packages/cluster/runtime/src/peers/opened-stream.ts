@@ -11,11 +11,6 @@ import { runCallback } from './run-callback.ts'
 /** How long to wait for the peer's hello, and how long to wait for the peer to close its side after `close`. */
 const OPEN_TIMEOUT_MS = 5000
 const CLOSE_TIMEOUT_MS = 1000
-/**
- * These statuses leave a connection fit for new streams. CANCELLED does not: a server closes a connection on which too
- * many streams are reset, and all its other streams break.
- */
-const STREAM_STATUSES: ReadonlySet<status> = new Set([status.OK, status.FAILED_PRECONDITION])
 
 /** The channel and the gRPC method of a stream. */
 export interface StreamTarget {
@@ -100,7 +95,9 @@ export class OpenedStream implements PeerStream {
   private ended(end: StatusObject): void {
     clearTimeout(this.timeout)
     this.expected.forget()
-    if (!STREAM_STATUSES.has(end.code)) this.channel.retire()
+    // Only these statuses leave a connection fit for new streams. CANCELLED does not: a server closes a connection on
+    // which too many streams are reset, and all its other streams break.
+    if (end.code !== status.OK && end.code !== status.FAILED_PRECONDITION) this.channel.retire()
     this.channel.release()
     if (this.isEnded) return
     this.isEnded = true
