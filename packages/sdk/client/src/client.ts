@@ -13,6 +13,7 @@ import { GroupConsumer } from './group/group-consumer.ts'
 import type { GroupConsumerOptions } from './group/options.ts'
 import type { WorkGroupOptions } from './group/work-group-options.ts'
 import { WorkGroup } from './group/work-group.ts'
+import { HealthMonitor, type HealthSource } from './health/monitor.ts'
 import { abortSignal, callback, check, validOrDefaults, withDefaults } from './options.ts'
 import { type CreateSocket, PROCESS, withCustomSockets } from './process-world.ts'
 import type { ProducerOptions } from './producer/options.ts'
@@ -27,6 +28,7 @@ import { tlsConnector } from './security/tls.ts'
 import { type ClientLogger, createLog, LOGGER, withLoggedWarnings } from './telemetry/logger.ts'
 import type { ClientMetrics } from './telemetry/metrics.ts'
 import { OPEN_TELEMETRY, type OpenTelemetryApi } from './telemetry/open-telemetry.ts'
+import type { RateLimitedLog } from './telemetry/rate-limited-log.ts'
 import { type RequestEvent, Telemetry } from './telemetry/telemetry.ts'
 import { TRACE_OPTIONS, type TraceOptions, Tracing } from './telemetry/tracing.ts'
 import type { ClientWorld } from './world.ts'
@@ -247,6 +249,16 @@ export class Client implements AsyncDisposable {
     const { counts, consumerMemory, requests, lag } = this.cluster.options.telemetry
     const bufferedBytes = [...this.producers].reduce((sum, { stats }) => sum + stats.bufferedBytes, 0)
     return { ...counts, bufferedBytes, ...consumerMemory, requests, lag }
+  }
+
+  /** @internal Starts monitoring a worker that is built on this client. The worker must close the monitor. */
+  monitorHealth(source: HealthSource): HealthMonitor {
+    return new HealthMonitor(this.cluster, source)
+  }
+
+  /** @internal */
+  get warnings(): RateLimitedLog {
+    return this.cluster.warnings
   }
 
   /** Whether the client was created with `openTelemetry`. */

@@ -169,6 +169,7 @@ export type { Acknowledgement, QueueOptions, QueueRunOptions } from './queue/opt
 export type { Queue } from './queue/queue.ts'
 export { WorkGroup } from './group/work-group.ts'
 export type { WorkGroupMember, WorkGroupOptions, WorkPart } from './group/work-group-options.ts'
+export type { Health } from './health/monitor.ts'
 export type { ClientLogger } from './telemetry/logger.ts'
 export type { OpenTelemetryApi } from './telemetry/open-telemetry.ts'
 export type { TraceOptions } from './telemetry/tracing.ts'

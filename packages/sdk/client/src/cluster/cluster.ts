@@ -2,7 +2,9 @@ import { type Address, ErrorCode, MillraceError, scheduleTarget, ZERO_UUID } fro
 import type { Api } from '@millrace/protocol'
 import { closingSignal } from '../closing.ts'
 import { ConnectionError, KafkaError } from '../errors.ts'
+import { Outages } from '../health/outages.ts'
 import { withRetries, type RetryPolicy } from '../retry.ts'
+import { RateLimitedLog } from '../telemetry/rate-limited-log.ts'
 import type { Tracing } from '../telemetry/tracing.ts'
 import { type ClientWorld, inTurns } from '../world.ts'
 import { Bootstrap, type BootstrapOptions } from './bootstrap.ts'
@@ -36,6 +38,8 @@ export type LookupLimit = AbortSignal | Pick<RetryPolicy, 'signal' | 'timeoutMs'
 /** The client's metadata of the cluster: brokers, topics and partition leaders. */
 export class Cluster {
   readonly options: ClusterOptions
+  readonly outages: Outages
+  readonly warnings: RateLimitedLog
   private readonly pool: ConnectionPool
   /** Aborted when the client is closed. */
   readonly signal: AbortSignal
@@ -47,6 +51,8 @@ export class Cluster {
 
   constructor(options: ClusterOptions) {
     this.options = options
+    this.outages = new Outages(options.world, options.telemetry, () => this.refreshBrokers())
+    this.warnings = new RateLimitedLog(options.world)
     this.pool = new ConnectionPool(options)
     this.topics = new MetadataCache(options.world)
     this.signal = closingSignal(this.closing)

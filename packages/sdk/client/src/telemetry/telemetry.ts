@@ -136,6 +136,8 @@ const FORMATS = typed('millrace:client:format')
  */
 export const HANDLED = typed('millrace:client:handle')
 
+const HANDSHAKE: ReadonlySet<string> = new Set(['ApiVersions', 'SaslHandshake', 'SaslAuthenticate'])
+
 /** Reports a client's activity through counters, log entries and diagnostics channels. */
 export class Telemetry {
   readonly counts: ClientCounts = noCounts()
@@ -145,6 +147,8 @@ export class Telemetry {
   readonly buffers = new Set<{ readonly budget: { readonly bytes: number }; readonly blockedPartitions: number }>()
   /** The client's log, or null if no logger is configured. */
   readonly log: Log | null
+  /** The number of responses, without those that a client gets before it is authenticated. */
+  responses = 0
   private readonly histograms = new Map<string, RequestHistogram>()
   private readonly onRequest: ((event: RequestEvent) => void) | undefined
 
@@ -174,6 +178,7 @@ export class Telemetry {
     if (histogram === undefined) this.histograms.set(event.api, (histogram = new RequestHistogram(event.api)))
     histogram.add(event.durationMs, event.error !== null)
     if (event.error !== null) this.log?.('debug', 'request failed', { ...event })
+    else if (!HANDSHAKE.has(event.api)) this.responses++
     if (REQUESTS.hasSubscribers) REQUESTS.publish(event)
     // Defer the callback, so that application code does not run in the middle of the connection's state change.
     if (this.onRequest !== undefined) void Promise.resolve(event).then(this.onRequest)
