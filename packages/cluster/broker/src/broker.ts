@@ -1,4 +1,4 @@
-import type { Accepted, Done, Lane, PeerStream, Refusal, Steps, World } from '@millrace/base'
+import type { Accepted, Done, Lane, PeerStream, Refusal, StateReport, Steps, World } from '@millrace/base'
 import { type ClusterImage, leaderlessPartitions, originalReplicas } from '@millrace/metadata'
 import { firstProducerId } from '@millrace/settings'
 import type { Hello } from '@millrace/rpc'
@@ -24,7 +24,6 @@ import type { BrokerInspection } from './inspection.ts'
 import { LagService } from './lag/lag-service.ts'
 import { CurrentShareOffsets } from './lag/share-offsets.ts'
 import type { GroupLags } from './lag/types.ts'
-import type { StateUsage } from './state-budget.ts'
 import { Lifecycle } from './lifecycle.ts'
 import { brokerCounters, type BrokerStatus } from './metrics.ts'
 import { NodeStreams } from './node-streams/node-streams.ts'
@@ -41,6 +40,7 @@ import { ReplicaTicks } from './replicas/replica-ticks.ts'
 import type { BrokerReplica, ReplicaDeps } from './replicas/replica.ts'
 import { ServedReplicas } from './replicas/served-replicas.ts'
 import { ReplicationStreams } from './replication/replication-streams.ts'
+import { StateLedgers } from './state-ledgers.ts'
 import { type BrokerTiering, createTiering, computeRemoteSizes } from './tiering/broker-tiering.ts'
 import { Turn } from './turn.ts'
 import type { BrokerConfig, BrokerContext } from './types.ts'
@@ -79,7 +79,7 @@ export interface Broker {
   /** The consumer lag of the groups that this broker coordinates. */
   readonly lags: GroupLags
   /** Returns the use of each budget for state that clients create. */
-  stateUsage(): Readonly<Record<string, StateUsage>>
+  stateReports(): readonly StateReport[]
   /** Tiered storage, or null if `remote.log.storage.url` is not set. */
   readonly tiering: BrokerTiering | null
   /** Restore points. Null without `remote.log.storage.url`. */
@@ -139,6 +139,7 @@ class BrokerNode implements Broker, BrokerInspection {
     const turn = (this.turn = new Turn(host.timers))
     const { schedule, pending, responses } = turn
     const partitionLogger = new PartitionLogger(host.log, schedule)
+    const ledgers = new StateLedgers(host)
 
     // Build two wrappers around `host`, both with a `TrustedClock`. They differ when a log directory stalls:
     // `logWorld`, used for log I/O, waits for the disk to recover, while `world` fails fast.
@@ -172,7 +173,14 @@ class BrokerNode implements Broker, BrokerInspection {
     const replicas = new ServedReplicas({ config, clock, slots, membership, directories })
     const producerIds = createProducerIds(world, membership, tiering)
     const rebalanced = (rebalance: Rebalance): void => this.lags.rebalanced(rebalance)
-    this.coordinators = new Coordinators(env, { controller: membership, requests, replicas, producerIds, rebalanced })
+    this.coordinators = new Coordinators(env, {
+      controller: membership,
+      requests,
+      replicas,
+      producerIds,
+      ledgers,
+      rebalanced,
+    })
     const { groups, transactions, verifier, hanging, shareStates, sharePartitions } = this.coordinators
     const tasks = new PeriodicTasks(env, { clock, directories, hanging, lag, membership, slots, ticks })
     const expediteRetention = (): void => tasks.expediteRetention()
@@ -247,6 +255,7 @@ class BrokerNode implements Broker, BrokerInspection {
       sharePartitions,
       shareOffsets: new CurrentShareOffsets({ world, config, membership, slots, shareStates }),
       producerIds,
+      ledgers,
       failures: membership.failures,
       load: { lag, counters, disks: directories.list.map(({ logs }) => logs) },
       demotedFollowers: () => demotedFollowers(image, slots),
@@ -330,9 +339,8 @@ class BrokerNode implements Broker, BrokerInspection {
     return hello.purpose === 'offsets' ? this.lags.accept(hello, stream) : this.streams.accept(hello, lane, stream)
   }
 
-  stateUsage(): Readonly<Record<string, StateUsage>> {
-    const { groups, transactions } = this.coordinators
-    return { groups: groups.budget.usage(), transactional_ids: transactions.budget.usage() }
+  stateReports(): readonly StateReport[] {
+    return this.context.ledgers.reports()
   }
 
   status(): BrokerStatus {

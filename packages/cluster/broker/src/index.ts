@@ -28,3 +28,4 @@ export { type AbortedTransaction, decodeTransactionRecord, TransactionStatus } f
 export type { BrokerTiering } from './tiering/broker-tiering.ts'
 export { ReplicaProducers } from './replicas/replica-producers.ts'
 export { CREATION_WAIT_US } from './replicas/served-replicas.ts'
+export { StateLedgers } from './state-ledgers.ts'

@@ -1,4 +1,4 @@
-import type { Address, Done, ErrorCode, Histogram, IoError, Timer, Uuid, World } from '@millrace/base'
+import type { Address, Done, ErrorCode, Histogram, IoError, StateOwner, Timer, Uuid, World } from '@millrace/base'
 import type { GroupRequest, GroupView, Reply } from '@millrace/groups'
 import { type ClusterImage, type PartitionImage, type TopicClosure } from '@millrace/metadata'
 import type { MirrorSource } from '@millrace/settings'
@@ -9,6 +9,7 @@ import type { BrokerFailures } from './controller-link/broker-failures.ts'
 import type { ProducerIdBlocks } from './controller-link/producer-id-blocks.ts'
 import type { AppendCallback, AppendProgress } from './replicas/produce-queue.ts'
 import type { SharePartitions, ShareStates } from './share/types.ts'
+import type { StateLedgers } from './state-ledgers.ts'
 import type { ShareOffsets } from './lag/types.ts'
 import type { ProducedTransaction, ReplicaTransactions, Transactions } from './transactions/types.ts'
 import type { RemoteSizes } from './tiering/status.ts'
@@ -377,7 +378,7 @@ export interface GroupCall<R> {
   /** Whether to wait a few seconds for a loading coordinator, instead of failing immediately. */
   readonly waitsForLoading?: boolean
   /** The client that is charged if the request creates state. Without one, the request is exempt from the budget. */
-  readonly client?: string | null
+  readonly client?: StateOwner | null
   /**
    * How many bytes of the request the coordinator will keep in memory. If the memory limit for group members is
    * reached, a large request fails with a retriable error.
@@ -456,6 +457,7 @@ export interface BrokerContext {
   readonly shareOffsets: ShareOffsets
   readonly sharePartitions: SharePartitions
   readonly producerIds: ProducerIdBlocks
+  readonly ledgers: StateLedgers
   readonly failures: BrokerFailures
   readonly load: BrokerLoad
   /** Returns the sizes of a replica's remote tier, or null if its topic is not tiered. */

@@ -43,6 +43,10 @@ export class GroupRegistry {
     this.names = new TopicNames(context.topics)
   }
 
+  get size(): number {
+    return this.groups.size
+  }
+
   get stateBytes(): number {
     return this.bytes
   }

@@ -65,6 +65,8 @@ export interface RebalanceCause {
 export interface GroupShard extends CoordinatorMachine<GroupRequest> {
   /** The approximate heap size of the groups and their committed offsets. */
   readonly stateBytes: number
+  /** The number of groups. */
+  readonly size: number
   loaded(nowMs: number, wallMs?: number): GroupDecision
   handle(request: GroupRequest, nowMs: number, wallMs?: number): GroupDecision
   /** Times out sessions and rebalances, removes expired offsets, and reacts to changed topics. */

@@ -60,6 +60,10 @@ class Shard implements GroupShard {
     this.topicsVersion = topics.version
   }
 
+  get size(): number {
+    return this.registry.size
+  }
+
   get stateBytes(): number {
     return this.registry.stateBytes
   }

@@ -1,6 +1,6 @@
 import { ErrorCode, LONG_MAX } from '@millrace/base'
 import type { Clock, World } from '@millrace/base'
-import { BrokerFailures, ProducerIdBlocks } from '@millrace/broker'
+import { BrokerFailures, ProducerIdBlocks, StateLedgers } from '@millrace/broker'
 import type { BrokerConfig, BrokerContext, ControllerLink, ForwardRequest, Groups, Replicas } from '@millrace/broker'
 import { BufferPool } from '../src/fetch/buffer-pool.ts'
 import { FetchSessionCache, sessionSlots } from '../src/fetch/fetch-session-cache.ts'
@@ -97,6 +97,7 @@ export class FakeBroker implements BrokerContext {
   /** A pool that overwrites returned buffers, so that any use after release fails the test. */
   readonly buffers: BufferPool
   readonly fetchSessions: FetchSessionCache
+  readonly ledgers: StateLedgers
   readonly failures: BrokerFailures
   readonly clock: Clock
   readonly brokerId = 1
@@ -106,6 +107,7 @@ export class FakeBroker implements BrokerContext {
 
   constructor(world: World, properties: Readonly<Record<string, string>> = {}, change: Partial<BrokerConfig> = {}) {
     this.world = world
+    this.ledgers = new StateLedgers(world)
     this.controller = new FakeController(world)
     this.producerIds = new ProducerIdBlocks(this.controller)
     this.fetchSessions = new FetchSessionCache(world, sessionSlots(new Map(Object.entries(properties))))

@@ -6,6 +6,7 @@ import type { ProducerIdBlocks } from '../controller-link/producer-id-blocks.ts'
 import type { BrokerEnv } from '../env.ts'
 import { DeadLetterWriter } from '../share/dead-letters/dead-letter-writer.ts'
 import { LeaderSharePartitions } from '../share/share-partitions.ts'
+import type { StateLedgers } from '../state-ledgers.ts'
 import { HangingTransactions } from '../transactions/hanging-transactions.ts'
 import { writeMarker, writeMarkers } from '../transactions/marker-requests.ts'
 import { MarkerWriter } from '../transactions/marker-writer.ts'
@@ -27,6 +28,7 @@ interface CoordinatorsDeps {
   readonly requests: BrokerRequests
   readonly replicas: Replicas
   readonly producerIds: ProducerIdBlocks
+  readonly ledgers: StateLedgers
   readonly rebalanced: (rebalance: Rebalance) => void
 }
 
@@ -43,18 +45,18 @@ export class Coordinators {
   readonly verifier: TransactionVerifier
   readonly hanging: HangingTransactions
 
-  constructor(env: BrokerEnv, { controller, requests, replicas, producerIds, rebalanced }: CoordinatorsDeps) {
+  constructor(env: BrokerEnv, { controller, requests, replicas, producerIds, ledgers, rebalanced }: CoordinatorsDeps) {
     const { world, config } = env
     const { image } = controller
     const serving = (): boolean => controller.serving()
-    const broker: CoordinatorBroker = { world, config, image, controller, serving }
+    const broker: CoordinatorBroker = { world, config, image, controller, serving, ledgers }
 
     this.share = new ShareCoordinator(broker, requests)
     const states = (this.shareStates = new ShareStatePersister(world.timers, requests, this.share))
     const deadLetters = new DeadLetterWriter({ world, config, image, controller, serving, replicas, requests })
     this.sharePartitions = new LeaderSharePartitions({ world, config, image, replicas, states, deadLetters })
 
-    this.groups = new GroupCoordinator({ world, config, image, controller, serving, shareStates: states, rebalanced })
+    this.groups = new GroupCoordinator({ ...broker, shareStates: states, rebalanced })
 
     const endTransactions: Transactions['writeMarkers'] = (request, respond) =>
       writeMarkers({ replicas, groups: this.groups }, request, respond)

@@ -1,4 +1,4 @@
-import type { ErrorCode, Reply } from '@millrace/base'
+import type { ErrorCode, Reply, StateOwner } from '@millrace/base'
 import type { AppendCallback } from '../replicas/produce-queue.ts'
 import type { PartitionImage } from '@millrace/metadata'
 import type { WriteTxnMarkersRequest, WriteTxnMarkersResponse } from '@millrace/protocol'
@@ -13,7 +13,7 @@ export interface TransactionCall<R> {
   /** Whether to wait a few seconds for a loading coordinator, instead of failing immediately. */
   readonly waitsForLoading?: boolean
   /** The client that is charged if the request creates state. Without one, the request is exempt from the budget. */
-  readonly client?: string | null
+  readonly client?: StateOwner | null
   request(reply: Reply<R>): TransactionRequest
   completed(response: R): void
   /** Called with COORDINATOR_LOAD_IN_PROGRESS, COORDINATOR_NOT_AVAILABLE, NOT_COORDINATOR or UNKNOWN_SERVER_ERROR. */

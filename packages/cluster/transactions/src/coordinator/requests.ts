@@ -141,6 +141,8 @@ export interface TransactionView extends TransactionalProducer {
 export interface TransactionShard extends CoordinatorMachine<TransactionRequest> {
   /** The approximate heap size of the transactional IDs. */
   readonly stateBytes: number
+  /** The number of transactional IDs. */
+  readonly size: number
   /**
    * Returns live views of all transactions. Do not store them, because they change as the coordinator's state changes.
    */

@@ -96,6 +96,10 @@ class Shard implements TransactionShard {
     this.expiry = new IdExpiry(config, this.all)
   }
 
+  get size(): number {
+    return this.all.size
+  }
+
   get stateBytes(): number {
     return this.all.size * ID_BYTES + 2 * this.idCharacters
   }

@@ -1,9 +1,13 @@
-/** The heap that a broker spends on the state that clients leave behind, in bytes. */
-export interface StateBudgets {
-  readonly groups: number
-  readonly transactionalIds: number
+/** The kinds of state that clients leave behind on a broker. */
+export const STATE_KINDS = ['producers', 'groups', 'transactionalIds', 'queues', 'topics'] as const
+export type StateKind = (typeof STATE_KINDS)[number]
+
+/** The heap that a broker spends on each kind of state, in bytes. */
+export interface StateBudgets extends Readonly<Record<StateKind, number>> {
   /** The memory for the lag history and the metric series of groups. */
   readonly lagMonitoring: number
+  /** A coordinator loads stored state beyond its own budget as long as all kinds together stay below this size. */
+  readonly total: number
 }
 
 /** The heap size that Node chooses on a large machine. */
@@ -14,15 +18,23 @@ const current = divideHeap(DEFAULT_HEAP_BYTES)
 /** The current budgets. They can change, so read them at the point of use. */
 export const STATE_BUDGETS: StateBudgets = current
 
-/** Sizes `STATE_BUDGETS` for a heap, until the result is disposed. */
-export function limitState(heapBytes: number): Disposable {
+/** Sizes `STATE_BUDGETS` for a heap, until the result is disposed. `overrides` replaces single budgets. */
+export function limitState(heapBytes = DEFAULT_HEAP_BYTES, overrides: Partial<StateBudgets> = {}): Disposable {
   const before = { ...current }
-  Object.assign(current, divideHeap(heapBytes))
+  Object.assign(current, divideHeap(heapBytes), overrides)
   return { [Symbol.dispose]: () => void Object.assign(current, before) }
 }
 
-/** The shares of coordinators are small, because a failover can double their state, and cannot be refused. */
+/** The shares add up to more than `total`, because a flood stops at the soft limit of its budget. */
 function divideHeap(heapBytes: number): StateBudgets {
   const eighth = Math.floor(heapBytes / 8)
-  return { groups: eighth, transactionalIds: eighth, lagMonitoring: 2 * eighth }
+  return {
+    producers: eighth,
+    groups: 2 * eighth,
+    transactionalIds: eighth,
+    queues: eighth,
+    topics: 2 * eighth,
+    lagMonitoring: 2 * eighth,
+    total: 4 * eighth,
+  }
 }

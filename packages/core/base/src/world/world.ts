@@ -1,3 +1,4 @@
+import type { StateBudgets } from '../memory/state-budgets.ts'
 import type { Address } from '../net/address.ts'
 import type { OpenObjectStore } from './object-store.ts'
 import type { Entry, HardState } from './raft-entry.ts'
@@ -28,6 +29,8 @@ export interface World {
   readonly raftStore: RaftStoreFactory
   readonly compute: Compute
   readonly log: Logger
+  /** Replaces some of `STATE_BUDGETS` for this node. The simulator draws small ones. */
+  readonly stateBudgets?: Partial<StateBudgets>
   /** Returns the process's CPU time and its event loop's busy time. Present only if the node has its own process. */
   processTimes?(): { readonly cpuMs: number; readonly busyMs: number }
   /** Called after each step of a state machine. Only the simulator implements it, to check the machine's invariants. */

@@ -13,10 +13,11 @@ const UNMONITORED = gauge('millrace_broker_unmonitored_groups', [], 'Groups that
 
 /** Adds the metrics of the budgets for state that clients create. */
 export function addBudgetMetrics(into: Exposition, broker: Broker): void {
-  for (const [kind, { usedBytes, budgetBytes, refusals }] of Object.entries(broker.stateUsage())) {
+  for (const { kind: name, usedBytes, budgetBytes, rejected } of broker.stateReports()) {
+    const kind = name === 'transactionalIds' ? 'transactional_ids' : name
     into.add(USED, [kind], usedBytes)
     into.add(BUDGET, [kind], budgetBytes)
-    into.add(REFUSALS, [kind], refusals)
+    into.add(REFUSALS, [kind], rejected)
   }
   into.add(UNMONITORED, [], broker.lags.unmonitored)
 }

@@ -1,16 +1,17 @@
-import { ErrorCode, STATE_BUDGETS } from '@millrace/base'
+import { ErrorCode } from '@millrace/base'
 import type { GroupRequest, GroupShard } from '@millrace/groups'
 import type { CoordinatorBudget } from '../runtime/coordinator-runtime.ts'
 
 /** The budget for groups and their offsets. It refuses only new groups, so existing applications can restart. */
 export const GROUP_BUDGET: CoordinatorBudget<GroupRequest, GroupShard> = {
-  name: 'groups',
-  fix: 'make the top client reuse its group ID and run millrace group prune, or add memory',
+  kind: 'groups',
   error: ErrorCode.GROUP_MAX_SIZE_REACHED,
-  budgetBytes: () => STATE_BUDGETS.groups,
   usedBytes: (machine) => machine.stateBytes,
-  newId: (machine, request) =>
-    'groupId' in request && mayCreateGroup(request) && machine.group(request.groupId) === null ? request.groupId : null,
+  count: (machine) => machine.size,
+  claim: (machine, request) =>
+    'groupId' in request && mayCreateGroup(request) && machine.group(request.groupId) === null
+      ? { name: request.groupId, bytes: 7000 }
+      : null,
 }
 
 /** A former member of a missing group creates nothing, and must get the usual error, which makes it join again. */

@@ -25,7 +25,6 @@ import type { PartitionImage } from '@millrace/metadata'
 import type { ProducerIdentity } from '@millrace/transactions'
 import type { MetadataDelta } from '../../controller-link/metadata-delta.ts'
 import type { SharePartitionKey, ShareStates } from '../../share/types.ts'
-import type { StateBudget } from '../../state-budget.ts'
 import type { ProducedTransaction, TransactionMarker } from '../../transactions/types.ts'
 import type { GroupCall, Groups, ListedGroups } from '../../types.ts'
 import type { CoordinatedReplica } from '../runtime/coordinated-replica.ts'
@@ -102,10 +101,6 @@ export class GroupCoordinator implements Groups {
       decided: (decision) => this.report(decision),
       loaded: (shard) => this.removeOffsetsOfMissing(shard),
     })
-  }
-
-  get budget(): StateBudget {
-    return this.runtime.budget as StateBudget
   }
 
   get time(): SteadyTime {

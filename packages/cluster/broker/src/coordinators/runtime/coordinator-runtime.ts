@@ -1,6 +1,13 @@
-import { type CoordinatorMachine, ErrorCode, sum, type World } from '@millrace/base'
+import {
+  type CoordinatorMachine,
+  ErrorCode,
+  type StateClaim,
+  type StateKind,
+  type StateOwner,
+  type World,
+} from '@millrace/base'
 import type { PartitionImage } from '@millrace/metadata'
-import { StateBudget, type StateKind } from '../../state-budget.ts'
+import type { StateLedgers } from '../../state-ledgers.ts'
 import type { CoordinatedReplica } from './coordinated-replica.ts'
 import { InternalTopic, type InternalTopicBroker, type InternalTopicSettings } from './internal-topic.ts'
 import { Shard, type ShardHost } from './shard.ts'
@@ -11,15 +18,19 @@ import { WorkQueue } from './work-queue.ts'
 export interface CoordinatorBroker extends InternalTopicBroker {
   /** Whether the broker is registered and has not just been paused. */
   serving(): boolean
+  /** Without ledgers, the coordinator's state has no limit. */
+  readonly ledgers?: StateLedgers
 }
 
 /** Limits the state that clients create in all shards of a coordinator. */
-export interface CoordinatorBudget<Request, Machine> extends Omit<StateKind, 'usedBytes'> {
+export interface CoordinatorBudget<Request, Machine> {
+  readonly kind: StateKind
   /** The error for a refused request. */
   readonly error: ErrorCode
   usedBytes(machine: Machine): number
-  /** Returns the group or transactional ID that the request would create, or null if it creates none. */
-  newId(machine: Machine, request: Request): string | null
+  count(machine: Machine): number
+  /** Returns the memory that the request would add, or null if it adds none. */
+  claim(machine: Machine, request: Request): Omit<StateClaim, 'owner'> | null
 }
 
 /** What distinguishes one kind of coordinator from the others. */
@@ -48,7 +59,6 @@ export class CoordinatorRuntime<Request, Machine extends CoordinatorMachine<Requ
   readonly world: World
   readonly time: SteadyTime
   readonly replays: WorkQueue
-  readonly budget: StateBudget | null
   private readonly broker: CoordinatorBroker
   private readonly kind: CoordinatorKind<Request, Machine>
   private readonly topic: InternalTopic
@@ -61,7 +71,12 @@ export class CoordinatorRuntime<Request, Machine extends CoordinatorMachine<Requ
     this.time = new SteadyTime(broker.world.clock)
     this.replays = new WorkQueue(broker.world.timers)
     this.topic = new InternalTopic(broker, kind.topic)
-    this.budget = kind.budget === undefined ? null : this.createBudget(kind.budget)
+    const { budget } = kind
+    if (budget === undefined) return
+    broker.ledgers?.track(budget.kind, {
+      usedBytes: () => this.total((machine) => budget.usedBytes(machine)),
+      count: () => this.total((machine) => budget.count(machine)),
+    })
   }
 
   /** The shards on this broker, including those that are loading. */
@@ -133,19 +148,20 @@ export class CoordinatorRuntime<Request, Machine extends CoordinatorMachine<Requ
     this.byPartition.clear()
   }
 
-  private createBudget(budget: CoordinatorBudget<Request, Machine>): StateBudget {
-    const usedBytes = (): number =>
-      sum(Array.from(this.shards(), ({ machine }) => (machine === null ? 0 : budget.usedBytes(machine))))
-    return new StateBudget(this.world, { ...budget, usedBytes })
+  private total(measure: (machine: Machine) => number): number {
+    let total = 0
+    for (const { machine } of this.shards()) if (machine !== null) total += measure(machine)
+    return total
   }
 
   // Methods called by the shards.
 
-  admit(machine: Machine, request: Request, client: string | null): ErrorCode {
+  admit(machine: Machine, request: Request, owner: StateOwner | null): ErrorCode {
     const { budget } = this.kind
-    if (budget === undefined || client === null) return ErrorCode.NONE
-    const id = budget.newId(machine, request)
-    return id === null || this.budget?.admit(id, client) === true ? ErrorCode.NONE : budget.error
+    if (budget === undefined || owner === null) return ErrorCode.NONE
+    const claim = budget.claim(machine, request)
+    const isRefused = claim !== null && this.broker.ledgers?.admit(budget.kind, { ...claim, owner }) === false
+    return isRefused ? budget.error : ErrorCode.NONE
   }
 
   get commitTimeoutMs(): number {

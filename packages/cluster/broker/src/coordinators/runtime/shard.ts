@@ -4,6 +4,7 @@ import {
   type Decision,
   ErrorCode,
   type Reply,
+  type StateOwner,
   type TransactionalRecords,
   type World,
   assert,
@@ -35,7 +36,7 @@ export interface ShardRequest<Request, R> extends Requester<R> {
    */
   readonly waitsForLoading?: boolean
   /** The client that is charged if the request creates state. Without one, the request is exempt from the budget. */
-  readonly client?: string | null
+  readonly client?: StateOwner | null
   /** Creates the request for the state machine. */
   request(reply: Reply<R>): Request
 }
@@ -48,7 +49,7 @@ export interface ShardHost<Request, Machine extends CoordinatorMachine<Request>>
   readonly commitTimeoutMs: number
   createMachine(): Machine
   /** Returns an error if the request would create state for which there is no room. */
-  admit(machine: Machine, request: Request, client: string | null): ErrorCode
+  admit(machine: Machine, request: Request, client: StateOwner | null): ErrorCode
   /** False while the broker is starting or recovering from a pause. */
   isServing(): boolean
   /** Called with each result of the state machine, before its records are appended. */

@@ -1,4 +1,4 @@
-import { ErrorCode, STATE_BUDGETS, TRANSACTION_STATE_TOPIC } from '@millrace/base'
+import { ErrorCode, TRANSACTION_STATE_TOPIC } from '@millrace/base'
 import { groupPartition } from '@millrace/groups'
 import type { PartitionImage } from '@millrace/metadata'
 import {
@@ -11,7 +11,6 @@ import {
 } from '@millrace/transactions'
 import { brokerConfigValue, parseInteger, type Properties } from '@millrace/settings'
 import type { ProducerIdBlocks } from '../../controller-link/producer-id-blocks.ts'
-import type { StateBudget } from '../../state-budget.ts'
 import type { MarkerWriter } from '../../transactions/marker-writer.ts'
 import type { TransactionCall, Transactions } from '../../transactions/types.ts'
 import type { CoordinatedReplica } from '../runtime/coordinated-replica.ts'
@@ -35,13 +34,12 @@ const COMMIT_TIMEOUT_MS = 25_000
 
 /** New IDs get an error that clients retry. Old IDs are never evicted, because Flink needs them to recover. */
 const ID_BUDGET: CoordinatorBudget<TransactionRequest, TransactionShard> = {
-  name: 'transactional IDs',
-  fix: 'make the top client reuse its transactional ID and lower transactional.id.expiration.ms, or add memory',
+  kind: 'transactionalIds',
   error: ErrorCode.COORDINATOR_LOAD_IN_PROGRESS,
-  budgetBytes: () => STATE_BUDGETS.transactionalIds,
   usedBytes: (machine) => machine.stateBytes,
-  newId: (machine, { kind, transactionalId }) =>
-    kind === 'initProducer' && machine.transaction(transactionalId) === null ? transactionalId : null,
+  count: (machine) => machine.size,
+  claim: (machine, { kind, transactionalId: name }) =>
+    kind === 'initProducer' && machine.transaction(name) === null ? { name, bytes: 600 + 2 * name.length } : null,
 }
 
 /** Coordinates the transactional IDs stored in the `__transaction_state` partitions that this broker leads. */
@@ -67,10 +65,6 @@ export class TransactionCoordinator implements Transactions {
           writeMarkers: (ended) => this.endEverywhere(ended),
         }),
     })
-  }
-
-  get budget(): StateBudget {
-    return this.runtime.budget as StateBudget
   }
 
   submit<R>(call: TransactionCall<R>): () => void {

@@ -28,6 +28,7 @@ export class FakeShard implements GroupShard {
   /** The size of the member metadata that each group reports. */
   memberBytes = 0
   readonly stateBytes = 0
+  readonly size = 0
   /** The deleted partitions, formatted as `<topic>/<first partition>`. */
   readonly gone: string[] = []
   parked: CoordinatorResponse[] = []
