@@ -110,6 +110,8 @@ export interface TransactionsConfig {
 export interface TransactionsHost {
   /** Returns an unused producer ID, or null while none is available. */
   takeProducerId(): number | null
+  /** Whether an open transaction may grow to this size. Without this method, there is no limit. */
+  hasRoomFor?(transactionalId: string, bytes: number): boolean
   /**
    * Writes the markers, and sends `markersWritten` once all are committed. The state machine repeats the call
    * periodically in case it was lost, so a duplicate call for the same producer ID and epoch must change nothing.
@@ -141,6 +143,8 @@ export interface TransactionView extends TransactionalProducer {
 export interface TransactionShard extends CoordinatorMachine<TransactionRequest> {
   /** The approximate heap size of the transactional IDs. */
   readonly stateBytes: number
+  /** The part of `stateBytes` that the partitions of open transactions take. */
+  readonly openBytes: number
   /** The number of transactional IDs. */
   readonly size: number
   /**

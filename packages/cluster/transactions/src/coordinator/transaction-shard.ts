@@ -18,6 +18,7 @@ import type {
   VerifyPartitions,
 } from './requests.ts'
 import { errorResult, RAISES_EPOCH, toInitResult, Transaction, withPartitions } from './transaction.ts'
+import { partitionsBytes, transactionalIdBytes } from './transaction-memory.ts'
 import {
   decodeTransactionRecord,
   encodeTransactionRecord,
@@ -31,8 +32,6 @@ const { Empty, Ongoing, PrepareCommit, PrepareAbort, CompleteCommit, CompleteAbo
 
 /** The maximum length of a transactional ID in characters. It must fit into a record key of 32,767 bytes. */
 const MAX_ID_LENGTH = 10_000
-/** The approximate heap size of an idle transactional ID, without its text. */
-const ID_BYTES = 600
 
 /** Collects the output of one call to the state machine. `dateMs` is the wall-clock time for timestamps in the log. */
 class TransactionDecisionBuilder extends DecisionBuilder<TransactionRecord> {
@@ -88,7 +87,8 @@ class Shard implements TransactionShard {
   private readonly open = new Set<Transaction>()
   private readonly expiry: IdExpiry
   private timeoutCheckMs = 0
-  private idCharacters = 0
+  private idBytes = 0
+  openBytes = 0
 
   constructor(config: TransactionsConfig, host: TransactionsHost) {
     this.config = config
@@ -101,7 +101,7 @@ class Shard implements TransactionShard {
   }
 
   get stateBytes(): number {
-    return this.all.size * ID_BYTES + 2 * this.idCharacters
+    return this.idBytes + this.openBytes
   }
 
   get nextDueMs(): number {
@@ -195,18 +195,24 @@ class Shard implements TransactionShard {
   private apply({ transactionalId, state }: TransactionRecord): void {
     const known = this.all.get(transactionalId)
     if (known !== undefined && known.producerId !== state?.producerId) this.byProducer.delete(known.producerId)
+    if (known !== undefined) this.count(known, -1)
     if (state === null) {
-      if (this.all.delete(transactionalId)) this.idCharacters -= transactionalId.length
+      this.all.delete(transactionalId)
       if (known !== undefined) this.open.delete(known)
       return
     }
     const transaction = known ?? new Transaction(transactionalId, state)
     transaction.replay(state)
-    if (known === undefined) this.idCharacters += transactionalId.length
+    this.count(transaction, 1)
     this.all.set(transactionalId, transaction)
     this.byProducer.set(state.producerId, transaction)
     if (transaction.isOpen) this.open.add(transaction)
     else this.open.delete(transaction)
+  }
+
+  private count({ transactionalId, log }: Transaction, sign: 1 | -1): void {
+    this.idBytes += sign * transactionalIdBytes(transactionalId, log)
+    this.openBytes += sign * partitionsBytes(log.partitions)
   }
 
   /** Writes the next state. Fields that are not in `change` keep their values. */
@@ -330,6 +336,8 @@ class Shard implements TransactionShard {
     if (missing.length === 0) return ErrorCode.NONE
     if (this.open.size === 0) this.timeoutCheckMs = out.nowMs + this.config.timeoutCheckMs
     const partitions = withPartitions(isFirst ? [] : transaction.partitions, missing)
+    if (this.host.hasRoomFor?.(request.transactionalId, partitionsBytes(partitions)) === false)
+      return ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
     const startMs = isFirst ? out.dateMs : transaction.startMs
     const openMs = isFirst ? 0 : (transaction.log.openMs ?? 0)
     const clientVersion = request.raisesEpoch ? RAISES_EPOCH : 0

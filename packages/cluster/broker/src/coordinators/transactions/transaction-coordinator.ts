@@ -1,8 +1,9 @@
-import { ErrorCode, TRANSACTION_STATE_TOPIC } from '@millrace/base'
+import { ErrorCode, RateLimitedLog, TRANSACTION_STATE_TOPIC } from '@millrace/base'
 import { groupPartition } from '@millrace/groups'
 import type { PartitionImage } from '@millrace/metadata'
 import {
   createTransactionShard,
+  transactionalIdBytes,
   type TransactionMarkers,
   type TransactionRequest,
   type TransactionShard,
@@ -32,6 +33,13 @@ export interface TransactionCoordinatorDeps {
  */
 const COMMIT_TIMEOUT_MS = 25_000
 
+/** The partitions of open transactions may take this share of the budget for transactional IDs. */
+const OPEN_SHARE = 0.5
+/** One transaction may take this share of what is left of that, so that large ones leave room for smaller ones. */
+const TRANSACTION_SHARE = 0.25
+/** A transaction of this size, with about two topics, is never refused. */
+const SMALL_TRANSACTION_BYTES = 1024
+
 /** New IDs get an error that clients retry. Old IDs are never evicted, because Flink needs them to recover. */
 const ID_BUDGET: CoordinatorBudget<TransactionRequest, TransactionShard> = {
   kind: 'transactionalIds',
@@ -39,19 +47,23 @@ const ID_BUDGET: CoordinatorBudget<TransactionRequest, TransactionShard> = {
   usedBytes: (machine) => machine.stateBytes,
   count: (machine) => machine.size,
   claim: (machine, { kind, transactionalId: name }) =>
-    kind === 'initProducer' && machine.transaction(name) === null ? { name, bytes: 600 + 2 * name.length } : null,
+    kind === 'initProducer' && machine.transaction(name) === null ? { name, bytes: transactionalIdBytes(name) } : null,
 }
 
 /** Coordinates the transactional IDs stored in the `__transaction_state` partitions that this broker leads. */
 export class TransactionCoordinator implements Transactions {
   readonly writeMarkers: Transactions['writeMarkers']
   private readonly markers: MarkerWriter
+  private readonly broker: CoordinatorBroker
+  private readonly log: RateLimitedLog
   private readonly runtime: CoordinatorRuntime<TransactionRequest, TransactionShard>
 
   constructor({ broker, producerIds, markers, endTransactions }: TransactionCoordinatorDeps) {
     const { properties } = broker.config
     const config = transactionsConfig(properties)
     this.markers = markers
+    this.broker = broker
+    this.log = new RateLimitedLog(broker.world.log, broker.world.clock)
     this.writeMarkers = endTransactions
     this.runtime = new CoordinatorRuntime(broker, {
       topic: transactionTopicSettings(properties),
@@ -62,6 +74,7 @@ export class TransactionCoordinator implements Transactions {
       createMachine: () =>
         createTransactionShard(config, {
           takeProducerId: () => producerIds.take(),
+          hasRoomFor: (transactionalId, bytes) => this.hasRoomFor(transactionalId, bytes),
           writeMarkers: (ended) => this.endEverywhere(ended),
         }),
     })
@@ -120,6 +133,21 @@ export class TransactionCoordinator implements Transactions {
 
   end(): void {
     this.runtime.end()
+  }
+
+  /**
+   * Limits the growth of open transactions. The ledger does not, because partition leaders add partitions without
+   * naming the client, and because the memory is returned at the end of each transaction.
+   */
+  private hasRoomFor(transactionalId: string, bytes: number): boolean {
+    if (bytes <= SMALL_TRANSACTION_BYTES) return true
+    let freeBytes = OPEN_SHARE * (this.broker.ledgers?.budgetBytes('transactionalIds') ?? Infinity)
+    for (const { machine } of this.runtime.shards()) freeBytes -= machine?.openBytes ?? 0
+    if (bytes <= TRANSACTION_SHARE * freeBytes) return true
+    const event =
+      'a transaction cannot add partitions, because open transactions fill their memory budget: find abandoned ones with millrace transaction list --state ongoing, or add memory'
+    this.log.warn('open', { transactionalId: transactionalId.slice(0, 249), bytes, freeBytes }, event)
+    return false
   }
 
   private endEverywhere(ended: TransactionMarkers): void {

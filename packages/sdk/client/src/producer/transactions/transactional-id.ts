@@ -244,6 +244,7 @@ export class TransactionalId implements ProducerIds {
         transactionTimeoutMs,
         ...this.producer,
       })
+      if (found.errorCode === ErrorCode.COORDINATOR_LOAD_IN_PROGRESS) throw notReadyError(this.name)
       if (!OUTDATED.has(found.errorCode)) checkResponse(found, this.name)
       this.protocol = connection.feature('transaction.version') >= 2 ? PRESENT : OLD
       return found
@@ -334,4 +335,12 @@ export class TransactionalId implements ProducerIds {
     )
     await committed.confirm?.()
   }
+}
+
+/** InitProducerId has no error message, and a full budget shares its code with loading, which all clients retry. */
+function notReadyError(name: string): KafkaError {
+  const why = 'the coordinator is still loading, or refuses new transactional IDs to stay within their memory budget'
+  const fix =
+    'Reuse one transactionalId for each instance of the application. Run millrace doctor to see which client creates the most, and millrace transaction prune to delete idle IDs.'
+  return Object.assign(new KafkaError(ErrorCode.COORDINATOR_LOAD_IN_PROGRESS, name, why), { fix })
 }
