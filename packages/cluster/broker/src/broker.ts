@@ -32,6 +32,7 @@ import { PeriodicTasks } from './periodic-tasks.ts'
 import { acceptRelay } from './relay/relay.ts'
 import { FullDirectories } from './replicas/full-directories.ts'
 import { Handovers } from './replicas/handovers.ts'
+import { ProducerBudget } from './producers/producer-budget.ts'
 import { ReplicaProducers } from './replicas/replica-producers.ts'
 import { ReplicaReads } from './replicas/replica-reads.ts'
 import { ReplicaSet } from './replicas/replica-set.ts'
@@ -140,13 +141,14 @@ class BrokerNode implements Broker, BrokerInspection {
     const { schedule, pending, responses } = turn
     const partitionLogger = new PartitionLogger(host.log, schedule)
     const ledgers = new StateLedgers(host)
+    const producerBudget = new ProducerBudget(host, ledgers)
 
     // Build two wrappers around `host`, both with a `TrustedClock`. They differ when a log directory stalls:
     // `logWorld`, used for log I/O, waits for the disk to recover, while `world` fails fast.
     const clock = (this.clock = new TrustedClock(host, config.nodeId))
     const logWorld = Object.create(host, { clock: { value: clock } }) as World
     const logEnv: BrokerEnv = { world: logWorld, config, counters, partitionLogger, schedule }
-    const directories = new LogDirectories(logEnv, () => new ReplicaProducers())
+    const directories = new LogDirectories(logEnv, () => new ReplicaProducers(producerBudget.memory))
     const world = Object.create(logWorld, { disk: { value: failFastDisk(host.disk, directories.list) } }) as World
     const env: BrokerEnv = { world, config, counters, partitionLogger, schedule }
 
@@ -182,7 +184,7 @@ class BrokerNode implements Broker, BrokerInspection {
       rebalanced,
     })
     const { groups, transactions, verifier, hanging, shareStates, sharePartitions } = this.coordinators
-    const tasks = new PeriodicTasks(env, { clock, directories, hanging, lag, membership, slots, ticks })
+    const tasks = new PeriodicTasks(env, { clock, directories, hanging, lag, membership, producerBudget, slots, ticks })
     const expediteRetention = (): void => tasks.expediteRetention()
     this.fullDirectories = new FullDirectories({ world, image, directories, slots, expediteRetention, heartbeatSoon })
     this.lags = new LagService({ world, config, membership, slots, groups, shareStates })
@@ -256,6 +258,7 @@ class BrokerNode implements Broker, BrokerInspection {
       shareOffsets: new CurrentShareOffsets({ world, config, membership, slots, shareStates }),
       producerIds,
       ledgers,
+      producerBudget,
       failures: membership.failures,
       load: { lag, counters, disks: directories.list.map(({ logs }) => logs) },
       demotedFollowers: () => demotedFollowers(image, slots),

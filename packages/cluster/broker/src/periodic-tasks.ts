@@ -9,6 +9,7 @@ import { SteadyTime } from './coordinators/runtime/steady-time.ts'
 import type { LogDirectories } from './directories/log-directories.ts'
 import type { BrokerEnv } from './env.ts'
 import type { EventLoopLag } from './event-loop-lag.ts'
+import type { ProducerBudget } from './producers/producer-budget.ts'
 import type { ReplicaSlots } from './replicas/replica-slots.ts'
 import type { ReplicaTicks } from './replicas/replica-ticks.ts'
 import { brokerProperties } from './replicas/topic-settings.ts'
@@ -16,6 +17,7 @@ import type { HangingTransactions } from './transactions/hanging-transactions.ts
 import { LongTransactions } from './transactions/long-transactions.ts'
 
 const LEADERLESS_CHECK_US = 5_000_000
+const EARLY_EXPIRY_CHECK_US = 10_000_000
 const TRANSACTIONS_CHECK_US = 5_000_000
 /** The maximum interval of retention checks while a disk is full. */
 const RETENTION_WHEN_FULL_US = 30_000_000
@@ -31,6 +33,7 @@ interface PeriodicTasksDeps {
   readonly hanging: HangingTransactions
   readonly lag: EventLoopLag
   readonly membership: Membership
+  readonly producerBudget: ProducerBudget
   readonly slots: ReplicaSlots
   readonly ticks: ReplicaTicks
 }
@@ -77,8 +80,10 @@ export class PeriodicTasks {
     this.every('checkpoint', () => LIMITS.checkpointIntervalUs, checkpoint)
     this.startRetention()
     this.awaitCompaction(0)
-    const expireProducers = (): void => this.runPass('expiry', this.expirySteps())
+    const expireProducers = (): void => this.runPass('expiry', this.expirySteps(Infinity))
     this.every('producers', () => LIMITS.producerExpiryIntervalUs, expireProducers)
+    const expireEarly = (): void => this.runPass('expiry', this.earlyExpirySteps())
+    this.every('idle producers', () => EARLY_EXPIRY_CHECK_US, expireEarly)
     const logLeaderless = (): void => this.runPass('leaderless report', this.logLeaderless())
     this.every('leaderless', () => LEADERLESS_CHECK_US, logLeaderless)
     const checkTransactions = (): void => {
@@ -147,8 +152,17 @@ export class PeriodicTasks {
     step()
   }
 
-  private *expirySteps(): Steps {
-    const expirationMs = parseInteger(brokerConfigValue(this.properties, 'producer.id.expiration.ms'))
+  private get producerExpirationMs(): number {
+    return parseInteger(brokerConfigValue(this.properties, 'producer.id.expiration.ms'))
+  }
+
+  private *earlyExpirySteps(): Steps {
+    const idleMs = this.deps.producerBudget.nextIdleMs(this.producerExpirationMs)
+    if (idleMs < Infinity) yield* this.expirySteps(idleMs)
+  }
+
+  private *expirySteps(idleMs: number): Steps {
+    const expirationMs = this.producerExpirationMs
     const { clock } = this.deps
     if (clock.earliestMs() === 0) return
     this.producerTime ??= new SteadyTime({ monotonicUs: () => clock.monotonicUs(), wallMs: () => clock.earliestMs() })
@@ -156,7 +170,7 @@ export class PeriodicTasks {
     let visited = 0
     for (const replica of Array.from(this.deps.slots.all())) {
       visited += 1 + replica.producers.size
-      while (replica.expireProducers(nowMs, expirationMs)) yield
+      while (replica.expireProducers(nowMs, expirationMs, idleMs)) yield
       if (visited < LIMITS.producerStepEntries) continue
       visited = 0
       yield

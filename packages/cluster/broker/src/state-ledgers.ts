@@ -13,10 +13,12 @@ const WARNING_INTERVAL_MS = 60_000
 
 const WARNINGS: Readonly<Record<StateKind, string>> = {
   producers: 'new producers are delayed to stay within their memory budget: make the top client reuse one producer',
+  abortedTransactions:
+    'producers are slowed after an abort, because aborted transactions exceed their memory budget: make the top client abort less often or shorten the retention of its topics',
   groups:
     'new groups, members or offsets are refused to stay within their memory budget: make the top client reuse its group ID and run millrace group prune',
   transactionalIds:
-    'new transactional IDs are refused to stay within their memory budget: make the top client reuse its transactional ID and lower transactional.id.expiration.ms',
+    'new transactional IDs are refused to stay within their memory budget: make the top client reuse its transactional ID and run millrace transaction prune',
   queues:
     'new share partitions are refused to stay within their memory budget: make the top client reuse its group ID and delete the unused share groups',
   topics:

@@ -9,6 +9,7 @@ import type { BrokerFailures } from './controller-link/broker-failures.ts'
 import type { ProducerIdBlocks } from './controller-link/producer-id-blocks.ts'
 import type { AppendCallback, AppendProgress } from './replicas/produce-queue.ts'
 import type { SharePartitions, ShareStates } from './share/types.ts'
+import type { PartitionProducers, ProducerBudget } from './producers/producer-budget.ts'
 import type { StateLedgers } from './state-ledgers.ts'
 import type { ShareOffsets } from './lag/types.ts'
 import type { ProducedTransaction, ReplicaTransactions, Transactions } from './transactions/types.ts'
@@ -167,6 +168,7 @@ export interface Replica {
   readonly topic: string
   readonly partition: number
   readonly produced: ProducedBatches
+  readonly producers: PartitionProducers
   readonly transactions: ReplicaTransactions
   readonly copied: CopiedLog & LoadedLog
   /**
@@ -458,6 +460,7 @@ export interface BrokerContext {
   readonly sharePartitions: SharePartitions
   readonly producerIds: ProducerIdBlocks
   readonly ledgers: StateLedgers
+  readonly producerBudget: ProducerBudget
   readonly failures: BrokerFailures
   readonly load: BrokerLoad
   /** Returns the sizes of a replica's remote tier, or null if its topic is not tiered. */

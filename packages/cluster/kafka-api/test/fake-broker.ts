@@ -1,6 +1,6 @@
 import { ErrorCode, LONG_MAX } from '@millrace/base'
 import type { Clock, World } from '@millrace/base'
-import { BrokerFailures, ProducerIdBlocks, StateLedgers } from '@millrace/broker'
+import { BrokerFailures, ProducerBudget, ProducerIdBlocks, StateLedgers } from '@millrace/broker'
 import type { BrokerConfig, BrokerContext, ControllerLink, ForwardRequest, Groups, Replicas } from '@millrace/broker'
 import { BufferPool } from '../src/fetch/buffer-pool.ts'
 import { FetchSessionCache, sessionSlots } from '../src/fetch/fetch-session-cache.ts'
@@ -98,6 +98,7 @@ export class FakeBroker implements BrokerContext {
   readonly buffers: BufferPool
   readonly fetchSessions: FetchSessionCache
   readonly ledgers: StateLedgers
+  readonly producerBudget: ProducerBudget
   readonly failures: BrokerFailures
   readonly clock: Clock
   readonly brokerId = 1
@@ -108,6 +109,7 @@ export class FakeBroker implements BrokerContext {
   constructor(world: World, properties: Readonly<Record<string, string>> = {}, change: Partial<BrokerConfig> = {}) {
     this.world = world
     this.ledgers = new StateLedgers(world)
+    this.producerBudget = new ProducerBudget(world, this.ledgers)
     this.controller = new FakeController(world)
     this.producerIds = new ProducerIdBlocks(this.controller)
     this.fetchSessions = new FetchSessionCache(world, sessionSlots(new Map(Object.entries(properties))))

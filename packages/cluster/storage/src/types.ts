@@ -127,6 +127,8 @@ export interface BatchObserver {
    * rebuild it with `load` and `replay`.
    */
   truncated(endOffset: number): boolean
+  /** Called when the log is closed. */
+  closed?(): void
   snapshot(): Uint8Array
   /**
    * Encodes the state as derived from the batches below `offset`, in the format that `load` accepts. A tiered log saves
@@ -552,7 +554,13 @@ export interface LargeState {
    */
   snapshotInSteps(since: number | null): Steps<Uint8Array[]>
   /** Like `load`, but works in steps. An incremental snapshot is applied on top of the previously loaded snapshots. */
-  loadInSteps(snapshot: { bytes: Uint8Array; endOffset: number; isIncrement: boolean }): Steps<boolean>
+  loadInSteps(snapshot: { bytes: SnapshotBytes; endOffset: number; isIncrement: boolean }): Steps<boolean>
+}
+
+/** The content of a snapshot file. A large one is read from disk part by part, so `subarray` can throw `IoError`. */
+export interface SnapshotBytes {
+  readonly length: number
+  subarray(from: number, below: number): Uint8Array
 }
 
 /** How much of a log is kept; -1 is unlimited. */

@@ -85,7 +85,7 @@ export class LargeBatchList extends BatchList implements LargeState {
   *loadInSteps({ bytes, endOffset, isIncrement }: Parameters<LargeState['loadInSteps']>[0]): Steps<boolean> {
     const before = isIncrement ? this.entries : []
     yield
-    if (!this.load(bytes, endOffset)) return false
+    if (!this.load(bytes.subarray(0, bytes.length), endOffset)) return false
     this.entries = [...before, ...this.entries]
     return true
   }

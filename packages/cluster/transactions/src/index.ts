@@ -9,6 +9,7 @@ export type {
   ProducerView,
 } from './batch.ts'
 export { CompletedTransactions } from './completed-transactions.ts'
+export { MIN_IDLE_MS } from './producer-expiry.ts'
 export { UnknownProducers } from './unknown-producers.ts'
 export { initIdempotentProducer, nextEpoch, ProducerIds } from './producer-ids.ts'
 export type { InitProducerIdResult, ProducerIdentity } from './producer-ids.ts'

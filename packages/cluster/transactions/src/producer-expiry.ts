@@ -12,12 +12,16 @@ export const FEW_PRODUCERS = 1000
  * enough to detect duplicates, because clients stop retrying a batch after a few minutes.
  */
 const GRACE_MS = 30 * 60_000
+/** The shortest idle time after which a producer expires while memory is short. Clients retry for 2 to 5 minutes. */
+export const MIN_IDLE_MS: number = 15 * 60_000
 
 /** One pass over the producers. */
 export interface ExpiryPass {
   /** The current time on a clock that never jumps. */
   readonly nowMs: number
   readonly expirationMs: number
+  /** The idle time after which producers expire early because memory is short, or Infinity. */
+  readonly earlyMs: number
   /**
    * Whether any producer state was restored since the last pass: loaded from a snapshot or the log, or rolled back by a
    * truncation.
@@ -63,6 +67,6 @@ export function hasExpired(rows: ProducerRows, row: number, expiry: ExpiryPass):
     rows.setDouble(row, LAST_WRITE_MS, nowMs)
     return false
   }
-  if (ageMs >= expirationMs) return true
+  if (ageMs >= Math.min(expirationMs, expiry.earlyMs)) return true
   return areMany && ageMs >= GRACE_MS && seemsOld(rows, row, expiry) && rows.lastOffset(row) < recentFrom
 }

@@ -28,7 +28,8 @@ export interface SnapshotTables {
 
 /** A snapshot to load. */
 export interface SnapshotSource {
-  readonly bytes: Uint8Array
+  /** The content. It is read in parts, so a large file need not be in memory. */
+  readonly bytes: { readonly length: number; subarray(from: number, below: number): Uint8Array }
   /** The log end offset at the time of the snapshot. */
   readonly endOffset: number
   /** Whether the snapshot holds only the changes since another snapshot, which must be loaded first. */
@@ -60,6 +61,8 @@ const ABORTED_BYTES = 32
 const PART_BYTES = 256 * 1024
 /** Checksumming this many bytes takes about as long as processing one entry. */
 const CHECKED_BYTES_PER_ENTRY = 256
+/** The index is preallocated for at most this many entries, because not all of a flood's producers will be kept. */
+const MAX_RESERVED_ROWS = 2 ** 18
 
 /** Joins the parts of a snapshot that was encoded without a checksum, and fills in the checksum. */
 export function joinSnapshot(parts: readonly Uint8Array[], checksum: Checksum): Uint8Array {
@@ -228,34 +231,49 @@ export function* decodeSnapshot(
   checksum: RunningChecksum,
   { table, aborted }: SnapshotTables,
 ): Steps<{ readonly open: ReadonlySet<number>; readonly logTimeMs: number }> {
-  const { bytes } = source
-  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
-  const abortedAt = yield* checkFile(source, view, checksum)
-  table.reserve(view.getInt32(COUNT_AT))
+  const abortedAt = yield* checkFile(source, checksum)
+  table.reserve(Math.min(MAX_RESERVED_ROWS, (abortedAt - HEADER_BYTES) / ENTRY_BYTES))
   const open = new Set<number>()
   let logTimeMs = -1
-  let work = 0
-  for (let at = HEADER_BYTES; at < abortedAt; at += ENTRY_BYTES) {
+  yield* visitEntries(source, { from: HEADER_BYTES, below: abortedAt, entryBytes: ENTRY_BYTES }, (view, at) => {
     const row = readEntry(view, at, table)
     if (table.double(row, TXN_START_OFFSET) >= 0) open.add(table.double(row, ID))
     logTimeMs = Math.max(logTimeMs, table.double(row, LAST_TIMESTAMP))
-    if (++work % LIMITS.producerStepEntries === 0) yield
-  }
-  for (let at = abortedAt; at < bytes.length; at += ABORTED_BYTES) {
+  })
+  yield* visitEntries(source, { from: abortedAt, below: source.bytes.length, entryBytes: ABORTED_BYTES }, (view, at) =>
     aborted.add({
       producerId: readInt64(view, at),
       firstOffset: readInt64(view, at + 8),
       lastOffset: readInt64(view, at + 16),
       lastStableOffset: readInt64(view, at + 24),
-    })
-    if (++work % LIMITS.producerStepEntries === 0) yield
-  }
+    }),
+  )
   return { open, logTimeMs }
 }
 
+function* visitEntries(
+  source: SnapshotSource,
+  { from, below, entryBytes }: { readonly from: number; readonly below: number; readonly entryBytes: number },
+  visit: (view: DataView, at: number) => void,
+): Steps {
+  const stepBytes = LIMITS.producerStepEntries * entryBytes
+  for (let start = from; start < below; start += stepBytes) {
+    const view = readPart(source, start, Math.min(below, start + stepBytes))
+    for (let at = 0; at < view.byteLength; at += entryBytes) visit(view, at)
+    if (view.byteLength === stepBytes) yield
+  }
+}
+
+function readPart({ bytes }: SnapshotSource, from: number, below: number): DataView {
+  const { buffer, byteOffset, length } = bytes.subarray(from, below)
+  return new DataView(buffer, byteOffset, length)
+}
+
 /** Checks version, checksum and size. Returns where the aborted transactions begin. */
-function* checkFile({ bytes, isIncrement }: SnapshotSource, view: DataView, checksum: RunningChecksum): Steps<number> {
+function* checkFile(source: SnapshotSource, checksum: RunningChecksum): Steps<number> {
+  const { bytes, isIncrement } = source
   if (bytes.length < HEADER_BYTES) throw new DecodeError(`the producer snapshot is too short: ${bytes.length} bytes`)
+  const view = readPart(source, 0, HEADER_BYTES)
   const [version, expected] = [view.getInt16(0), isIncrement ? INCREMENT_VERSION : VERSION]
   if (version !== expected)
     throw new DecodeError(`the producer snapshot has version ${version}; only version ${expected} is supported`)

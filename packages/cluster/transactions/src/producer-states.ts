@@ -10,6 +10,7 @@ import type {
 } from './batch.ts'
 import { producersBelow } from './earlier-producers.ts'
 import { CompletedTransactions } from './completed-transactions.ts'
+import { EvictedProducers, evictionCutoff, evictionRank } from './evicted-producers.ts'
 import type { UnknownProducers } from './unknown-producers.ts'
 import { OpenTransactions } from './open-transactions.ts'
 import { FEW_PRODUCERS, hasExpired, NOT_TIMESTAMPED, recentOffset } from './producer-expiry.ts'
@@ -81,6 +82,9 @@ export class ProducerStates {
   private isRestored = false
   /** The offset at which the recent batches began during the last `expire` call. See `recentOffset`. */
   private recentFrom = 0
+  /** When producers were last read from disk. Their timestamps may be wrong, so early expiry counts from this time. */
+  private loadedMs = -Infinity
+  private evicted: EvictedProducers | null = null
 
   /** Starts without producers; the log begins at `startOffset`. */
   constructor(startOffset = 0) {
@@ -109,11 +113,17 @@ export class ProducerStates {
     this.changesFrom = source.endOffset
     this.logTimeMs = Math.max(this.logTimeMs, logTimeMs)
     this.isRestored = true
+    this.loadedMs = NOT_TIMESTAMPED
   }
 
   /** The number of producers. */
   get size(): number {
     return this.table.size
+  }
+
+  /** The number of aborted transactions. */
+  get abortedCount(): number {
+    return this.aborted.size
   }
 
   /** The memory in bytes: about 200 per producer, and 32 per aborted transaction. */
@@ -150,6 +160,16 @@ export class ProducerStates {
         : checkKnownProducer(table, row, batch, origin, unknownProducers)
     if (result === ACCEPTED) this.accept(batch)
     return result
+  }
+
+  /** Returns the refusal for a client's batch that may be the retry of an evicted producer, or else null. */
+  checkEvicted({ producerId, maxTimestamp }: AppendedBatch): ProducerCheckResult | null {
+    return this.evicted === null || this.hasProducer(producerId) ? null : this.evicted.check(producerId, maxTimestamp)
+  }
+
+  /** Whether the producer has any state, even if only from a marker or a staged batch. */
+  isKnown(producerId: number): boolean {
+    return this.table.rowOf(producerId) >= 0 || this.hasStaged(producerId)
   }
 
   /**
@@ -246,6 +266,7 @@ export class ProducerStates {
     assert(this.staged === 0, 'the log must be replayed before the first append')
     this.appended(batch, batch.maxTimestamp)
     this.isRestored = true
+    this.loadedMs = NOT_TIMESTAMPED
   }
 
   /** Drops the accepted batches that were not appended. */
@@ -304,12 +325,24 @@ export class ProducerStates {
     return runSteps(this.expireInSteps(nowMs, expirationMs, unknownProducers))
   }
 
-  /** Like `expire`, but runs in steps. The caller may modify the producer state freely between steps. */
-  *expireInSteps(nowMs: number, expirationMs: number, unknownProducers: UnknownProducers | null = null): Steps<number> {
+  /**
+   * Like `expire`, but runs in steps. The caller may modify the producer state freely between steps. While memory is
+   * short, `idleMs` also expires the producers that this replica has itself seen idle for that long.
+   */
+  *expireInSteps(
+    nowMs: number,
+    expirationMs: number,
+    unknownProducers: UnknownProducers | null = null,
+    idleMs = Infinity,
+  ): Steps<number> {
     const { table } = this
     this.logTimeMs = Math.min(this.logTimeMs, nowMs)
     const { isRestored, logTimeMs, recentFrom } = this
-    const expiry = { nowMs, expirationMs, isRestored, logTimeMs, recentFrom, areMany: table.size > FEW_PRODUCERS }
+    this.loadedMs = Math.min(this.loadedMs, nowMs)
+    if (this.evicted?.haveExpired(nowMs) === true) this.evicted = null
+    const earlyMs = nowMs - this.loadedMs >= idleMs ? idleMs : Infinity
+    const areMany = table.size > FEW_PRODUCERS
+    const expiry = { nowMs, expirationMs, earlyMs, isRestored, logTimeMs, recentFrom, areMany }
     this.isRestored = false
     let expired = 0
     let lowestRecent = Infinity
@@ -326,6 +359,25 @@ export class ProducerStates {
     }
     this.recentFrom = lowestRecent
     return expired
+  }
+
+  /**
+   * Evicts some producers without an open transaction, however recently they wrote, and returns their number. This is
+   * the last resort for a log with more producers than fit in memory. `checkEvicted` then refuses their retries.
+   */
+  evict(): number {
+    const { table } = this
+    const { size } = table
+    if (size === 0) return 0
+    const evicted = (this.evicted ??= new EvictedProducers())
+    const cutoff = evictionCutoff(table)
+    for (let visits = 0; visits < size && size - table.size < LIMITS.producerStepEntries; visits++) {
+      const row = (evicted.cursor = (Math.min(evicted.cursor, table.size) || table.size) - 1)
+      if (evictionRank(table, row) > cutoff || !this.isIdle(row)) continue
+      evicted.add(table, row)
+      this.forget(row)
+    }
+    return size - table.size
   }
 
   private forget(row: number): void {

@@ -42,6 +42,15 @@ export class UnknownProducers {
       this.lowest.set(producerId, { epoch, sequence })
   }
 
+  /**
+   * Like `arrived`, for a batch that the budget delays. It tracks no further producer, because a flood would leave no
+   * room for others. A later batch still cannot overtake this one: it is tracked and told to retry, oldest batch first.
+   */
+  delayed(batch: ProducerBatch): void {
+    this.forgotten.delete(batch.producerId)
+    if (this.lowest.has(batch.producerId)) this.arrived(batch)
+  }
+
   /** Called when a batch or marker of the producer has been appended to the log. */
   written(producerId: number): void {
     if (this.forgotten.size > 0) this.forgotten.delete(producerId)

@@ -32,6 +32,7 @@ import {
   type ProducerView,
   type SnapshotSource,
 } from '@millrace/transactions'
+import type { ProducerMemory } from '../producers/producer-memory.ts'
 
 /**
  * Tracks a partition's idempotent producers and their sequence numbers. The log keeps this state current, including
@@ -48,6 +49,10 @@ export class ReplicaProducers implements BatchObserver, LargeState {
    */
   private loadedAt = -1
   private expiry: Steps<number> | null = null
+  private memory: ProducerMemory | null
+  /** The numbers that were last reported to `memory`. */
+  private countedProducers = 0
+  private countedAborted = 0
   /** A scratch header that is reused for every batch, to avoid allocations. */
   private readonly header = {
     producerId: -1,
@@ -62,11 +67,16 @@ export class ReplicaProducers implements BatchObserver, LargeState {
     aborts: false,
   }
 
+  constructor(memory: ProducerMemory | null = null) {
+    this.memory = memory
+  }
+
   // Used by the leader.
 
   check(batch: Uint8Array, origin: BatchOrigin): ProducerCheckResult {
     const header = this.read(batch, 0)
-    const verdict = this.states.check(header, origin, this.first)
+    const refusal = origin === 'coordinator' ? null : this.states.checkEvicted(header)
+    const verdict = refusal ?? this.states.check(header, origin, this.first)
     this.arrived(header)
     return verdict
   }
@@ -74,6 +84,16 @@ export class ReplicaProducers implements BatchObserver, LargeState {
   /** Records a batch that was rejected before `check`, so that its producer's later batches cannot overtake it. */
   refused(batch: Uint8Array): void {
     this.arrived(this.read(batch, 0))
+  }
+
+  /** Like `refused`, for a batch that the budget for producers delays. */
+  delayed(batch: Uint8Array): void {
+    this.first.delayed(this.read(batch, 0))
+  }
+
+  /** Whether the producer has state here, so that a further batch takes no memory. */
+  isKnown(producer: number): boolean {
+    return this.states.isKnown(producer)
   }
 
   private arrived(header: ProducerBatch): void {
@@ -135,6 +155,7 @@ export class ReplicaProducers implements BatchObserver, LargeState {
     this.states.committedUpTo(offset)
     this.states.logStartMoved(logStart, storedStart)
     this.unreplicated.committedUpTo(offset)
+    this.recount()
   }
 
   /** The first offset of the oldest open transaction; Infinity when there is none. */
@@ -169,19 +190,45 @@ export class ReplicaProducers implements BatchObserver, LargeState {
 
   /** Expires the producers that have written nothing for `expirationMs`, and returns their number. */
   expire(nowMs: number, expirationMs: number): number {
-    return runSteps(this.expirySteps(nowMs, expirationMs))
+    return runSteps(this.expirySteps(nowMs, expirationMs, Infinity))
   }
 
-  /** Runs one step of producer expiry. Returns whether more steps remain. */
-  expireSome(nowMs: number, expirationMs: number): boolean {
-    this.expiry ??= this.expirySteps(nowMs, expirationMs)
+  /** Runs one step of producer expiry. Returns whether more steps remain. `idleMs` applies while memory is short. */
+  expireSome(nowMs: number, expirationMs: number, idleMs = Infinity): boolean {
+    this.expiry ??= this.expirySteps(nowMs, expirationMs, idleMs)
     if (this.expiry.next().done === true) this.expiry = null
     return this.expiry !== null
   }
 
-  private expirySteps(nowMs: number, expirationMs: number): Steps<number> {
-    this.first.clear()
-    return this.states.expireInSteps(nowMs, expirationMs, this.first)
+  private expirySteps(nowMs: number, expirationMs: number, idleMs: number): Steps<number> {
+    // Early passes are so frequent that a producer with a long backoff would be told to retry forever.
+    if (idleMs === Infinity) this.first.clear()
+    return this.recounting(this.states.expireInSteps(nowMs, expirationMs, this.first, idleMs))
+  }
+
+  evict(): number {
+    const count = this.states.evict()
+    this.recount()
+    return count
+  }
+
+  /** Reports the size of the state to the broker's count, which may evict producers from any replica. */
+  private recount(source: 'client' | 'log' = 'log'): void {
+    const { size, abortedCount } = this.states
+    const change = size - this.countedProducers
+    this.memory?.abortedResized(abortedCount - this.countedAborted)
+    this.countedProducers = size
+    this.countedAborted = abortedCount
+    if (change !== 0) this.memory?.resized(this, change, source)
+  }
+
+  private *recounting<T>(steps: Steps<T>): Steps<T> {
+    for (;;) {
+      const step = steps.next()
+      this.recount()
+      if (step.done === true) return step.value
+      yield
+    }
   }
 
   /**
@@ -213,7 +260,7 @@ export class ReplicaProducers implements BatchObserver, LargeState {
     if (!source.isIncrement) this.reset(source.endOffset)
     this.loadedAt = source.endOffset
     try {
-      yield* this.states.loadInSteps(source, continueCrc32c)
+      yield* this.recounting(this.states.loadInSteps(source, continueCrc32c))
       return true
     } catch (error) {
       if (error instanceof DecodeError) return false
@@ -227,19 +274,32 @@ export class ReplicaProducers implements BatchObserver, LargeState {
     this.unreplicated.clear()
     this.loadedAt = -1
     this.expiry = null
+    this.recount()
+  }
+
+  closed(): void {
+    this.memory?.closed(this, this.countedProducers)
+    this.memory?.abortedResized(-this.countedAborted)
+    this.memory = null
   }
 
   replay(bytes: Uint8Array, at: number): void {
     if (producerId(bytes, at) === -1) return
     this.endsTransaction(bytes, at)
     this.states.replay(this.read(bytes, at))
+    this.recount()
   }
 
   appended(bytes: Uint8Array, at: number): void {
     if (producerId(bytes, at) === -1) return
     this.endsTransaction(bytes, at)
-    this.states.appended(this.read(bytes, at))
-    this.first.written(producerId(bytes, at))
+    const header = this.read(bytes, at)
+    const isLeader = this.states.hasStaged(header.producerId)
+    this.states.appended(header)
+    this.first.written(header.producerId)
+    if (isLeader && header.aborts) this.memory?.abortedBy(header.producerId)
+    // Markers and the records of coordinators have no sequence numbers, and do not pass admission.
+    this.recount(isLeader && header.baseSequence >= 0 ? 'client' : 'log')
   }
 
   private endsTransaction(bytes: Uint8Array, at: number): void {
@@ -250,7 +310,9 @@ export class ReplicaProducers implements BatchObserver, LargeState {
 
   truncated(endOffset: number): boolean {
     this.unreplicated.truncated(endOffset)
-    return this.states.truncate(endOffset)
+    const isRestored = this.states.truncate(endOffset)
+    this.recount()
+    return isRestored
   }
 
   snapshot(): Uint8Array {

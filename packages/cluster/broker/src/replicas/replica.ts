@@ -440,8 +440,8 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
    * Expires producers that have written nothing for `expirationMs`. Returns true if there are so many that it must be
    * called again.
    */
-  expireProducers(nowMs: number, expirationMs: number): boolean {
-    return this.endError === ErrorCode.NONE && this.producers.expireSome(nowMs, expirationMs)
+  expireProducers(nowMs: number, expirationMs: number, idleMs = Infinity): boolean {
+    return this.endError === ErrorCode.NONE && this.producers.expireSome(nowMs, expirationMs, idleMs)
   }
 
   setUnwritable(unwritable: boolean): void {

@@ -14,6 +14,7 @@ import { findEndpoints } from '../cluster/endpoints.ts'
 import type { RequestedTopic } from '../cluster/new-partitions.ts'
 import { Operation } from '@millrace/security'
 import { type AccessRule } from '../access/access.ts'
+import { budgetedClient } from '../connections/budgeted-client.ts'
 import type { Exchange } from '../connections/exchange.ts'
 import { SLICE_US } from '../connections/time-slicing.ts'
 import { BatchValidator, type Defer } from '../produce/batch-validator.ts'
@@ -239,7 +240,7 @@ class PendingProduce extends Deadline {
       partition.release()
       this.incomplete++
       if (batch === null) this.complete(partition)
-      else this.submit(replica as Replica, batch, this.appendCallback(partition))
+      else this.admit(replica as Replica, batch, this.appendCallback(partition))
     }
     // Do not recycle a transactional request's frame. Its batches may still be waiting for the coordinator.
     if (this.transactionalId === null && isRecyclable(frame)) this.recycleIfWritten(frame)
@@ -279,6 +280,17 @@ class PendingProduce extends Deadline {
     }
     for (const replica of this.replicas) if (replica?.produced.awaitDrain(drained) === true) waits++
     if (waits === 0) proceed()
+  }
+
+  /** Submits a batch once the budget for producer state admits it. */
+  private admit(replica: Replica, batch: Uint8Array, callback: AppendCallback): void {
+    const { producerBudget } = this.deps.broker
+    const { producers } = replica
+    const owner = producerBudget.needsAdmission(batch, producers) ? budgetedClient(this.exchange) : null
+    if (owner === null) return this.submit(replica, batch, callback)
+    const append = (admitted: Uint8Array): void =>
+      this.exchange.connection.guard(() => this.submit(replica, admitted, callback))
+    producerBudget.admit(batch, { producers, owner, callback, append })
   }
 
   private submit(replica: Replica, batch: Uint8Array, callback: AppendCallback): void {

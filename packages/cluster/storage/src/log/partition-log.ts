@@ -88,6 +88,11 @@ export class SegmentedLog extends LogState implements PartitionLog {
     return this.#snapshots
   }
 
+  override release(): void {
+    super.release()
+    this.observer?.closed?.()
+  }
+
   override configure(config: LogConfig): void {
     this.retention.onReconfigure(config)
     super.configure(config)

@@ -1,6 +1,15 @@
-import { runSteps, type Done, firstIndex, IoError, isResourceShortage, readSmallFile, type Steps } from '@millrace/base'
+import {
+  runSteps,
+  type Done,
+  firstIndex,
+  IoError,
+  isResourceShortage,
+  LIMITS,
+  readSmallFile,
+  type Steps,
+} from '@millrace/base'
 import { BATCH_HEADER_BYTES, lastOffset, nextOffset } from '@millrace/records'
-import type { BatchObserver } from '../types.ts'
+import type { BatchObserver, SnapshotBytes } from '../types.ts'
 import { snapshotFileName } from '../disk/file-names.ts'
 import { tryIo, eachLimited } from '../disk/flow.ts'
 import { headerProblem, type VisitBatch, walkBatches, walkHeadersBlocking } from '../segment/batch-walk.ts'
@@ -55,7 +64,7 @@ export class StateRestore {
   runBlocking(): void {
     for (;;) {
       const chain = this.chainUpTo(Infinity)
-      const damaged = chain.find((file) => !runSteps(this.decode(file, this.readBlocking(this.snapshotPath(file)))))
+      const damaged = chain.find((file) => !runSteps(this.decode(file, null)))
       if (damaged === undefined) return this.replayBlocking(this.replayFrom(chain))
       this.discard(damaged)
     }
@@ -104,25 +113,49 @@ export class StateRestore {
   private load(file: SnapshotFile, done: Done<boolean>): void {
     const { disk, timers } = this.deps.log.deps.world
     const read: Done<Uint8Array | null> = (error, bytes) => {
-      if (error !== null) return done(error.code === 'EIO' ? null : error, false)
-      const steps = this.decode(file, bytes)
+      // EIO includes a file that is too large to read at once.
+      if (error !== null && error.code !== 'EIO') return done(error, false)
+      const steps = this.decode(file, error === null ? bytes : null)
       const next = (): void => {
-        const step = steps.next()
-        if (step.done === true) done(null, step.value)
-        else timers.after(0, next)
+        let isLoaded: boolean | undefined
+        const rejected = tryIo(() => (isLoaded = steps.next().value ?? undefined))
+        if (rejected === null && isLoaded === undefined) timers.after(0, next)
+        else done(rejected, isLoaded === true)
       }
       next()
     }
-    readSmallFile(disk, this.snapshotPath(file), read, Infinity)
+    readSmallFile(disk, this.snapshotPath(file), read, LIMITS.producerSnapshotWriteBytes)
   }
 
-  private *decode(file: SnapshotFile, bytes: Uint8Array | null): Steps<boolean> {
+  /**
+   * Loads a snapshot, and returns whether it is intact. Without `content`, the file is read in parts, because a flood
+   * of producers can leave one that is larger than the memory. Throws `IoError` during a resource shortage.
+   */
+  private *decode(file: SnapshotFile, content: Uint8Array | null): Steps<boolean> {
     const { observer, files } = this.deps
     const { endOffset, since } = file
-    if (bytes === null || (since !== null && files.floor(since)?.endOffset !== since)) return false
-    files.setSize(file, bytes.length)
-    if (observer.large === undefined) return since === null && observer.load(bytes, endOffset)
-    return yield* observer.large.loadInSteps({ bytes, endOffset, isIncrement: since !== null })
+    if (since !== null && files.floor(since)?.endOffset !== since) return false
+    try {
+      const bytes = content ?? this.openParts(this.snapshotPath(file))
+      files.setSize(file, bytes.length)
+      if (observer.large === undefined)
+        return since === null && observer.load(bytes.subarray(0, bytes.length), endOffset)
+      return yield* observer.large.loadInSteps({ bytes, endOffset, isIncrement: since !== null })
+    } catch (error) {
+      if (error instanceof IoError && !isResourceShortage(error)) return false
+      throw error
+    }
+  }
+
+  private openParts(path: string): SnapshotBytes {
+    const { disk } = this.deps.log.deps.world
+    const length = withFile(disk, path, 'read', ({ size }) => size)
+    const subarray = (from: number, below: number): Uint8Array => {
+      const part = new Uint8Array(Math.min(below, length) - from)
+      if (withFile(disk, path, 'read', (file) => file.readBlocking(from, part)) === part.length) return part
+      throw new IoError('EIO', path, 'the file ends early')
+    }
+    return { length, subarray }
   }
 
   private readBlocking(path: string): Uint8Array | null {

@@ -142,7 +142,7 @@ export const LIMIT_TABLE = {
    * takes a few milliseconds.
    */
   producerStepEntries: limit(8192, 1),
-  /** How many bytes of a producer snapshot are written per event loop turn. */
+  /** How many bytes of a producer snapshot are written per event loop turn. A larger one is also read in parts. */
   producerSnapshotWriteBytes: limit(MIB, 1),
   /** How many of a log's obsolete producer snapshots are removed per event loop turn. */
   producerSnapshotRemovals: limit(128, 1),

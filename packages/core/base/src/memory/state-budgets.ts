@@ -1,5 +1,12 @@
 /** The kinds of state that clients leave behind on a broker. */
-export const STATE_KINDS = ['producers', 'groups', 'transactionalIds', 'queues', 'topics'] as const
+export const STATE_KINDS = [
+  'producers',
+  'abortedTransactions',
+  'groups',
+  'transactionalIds',
+  'queues',
+  'topics',
+] as const
 export type StateKind = (typeof STATE_KINDS)[number]
 
 /** The heap that a broker spends on each kind of state, in bytes. */
@@ -30,6 +37,7 @@ function divideHeap(heapBytes: number): StateBudgets {
   const eighth = Math.floor(heapBytes / 8)
   return {
     producers: eighth,
+    abortedTransactions: 2 * eighth,
     groups: 2 * eighth,
     transactionalIds: eighth,
     queues: eighth,

@@ -29,6 +29,8 @@ export interface StateClaim {
   readonly isGrowth?: boolean
   /** Whether the broker is repeating a claim that it has delayed. Another refusal is then not counted. */
   readonly isRetry?: boolean
+  /** Whether the claim completes an admitted item. Its bytes are charged, but only a full budget refuses it. */
+  readonly isPart?: boolean
 }
 
 /** A coordinator partition that is unavailable because its state does not fit into memory. */
@@ -43,6 +45,8 @@ export interface UnloadedPartition {
 export interface StateHolder {
   /** This is called for each claim, so it must be cheap. */
   usedBytes(): number
+  /** The part of `usedBytes` that counts for admission, if the holder bounds the rest by itself. */
+  chargedBytes?(): number
   count(): number
   unloadedPartitions?(): readonly UnloadedPartition[]
 }
@@ -103,14 +107,15 @@ export class StateLedger {
   /** Records a claim, and returns whether the state may be created. */
   admit(claim: StateClaim, nowMs: number): boolean {
     const { owner, name, bytes } = claim
-    const usedBytes = this.measure(nowMs)
+    const heldBytes = this.measure(nowMs)
+    const usedBytes = this.holder.chargedBytes?.() ?? heldBytes
     const isAdmitted =
       usedBytes + bytes <= this.limits.budgetBytes() * STATE_SOFT_SHARE ||
       this.takeFromReserve(claim, this.freeBytes(claim, usedBytes), nowMs)
     if (isAdmitted) this.admittedBytes.add(bytes, nowMs)
     else if (claim.isRetry === true) return false
     else this.rejected++
-    this.creators.record(owner, { name, bytes, isAdmitted }, nowMs)
+    if (claim.isPart !== true) this.creators.record(owner, { name, bytes, isAdmitted }, nowMs)
     return isAdmitted
   }
 
@@ -152,7 +157,7 @@ export class StateLedger {
   private takeFromReserve(claim: StateClaim, freeBytes: number, nowMs: number): boolean {
     if (claim.bytes > freeBytes * CLAIM_SHARE) return false
     const keys = accountKeys(claim)
-    for (const [key, weight] of keys) {
+    for (const [key, weight] of claim.isPart === true ? [] : keys) {
       const account = this.accounts.get(key)
       if (account === undefined || account.claims.at(nowMs) < weight * ALLOWANCE_CLAIMS) continue
       if (account.bytes.at(nowMs) < weight * ALLOWANCE_SHARE * freeBytes) continue
@@ -165,7 +170,7 @@ export class StateLedger {
     for (const [key] of keys) {
       const account = this.accounts.get(key) ?? this.accounts.add(key, new Account(), nowMs)
       account.bytes.add(claim.bytes, nowMs)
-      account.claims.add(1, nowMs)
+      if (claim.isPart !== true) account.claims.add(1, nowMs)
     }
     return true
   }

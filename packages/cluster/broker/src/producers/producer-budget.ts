@@ -1,0 +1,147 @@
+import { ErrorCode, RateLimitedLog, STATE_SOFT_SHARE, type StateOwner, type World } from '@millrace/base'
+import { producerId } from '@millrace/records'
+import { MIN_IDLE_MS } from '@millrace/transactions'
+import type { AppendCallback } from '../replicas/produce-queue.ts'
+import type { StateLedgers } from '../state-ledgers.ts'
+import { DelayedBatches } from './delayed-batches.ts'
+import { ABORTED_BYTES, PRODUCER_BYTES, ProducerMemory } from './producer-memory.ts'
+
+/** Idle producers expire early above this share of the budget, which is before anybody is delayed. */
+const EARLY_EXPIRY_SHARE = 0.75 * STATE_SOFT_SHARE
+/** Below this share of the budget, a producer that was admitted to one partition may write to any number of others. */
+const SPREAD_SHARE = 0.7
+const MAX_RECENT = 10_000
+
+const REFUSAL =
+  "new producers of this client are refused to stay within the broker's memory budget for producers: reuse one producer instead of creating many, and run millrace doctor to see which client creates the most"
+
+/** The producer state of the partition that a batch is sent to. */
+export interface PartitionProducers {
+  isKnown(producerId: number): boolean
+  /** Records a delayed batch, so that the producer's later batches cannot overtake it. */
+  delayed(batch: Uint8Array): void
+}
+
+/** A client's batch that needs admission. */
+export interface ClaimingBatch {
+  readonly producers: PartitionProducers
+  readonly owner: StateOwner
+  /** Receives the error if the batch is refused. */
+  readonly callback: AppendCallback
+  append(batch: Uint8Array): void
+}
+
+/**
+ * Keeps a broker's producer state within its budget. First idle producers expire sooner. Then the first batches of new
+ * producers are delayed, if their client creates many. A known producer needs no admission, and can always retry.
+ *
+ * Aborted transactions are needed as long as their records exist. A client that aborts too many is only slowed down,
+ * because a refusal would last until retention deletes those records.
+ */
+export class ProducerBudget {
+  readonly memory: ProducerMemory
+  private readonly ledgers: StateLedgers
+  private readonly delayed: DelayedBatches
+  /** The producers that were recently admitted to a partition. */
+  private readonly recent = new Set<number>()
+  private hasRefused = false
+  private idleMs = Infinity
+
+  constructor(world: Pick<World, 'clock' | 'timers' | 'log'>, ledgers: StateLedgers) {
+    const log = new RateLimitedLog(world.log, world.clock)
+    const memory = new ProducerMemory({
+      budgetBytes: () => this.shareBytes(1),
+      softBytes: () => this.shareBytes(STATE_SOFT_SHARE),
+      evicted: (count) =>
+        log.warn(
+          'evicted',
+          { count, budgetBytes: this.shareBytes(1) },
+          'the logs have more producers than fit in memory, so the least active are evicted and their retries are refused: make clients reuse their producers, or add memory',
+        ),
+    })
+    this.memory = memory
+    this.ledgers = ledgers
+    this.delayed = new DelayedBatches(world)
+    ledgers.track('producers', {
+      usedBytes: () => memory.producers * PRODUCER_BYTES,
+      chargedBytes: () => memory.chargedBytes,
+      count: () => memory.producers,
+    })
+    ledgers.track('abortedTransactions', {
+      usedBytes: () => memory.aborted * ABORTED_BYTES,
+      count: () => memory.aborted,
+    })
+  }
+
+  /** Whether a client's batch must be passed to `admit` instead of being appended directly. */
+  needsAdmission(batch: Uint8Array, producers: PartitionProducers): boolean {
+    const id = producerId(batch, 0)
+    return id >= 0 && (!producers.isKnown(id) || this.delayed.has(id) || this.memory.hasAborted(id))
+  }
+
+  /** Appends the batch now, or a copy of it later, or fails it with a retriable error. */
+  admit(batch: Uint8Array, claiming: ClaimingBatch): void {
+    const id = producerId(batch, 0)
+    if (this.hasRefused && this.memory.chargedBytes + PRODUCER_BYTES <= this.shareBytes(STATE_SOFT_SHARE)) {
+      // There is room again, and the batches that are waiting come first.
+      this.hasRefused = false
+      this.delayed.poll()
+    }
+    const abort = { owner: claiming.owner, name: String(id), bytes: ABORTED_BYTES }
+    const isSlowed = this.memory.takeAbort(id) && !this.ledgers.admit('abortedTransactions', abort)
+    if (!isSlowed && !this.delayed.has(id) && this.claim(id, claiming, { isRetry: false })) claiming.append(batch)
+    // The batch is copied, because the buffer of its request may be much larger, and is recycled.
+    else this.delay(new Uint8Array(batch), claiming)
+  }
+
+  /**
+   * Returns the idle time for the next pass of early expiry, or Infinity if none is needed. It halves with each call
+   * while memory is short, so that the producers that have been idle longest go first.
+   */
+  nextIdleMs(expirationMs: number): number {
+    const isShort = this.memory.producers * PRODUCER_BYTES > this.shareBytes(EARLY_EXPIRY_SHARE)
+    this.idleMs = Math.max(MIN_IDLE_MS, Math.min(expirationMs, this.idleMs) * (isShort ? 0.5 : 2))
+    return isShort ? this.idleMs : Infinity
+  }
+
+  private delay(batch: Uint8Array, claiming: ClaimingBatch): void {
+    const id = producerId(batch, 0)
+    const { producers, callback } = claiming
+    producers.delayed(batch)
+    this.delayed.add({
+      producerId: id,
+      bytes: batch.length,
+      tryAppend: () => {
+        const isAdmitted = this.claim(id, claiming, { isRetry: true })
+        if (isAdmitted) claiming.append(batch)
+        return isAdmitted
+      },
+      expire: () => {
+        // A known producer is refused only if its batch would overtake earlier ones.
+        if (producers.isKnown(id) && !this.delayed.has(id)) return claiming.append(batch)
+        // All clients retry NOT_ENOUGH_REPLICAS, and know that the batch was not written.
+        callback(ErrorCode.NOT_ENOUGH_REPLICAS, -1, -1, -1, REFUSAL)
+      },
+    })
+  }
+
+  private claim(id: number, { producers, owner }: ClaimingBatch, { isRetry }: { readonly isRetry: boolean }): boolean {
+    if (producers.isKnown(id)) return true
+    const isPart = this.recent.has(id) && this.memory.chargedBytes < this.shareBytes(SPREAD_SHARE)
+    const isAdmitted = this.ledgers.admit('producers', {
+      owner,
+      name: String(id),
+      bytes: PRODUCER_BYTES,
+      isRetry,
+      isPart,
+    })
+    if (this.recent.size >= MAX_RECENT) this.recent.clear()
+    if (isAdmitted) this.recent.add(id)
+    else this.hasRefused = true
+    return isAdmitted
+  }
+
+  private shareBytes(share: number): number {
+    return share * this.ledgers.budgetBytes('producers')
+  }
+}

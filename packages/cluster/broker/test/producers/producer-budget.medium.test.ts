@@ -1,0 +1,204 @@
+import { ErrorCode, limitState, overrideLimits, type StateReport } from '@millrace/base'
+import { encodeBatch, encodeMarker } from '@millrace/records'
+import { afterEach, beforeEach, expect, it } from 'vitest'
+import { PRODUCER_BYTES } from '../../src/producers/producer-memory.ts'
+import type { AppendCallback } from '../../src/replicas/produce-queue.ts'
+import { SETTINGS } from '../cluster.ts'
+import { producerIn } from '../transactions/virtual-producer.ts'
+import { VirtualCluster } from '../virtual-cluster.ts'
+
+const { NONE, NOT_ENOUGH_REPLICAS, OUT_OF_ORDER_SEQUENCE_NUMBER, REQUEST_TIMED_OUT } = ErrorCode
+const MINUTE_MS = 60_000
+
+interface Sent {
+  readonly clientId?: string
+  readonly partition?: number
+  readonly baseSequence?: number
+  readonly timestamp?: number
+  readonly transactional?: boolean
+  readonly bytes?: number
+}
+
+/** The fields are set when the response arrives. */
+interface Result {
+  error?: ErrorCode
+  offset?: number
+  message?: string | undefined
+}
+
+let cluster: VirtualCluster
+let limit: Disposable
+const roomFor = (producers: number): Disposable => limitState(undefined, { producers: producers * PRODUCER_BYTES })
+const report = (id = 1, kind = 'producers'): StateReport =>
+  cluster
+    .broker(id)
+    .stateReports()
+    .find((one) => one.kind === kind)!
+
+beforeEach(() => void (limit = roomFor(200)))
+afterEach(() => limit[Symbol.dispose]())
+
+async function start(assignments = [[1]]): Promise<void> {
+  const settings = { ...SETTINGS, heartbeatMs: 2000, sessionTimeoutMs: 9000, replicaLagTimeMaxMs: 30_000 }
+  cluster = new VirtualCluster('producer budget', assignments[0]!.length, new Map(), settings)
+  await cluster.topic('t', assignments)
+}
+
+async function restart(how: 'stop' | 'kill'): Promise<void> {
+  await cluster[how](1)
+  cluster.start(1)
+  await cluster.pass(10_000)
+}
+
+function submit(producerId: number, sent: Sent = {}): Result {
+  const { clientId = 'shop', partition = 0, timestamp = 1000, bytes = 1, ...numbers } = sent
+  const records = [{ timestamp, key: null, value: new Uint8Array(bytes) }]
+  const batch = encodeBatch(records, { producerId, producerEpoch: 0, baseSequence: 0, ...numbers })
+  const { producers, produced } = cluster.named(1, 't', partition)
+  const { producerBudget } = cluster.broker(1).context
+  const result: Result = {}
+  const callback: AppendCallback = (error, offset, ...rest) =>
+    void Object.assign(result, { error, offset, message: rest[2] })
+  const append = (admitted: Uint8Array): void => produced.append(admitted, -1, callback)
+  const owner = { principal: 'User:a', address: '10.0.0.1', clientId }
+  if (producerBudget.needsAdmission(batch, producers))
+    producerBudget.admit(batch, { producers, owner, callback, append })
+  else append(batch)
+  return result
+}
+
+async function send(producerId: number, sent?: Sent): Promise<Result> {
+  const result = submit(producerId, sent)
+  await cluster.until(() => result.error !== undefined)
+  return result
+}
+
+const careless = { clientId: 'checkout' }
+
+async function flood(count: number): Promise<void> {
+  for (let id = 1000; id < 1000 + count; id++) {
+    submit(id, careless)
+    await cluster.pass(1)
+  }
+  await cluster.pass(3000)
+}
+
+it('a flood is refused and named, while other clients start producers and keep their deduplication', async () => {
+  await start(Array.from({ length: 20 }, () => [1, 2]))
+  await send(1)
+  await flood(300)
+  expect(report()).toMatchObject({ count: 85, top: [{ clientId: 'checkout' }, { clientId: 'shop' }] })
+  expect(report(2).count).toBe(report().count)
+  const refused = submit(2000, careless)
+  for (let partition = 0; partition < 20; partition++) expect((await send(2, { partition })).error).toBe(NONE)
+  expect(await send(1)).toMatchObject({ error: NONE, offset: 0 })
+  expect(refused).toEqual({})
+  await cluster.pass(3000)
+  expect(refused).toMatchObject({ error: NOT_ENOUGH_REPLICAS, message: expect.stringContaining('reuse one producer') })
+  cluster.controller.deleteTopic('t')
+  await cluster.pass(3000)
+  expect([report(1).count, report(2).count]).toEqual([0, 0])
+})
+
+it('delayed batches are written in order once there is room, and only a few megabytes of them wait', async () => {
+  await start()
+  await flood(100)
+  const first = cluster.named(1, 't').log.endOffset
+  const large = { ...careless, bytes: 1_000_000 }
+  const results = [submit(1, large), submit(2, large), submit(1, { ...large, baseSequence: 1 }), submit(3, large)]
+  expect(submit(4, large).error).toBe(NOT_ENOUGH_REPLICAS)
+  using _ = roomFor(1000)
+  results.push(await send(5, careless))
+  expect(results.map(({ offset }) => offset! - first)).toEqual([0, 1, 2, 3, 4])
+})
+
+it('a second batch does not overtake a first one that is refused again and again', async () => {
+  await start()
+  await flood(100)
+  for (const error of [NOT_ENOUGH_REPLICAS, OUT_OF_ORDER_SEQUENCE_NUMBER]) {
+    {
+      using _ = roomFor(1)
+      expect((await send(1, careless)).error).toBe(NOT_ENOUGH_REPLICAS)
+    }
+    using _ = roomFor(1000)
+    expect((await send(1, { ...careless, baseSequence: 1 })).error).toBe(error)
+  }
+})
+
+it.each([false, true])(
+  'idle producers expire after 15 minutes, whatever their timestamps (restart: %s)',
+  async (restarts) => {
+    await start()
+    const timestamp = cluster.broker(1).context.world.clock.wallMs() - 60 * MINUTE_MS
+    await send(1, { timestamp })
+    await send(2, { transactional: true })
+    await flood(100)
+    if (restarts) await restart('stop')
+    await cluster.pass(14 * MINUTE_MS)
+    expect(await send(1, { timestamp })).toMatchObject({ error: NONE, offset: 0 })
+    await cluster.pass(2 * MINUTE_MS)
+    expect(cluster.named(1, 't').producers.isKnown(1)).toBe(false)
+    expect((await send(3, careless)).error).toBe(NONE)
+  },
+)
+
+it.each(['stop', 'kill'] as const)(
+  'a log with too many producers opens after a %s, and doubles no retry',
+  async (how) => {
+    using _ = overrideLimits({ producerStepEntries: 64, producerSnapshotWriteBytes: 4096 })
+    await start([[1], [1]])
+    {
+      using _ = roomFor(1e6)
+      await send(1, { transactional: true })
+      for (const baseSequence of [0, 1]) await send(2, { baseSequence })
+      await send(3)
+      await send(4, { partition: 1 })
+      await flood(1000)
+    }
+    await restart(how)
+    expect(report().count).toBeLessThanOrEqual(400)
+    expect(await send(1, { transactional: true })).toMatchObject({ error: NONE, offset: 0 })
+    expect(await send(2, { baseSequence: 1 })).toMatchObject({ error: NONE, offset: 2 })
+    expect(await send(4, { partition: 1 })).toMatchObject({ error: NONE, offset: 0 })
+    expect(await send(3)).toMatchObject({ error: REQUEST_TIMED_OUT, message: expect.stringContaining('evicted') })
+    expect(await send(5, { timestamp: 2000 })).toMatchObject({ error: NONE, offset: 1004 })
+  },
+)
+
+it('a client that aborts too much is slowed down, but not refused', async () => {
+  using _ = limitState(undefined, { abortedTransactions: 1024 })
+  await start()
+  const isDelayed: boolean[] = []
+  const marker = { producerId: 1, producerEpoch: 0, coordinatorEpoch: 0, timestamp: 0, offset: 0, leaderEpoch: 0 }
+  for (let baseSequence = 0; baseSequence < 20; baseSequence++) {
+    const { produced } = cluster.named(1, 't')
+    const result = submit(1, { transactional: true, baseSequence })
+    isDelayed.push(!produced.hasStaged)
+    expect(await cluster.until(() => result.error === NONE)).toBe(true)
+    await cluster.answer((done) => produced.append(encodeMarker({ ...marker, type: 'abort' }), -1, done, 'coordinator'))
+  }
+  expect([isDelayed[1], isDelayed[19]]).toEqual([false, true])
+  expect(report(1, 'abortedTransactions')).toMatchObject({ count: 20, top: [{ clientId: 'shop' }] })
+})
+
+it('an open transaction counts against the budget, and cannot grow beyond its share', async () => {
+  using _ = limitState(undefined, { transactionalIds: 64 * 1024 })
+  cluster = new VirtualCluster('large transaction', 1)
+  const producer = { ...(await (await producerIn(cluster, 1)).init()), transactionalId: 'x', raisesEpoch: true }
+  const add = (length: number): Promise<ErrorCode> =>
+    cluster.answer((failed) =>
+      cluster.broker(1).context.transactions.submit<{ error: ErrorCode }>({
+        transactionalId: 'x',
+        request: (reply) => ({
+          kind: 'addPartitions',
+          ...producer,
+          partitions: [{ topic: 't', partitions: Array.from({ length }, (_, at) => at) }],
+          reply,
+        }),
+        completed: ({ error }) => failed(error),
+        failed,
+      }),
+    )
+  expect([await add(1000), await add(100)]).toEqual([ErrorCode.COORDINATOR_LOAD_IN_PROGRESS, NONE])
+  expect(report(1, 'transactionalIds').usedBytes).toBeGreaterThan(4000)
+})
