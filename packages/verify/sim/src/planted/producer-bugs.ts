@@ -24,8 +24,8 @@ export const PRODUCER_BUGS: readonly PlantedBug[] = [
   ]),
   bug('a snapshot of producers is not loaded', [
     'cluster/broker/src/replicas/replica-producers.ts',
-    'yield* this.states.loadInSteps(source, continueCrc32c)',
-    'yield* new ProducerStates().loadInSteps(source, continueCrc32c)',
+    'this.states.loadInSteps(source, continueCrc32c)',
+    'new ProducerStates().loadInSteps(source, continueCrc32c)',
   ]),
   rare(
     'busy-topics',
@@ -40,6 +40,30 @@ export const PRODUCER_BUGS: readonly PlantedBug[] = [
     'if (acks === 1 && this.replica.machine.acksOnePolicy',
     'if (acks !== 0 && this.replica.machine.acksOnePolicy',
   ]),
+  rare(
+    'floods',
+    bug(
+      'the oldest producers make room for new ones',
+      ['cluster/broker/src/producers/producer-memory.ts', 'const CEILING_FACTOR = 2', 'const CEILING_FACTOR = 0.3'],
+      ['cluster/transactions/src/producer-states.ts', 'evicted.add(table, row)', ''],
+    ),
+  ),
+  rare(
+    'floods',
+    bug('a delayed producer is admitted at its deadline', [
+      'cluster/broker/src/producers/producer-budget.ts',
+      'if (producers.isKnown(id) && !this.delayed.has(id))',
+      'if (id >= 0)',
+    ]),
+  ),
+  rare(
+    'floods',
+    bug('loaded producers use up the reserve', [
+      'cluster/broker/src/producers/producer-memory.ts',
+      '(this.#producers - this.excess)',
+      '(this.#producers)',
+    ]),
+  ),
   bug('two brokers get the same producer ids', [
     'cluster/metadata/src/machine.ts',
     'const nextProducerId = first + PRODUCER_ID_BLOCK',

@@ -3,6 +3,8 @@ import { preloadModules } from '@millrace/server'
 import { heldBackWork } from '../user/held-back.ts'
 import { migrationWorkload } from '../user/moving-topics.ts'
 import { INPUT_TOPIC } from '../workload/groups/offset-committer.ts'
+import { FLOODED_TOPIC } from '../workload/state-client.ts'
+import { FloodsRun } from './scenarios/floods-run.ts'
 import { BusyDisksRun } from './scenarios/busy-disks-run.ts'
 import { drawPlan } from './plan/draw-plan.ts'
 import { KeepUpRun } from './scenarios/keep-up-run.ts'
@@ -72,6 +74,14 @@ async function simulationOf(plan: Plan): Promise<Simulation> {
       plan,
       (cluster) => cluster.createTopic(INPUT_TOPIC.name, INPUT_TOPIC),
       (_, deps) => new OffsetsRun(deps),
+    )
+  if (plan.hasFloods === true)
+    return new Simulation(
+      plan,
+      async (cluster) => {
+        for (const topic of [INPUT_TOPIC, FLOODED_TOPIC]) await cluster.createTopic(topic.name, topic)
+      },
+      (_, deps) => new FloodsRun(deps),
     )
   const { busyDisks } = plan
   if (busyDisks !== undefined) return drivenBy((deps) => new BusyDisksRun(busyDisks, deps))

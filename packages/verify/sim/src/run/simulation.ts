@@ -165,8 +165,11 @@ export class Simulation implements NodeWatcher {
   }
 
   private async phases(): Promise<void> {
-    const { queues, tiered, restores, undeletes, schedules, streams, sick, hasOperators } = this.plan
-    if ((queues ?? tiered ?? restores ?? undeletes ?? schedules ?? streams ?? sick ?? hasOperators) !== undefined)
+    const { queues, tiered, restores, undeletes, schedules, streams, sick, hasOperators, hasFloods } = this.plan
+    if (
+      (queues ?? tiered ?? restores ?? undeletes ?? schedules ?? streams ?? sick ?? hasOperators ?? hasFloods) !==
+      undefined
+    )
       this.scenarioRun = this.selectScenarioRun()
     this.cluster.startAll()
     this.nemesis.start()

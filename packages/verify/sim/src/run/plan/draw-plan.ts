@@ -31,6 +31,7 @@ const SHAPES_BY_SCENARIO: Partial<Record<ScenarioName | 'random', typeof SHAPES>
   'unclean-elections': ONLY_THREE,
   'damaged-files': ONLY_THREE,
   offsets: ONLY_THREE,
+  floods: { one: 25, three: 70, five: 5, split: 0 },
   'keep-up': ONLY_THREE,
   'restored-backups': { one: 0, three: 50, five: 0, split: 50 },
   'divided-decisions': { one: 10, three: 35, five: 15, split: 40 },

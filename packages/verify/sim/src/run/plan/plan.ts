@@ -190,6 +190,8 @@ export interface Plan {
   readonly holdsBack?: true
   /** Whether a client commits offsets while its coordinators are killed. */
   readonly commitsOffsets?: true
+  /** Whether the nodes have small state budgets, which a careless client fills. */
+  readonly hasFloods?: true
   /** A fault on one node. It lasts until the run has verified that the cluster works without that node. */
   readonly lasting?: LastingPlan
   /** Random consumer programs, which have faults of their own. */

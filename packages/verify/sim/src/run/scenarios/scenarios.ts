@@ -327,6 +327,7 @@ const SCENARIOS = {
   maintenance: none,
   'held-back': none,
   offsets: none,
+  floods: none,
   consumers: none,
   'stalled-consumers': none,
   'keep-up': none,

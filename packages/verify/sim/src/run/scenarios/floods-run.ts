@@ -1,0 +1,163 @@
+import { Draw, ErrorCode, type StateKind, type StateReport, type World } from '@millrace/base'
+import { type Incarnation, SimClock } from '@millrace/sim-world'
+import { assertInvariant } from '../../invariants/assert-invariant.ts'
+import { OffsetCommitter } from '../../workload/groups/offset-committer.ts'
+import { Machines } from '../../workload/machines.ts'
+import { type FirstBatch, FLOODED_TOPIC, StateClient } from '../../workload/state-client.ts'
+import { whyNotConverged } from '../checks/convergence.ts'
+import { asViolation } from '../cluster/exits.ts'
+import type { SimNode } from '../cluster/sim-node.ts'
+import { hostOf } from '../plan/action.ts'
+import type { RunCounts } from '../report.ts'
+import type { ScenarioDeps, ScenarioRun } from './scenario-run.ts'
+
+const S = 1_000_000
+const KIB = 1024
+/** Each round starts an application. With such small budgets, many more would be a flood themselves. */
+const ROUNDS = 4
+const FLOOD_INTERVAL_US = 25_000
+const MAX_IN_FLIGHT = 100
+const REQUEST_TIMEOUT_MS = 60_000
+
+/**
+ * Gives the nodes small budgets, and lets a careless client create state of random kinds while nodes fail. In each
+ * round, a well-behaved application starts, commits in transactions, and retries all batches that it has ever sent.
+ *
+ * At the end, the nodes restart with less memory than their producers need. A retry may then fail, but not double.
+ */
+export class FloodsRun implements ScenarioRun {
+  readonly paths: Record<string, number> = {}
+  private readonly deps: ScenarioDeps
+  private readonly draw: Draw
+  private readonly machines: Machines
+  private readonly budgets: Record<StateKind, number>
+  private readonly offsets = new Map<FirstBatch, number>()
+  private phase: 'flooding' | 'shrunk' = 'flooding'
+
+  constructor(deps: ScenarioDeps) {
+    const { schedule, network, random, cluster, trace } = deps
+    const context = {
+      env: { schedule, network, random },
+      bootstrap: cluster.nodes.map(({ id }) => ({ host: hostOf(id), port: 9092 })),
+      epochMs: new SimClock({ nowUs: 0 }).wallMs(),
+      trace: (who: string, text: string) => trace.add(who, text),
+    }
+    const draw = new Draw(random.fork('floods'))
+    this.deps = deps
+    this.draw = draw
+    this.machines = new Machines(context, REQUEST_TIMEOUT_MS)
+    this.budgets = {
+      producers: draw.between(32, 64) * KIB,
+      abortedTransactions: draw.between(1, 4) * KIB,
+      groups: draw.between(256, 512) * KIB,
+      transactionalIds: draw.between(64, 128) * KIB,
+      queues: draw.between(64, 256) * KIB,
+      topics: draw.between(1024, 2048) * KIB,
+    }
+  }
+
+  get counts(): Pick<RunCounts, 'acked'> {
+    return { acked: this.offsets.size }
+  }
+
+  spawned(_node: SimNode, _incarnation: Incarnation, world: World): World {
+    return { ...world, stateBudgets: { ...this.budgets } }
+  }
+
+  async run(): Promise<void> {
+    const { deps, machines, draw } = this
+    const service = new StateClient(machines.wire('service', 'service'))
+    const committer = new OffsetCommitter(machines.wire('ledger', 'ledger'), (text) => deps.trace.add('ledger', text))
+    for (let round = 0; round < ROUNDS; round++) {
+      await this.complete(() => this.startApplication(service, `service-${round}`))
+      if (round === 0) this.startFlood()
+      await this.complete(async () => {
+        for (let steps = draw.between(2, 5); steps > 0; steps--) await committer.step()
+      })
+      await deps.driver.drive(deps.schedule.nowUs + draw.between(S, 4 * S))
+      this.restart(draw.pick([[], [draw.pick(deps.cluster.nodes)], deps.cluster.nodes]))
+      await this.complete(() => committer.check().then(() => this.retryAll(service)))
+    }
+    this.phase = 'shrunk'
+    this.budgets.producers /= draw.pick([8, 16])
+    this.restart(deps.cluster.nodes)
+    await this.complete(() => this.retryAll(service).then(() => this.startProducer(service, 'last')))
+  }
+
+  private async complete(work: () => Promise<void>): Promise<void> {
+    const { driver, cluster, schedule } = this.deps
+    await driver.drive(schedule.nowUs + 1)
+    await driver.waitUntil('liveness', () => whyNotConverged(cluster.nodes, []))
+    await driver.until('neighbours-progress', (done) => {
+      work().then(done, (error: unknown) => driver.fail(asViolation(error)))
+    })
+    for (const node of cluster.nodes)
+      for (const report of node.running?.broker?.stateReports() ?? []) this.checkBounded(node, report)
+  }
+
+  private checkBounded({ id }: SimNode, { kind, usedBytes, budgetBytes, rejected }: StateReport): void {
+    if (rejected > 0) this.paths[`full budget: ${kind}`] = 1
+    // Aborts are slowed down, but never refused.
+    if (kind === 'abortedTransactions') return
+    const limitBytes = kind === 'producers' && this.phase === 'shrunk' ? 2 * budgetBytes : budgetBytes
+    const detail = (): string => `${hostOf(id)} holds ${usedBytes} bytes of ${kind}, with a budget of ${budgetBytes}`
+    assertInvariant(usedBytes <= limitBytes, 'state-is-bounded', detail)
+  }
+
+  private restart(nodes: readonly SimNode[]): void {
+    const { driver, cluster } = this.deps
+    const { draw } = this
+    for (const { id } of nodes)
+      driver.after(0, () => cluster[draw.pick(['kill', 'stop'] as const)](id, draw.between(S / 10, 2 * S)))
+  }
+
+  private startFlood(): void {
+    const { draw, deps } = this
+    const client = new StateClient(this.machines.wire('careless', 'careless'))
+    const others = (['newGroup', 'newTransactionalId', 'newQueue', 'newTopic'] as const).filter(() => draw.chance(50))
+    let count = 0
+    let inFlight = 0
+    const create = async (name: string): Promise<void> => {
+      inFlight++
+      if (others.length > 0 && draw.chance(50)) await client[draw.pick(others)](name)
+      else await client.newProducer(name).then((batch) => batch && client.send(batch))
+      inFlight--
+    }
+    const next = (): void => {
+      if (this.phase !== 'flooding') return
+      if (inFlight < MAX_IN_FLIGHT) void create(`request-${count++}`)
+      deps.driver.after(draw.around(FLOOD_INTERVAL_US), next)
+    }
+    deps.driver.after(0, next)
+  }
+
+  private async startApplication(client: StateClient, name: string): Promise<void> {
+    await this.startProducer(client, name)
+    await client.retry(() => client.newTransactionalId(name))
+    await client.retry(() => client.newGroup(name))
+  }
+
+  private async startProducer(client: StateClient, name: string): Promise<void> {
+    const batch = await client.retry(() => client.newProducer(name))
+    const offset = await client.retry(async () => {
+      const produced = await client.send(batch)
+      return produced?.errorCode === ErrorCode.NONE && produced.baseOffset
+    })
+    this.deps.invariants.acked(FLOODED_TOPIC.name, batch.partition, offset + 1)
+    this.offsets.set(batch, offset)
+  }
+
+  private async retryAll(client: StateClient): Promise<void> {
+    for (const [batch, offset] of this.offsets) {
+      const { errorCode, baseOffset } = await client.retry(async () => {
+        const produced = await client.send(batch)
+        const isEvicted = this.phase === 'shrunk' && produced?.errorMessage?.includes('evicted') === true
+        return isEvicted || produced?.errorCode === ErrorCode.NONE ? produced : null
+      })
+      const detail = (): string =>
+        `the batch at offset ${offset} of partition ${batch.partition} is also at ${baseOffset}`
+      if (errorCode === ErrorCode.NONE) assertInvariant(baseOffset === offset, 'retries-are-not-doubled', detail)
+      else this.paths['retry of an evicted producer'] = 1
+    }
+  }
+}
