@@ -168,7 +168,6 @@ export interface Replica {
   readonly topic: string
   readonly partition: number
   readonly produced: ProducedBatches
-  readonly producers: PartitionProducers
   readonly transactions: ReplicaTransactions
   readonly copied: CopiedLog & LoadedLog
   /**
@@ -223,6 +222,8 @@ export interface ProducedBatches {
    * `append`.
    */
   readonly hasStaged: boolean
+  /** The partition's producers. A client's batch from any other needs admission by `ProducerBudget`. */
+  readonly knownProducers: PartitionProducers
   /**
    * Appends a validated batch at the end of this event loop turn. The replica may modify and retain the batch. The
    * callback runs once, asynchronously: after the write for acks=1, after the commit for acks=all (-1), and only on

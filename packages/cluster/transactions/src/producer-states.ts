@@ -121,6 +121,11 @@ export class ProducerStates {
     return this.table.size
   }
 
+  /** Whether producers were recently evicted, so that other replicas may know more of them. */
+  get hasEvicted(): boolean {
+    return this.evicted !== null
+  }
+
   /** The number of aborted transactions. */
   get abortedCount(): number {
     return this.aborted.size

@@ -61,6 +61,10 @@ export class LeaderAppends implements ProducedBatches {
     return this.queue.parkedCount
   }
 
+  get knownProducers(): ProducedBatches['knownProducers'] {
+    return this.replica.producers
+  }
+
   get hasStaged(): boolean {
     return this.queue.stagedCount > 0
   }

@@ -239,6 +239,10 @@ export class ReplicaProducers implements BatchObserver, LargeState {
     return this.states.lastOffset(producerId)
   }
 
+  get hasEvicted(): boolean {
+    return this.states.hasEvicted
+  }
+
   get size(): number {
     return this.states.size
   }

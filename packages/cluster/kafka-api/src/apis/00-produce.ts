@@ -285,7 +285,7 @@ class PendingProduce extends Deadline {
   /** Submits a batch once the budget for producer state admits it. */
   private admit(replica: Replica, batch: Uint8Array, callback: AppendCallback): void {
     const { producerBudget } = this.deps.broker
-    const { producers } = replica
+    const producers = replica.produced.knownProducers
     const owner = producerBudget.needsAdmission(batch, producers) ? budgetedClient(this.exchange) : null
     if (owner === null) return this.submit(replica, batch, callback)
     const append = (admitted: Uint8Array): void =>

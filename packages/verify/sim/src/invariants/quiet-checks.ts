@@ -1,3 +1,4 @@
+import { ReplicaProducers } from '@millrace/broker'
 import { OFFSETS_TOPIC } from '@millrace/base'
 import { batchText } from './batch-list.ts'
 import { assertInvariant } from './assert-invariant.ts'
@@ -44,6 +45,11 @@ export function checkQuiet(model: PartitionModel, limited: boolean): void {
 
 /** Checks that a replica has the same producer state as its leader, ignoring batches below either log start. */
 function checkProducers(watch: ReplicaWatch, leader: ReplicaWatch): void {
+  // Each broker evicts by itself. The `floods` scenario checks that this doubles no retry.
+  if (
+    [watch, leader].some(({ replica: { log } }) => log.observer instanceof ReplicaProducers && log.observer.hasEvicted)
+  )
+    return
   const start = Math.max(watch.mirror.logStart, leader.mirror.logStart)
   const [known, leaders] = [watch, leader].map(({ replica }) => producersFrom(replica.log.observer?.snapshot(), start))
   assertInvariant(
