@@ -51,6 +51,7 @@ const DEFAULT_TIMEOUT_MS = 30_000
 
 /** A connection to a node. Its responses are matched by correlation id. */
 export class Wire {
+  clientId = 'wire'
   private readonly socket: Socket
   private readonly waiting = new Map<number, Waiting>()
   /** The chunks of an incomplete response. They are concatenated only after `missing` more bytes have arrived. */
@@ -117,7 +118,7 @@ export class Wire {
   async ask<Q, R>(api: Api<Q, R>, version: number, value: Q, timeoutMs = DEFAULT_TIMEOUT_MS): Promise<R> {
     const id = this.next++
     const answered = new Promise<Uint8Array>((resolve, reject) => this.waiting.set(id, { resolve, reject }))
-    this.socket.write(Buffer.concat(encodeRequest(api, version, id, 'wire', value)))
+    this.socket.write(Buffer.concat(encodeRequest(api, version, id, this.clientId, value)))
     const timer = setTimeout(
       () => this.waiting.get(id)?.reject(new Error(`no response to ${api.name} within ${timeoutMs} ms`)),
       timeoutMs,
@@ -141,7 +142,7 @@ export class Wire {
       topicData: [{ name: topic, topicId: ZERO_UUID, partitionData: [{ index: partition, records }] }],
     }
     if (acks === 0) {
-      this.socket.write(Buffer.concat(encodeRequest(ProduceApi, 9, this.next++, 'wire', request)))
+      this.socket.write(Buffer.concat(encodeRequest(ProduceApi, 9, this.next++, this.clientId, request)))
       return { error: 0, offset: -1 }
     }
     const answer = await this.ask(ProduceApi, 9, request, timeoutMs + DEFAULT_TIMEOUT_MS)
