@@ -417,7 +417,7 @@ tests:
     interval: 1m
     input_series:
       - { series: 'millrace_broker_state_bytes{instance="n1", kind="groups"}', values: 0+10x10 }
-      - { series: 'millrace_broker_state_budget_bytes{instance="n1", kind="groups"}', values: 100x10 }
+      - { series: 'millrace_broker_state_soft_limit_bytes{instance="n1", kind="groups"}', values: 75x10 }
       - { series: 'millrace_broker_unmonitored_groups{instance="n1"}', values: 0+5x10 }
     promql_expr_test:
       - { expr: *firing, eval_time: 5m }
@@ -426,3 +426,28 @@ tests:
         exp_samples:
           - { labels: '{alertname="MillraceStateBudgetFillsUp", instance="n1"}', value: 1 }
           - { labels: '{alertname="MillraceGroupsUnmonitored", instance="n1"}', value: 1 }
+  - name: the top creator is named while it fills a budget and while it is refused, but not for a burst
+    interval: 1m
+    input_series:
+      - { series: 'millrace_broker_state_claims_per_second{instance="n1", kind="producers", client_id="checkout"}', values: 1200x40 }
+      - { series: 'millrace_broker_state_claims_per_second{instance="n1", kind="producers", client_id="billing"}', values: 1x40 }
+      - { series: 'millrace_broker_state_full_in_seconds{instance="n1", kind="producers"}', values: 600x2 90000x6 1200x9 90000x20 }
+      - { series: 'millrace_broker_state_refusals_total{instance="n1", kind="producers"}', values: 0x18 50+50x10 550x10 }
+    promql_expr_test:
+      - { expr: &clients 'count by (alertname, client_id) (ALERTS{alertstate="firing"})', eval_time: 7m }
+      - { expr: *clients, eval_time: 16m, exp_samples: &checkout [{ labels: '{alertname="MillraceClientFillsBudget", client_id="checkout"}', value: 1 }] }
+      - { expr: *clients, eval_time: 28m, exp_samples: *checkout }
+      - { expr: *clients, eval_time: 38m }
+  - name: memory stays near its limit, and a coordinator partition does not fit
+    interval: 1m
+    input_series:
+      - { series: 'millrace_memory_used_bytes{instance="n1", scope="heap"}', values: 50 95 50 50 95x5 }
+      - { series: 'millrace_memory_limit_bytes{instance="n1", scope="heap"}', values: 100x9 }
+      - { series: 'millrace_broker_state_unloaded_partitions{instance="n2", kind="groups"}', values: 0x4 2x4 }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 3m }
+      - expr: *firing
+        eval_time: 7m
+        exp_samples:
+          - { labels: '{alertname="MillraceMemoryNearLimit", instance="n1"}', value: 1 }
+          - { labels: '{alertname="MillraceCoordinatorNotLoaded", instance="n2"}', value: 1 }

@@ -15,6 +15,7 @@ const TOPICS_PER_REQUEST = 200
 const QUOTABLE_CHECKS: ReadonlySet<CheckResult['check']> = new Set([
   'addresses',
   'bucket',
+  'budgets',
   'certificates',
   'clocks',
   'controllers',

@@ -53,6 +53,27 @@ export function cgroupLimits(read: Read): CgroupLimits {
   return { memoryBytes: lowest(memory), cores: lowest(quotas.map(([quota = 0, period = 0]) => quota / period)) }
 }
 
+/** An amount of memory, and the limit at which a process runs out of it. */
+export interface MemoryUse {
+  readonly usedBytes: number
+  readonly limitBytes: number
+}
+
+/**
+ * Returns the memory of the cgroup that is closest to its limit, or null if none has a limit. It includes other
+ * processes, such as the console, but not the page cache, which the kernel reclaims.
+ */
+export function cgroupMemoryUse(read: Read = readText): MemoryUse | null {
+  const uses = [...cgroupDirectories('', read), ...cgroupDirectories('memory', read)].flatMap((dir) => {
+    const stat = read(`${dir}/memory.stat`)
+    const limits = [/^hierarchical_memory_limit (\d+)/m.exec(stat)?.[1], read(`${dir}/memory.max`), read(`${dir}/memory.high`)]
+    const limitBytes = lowest(limits.map(Number))
+    const usedBytes = Number(/^(?:anon|total_rss) (\d+)/m.exec(stat)?.[1])
+    return limitBytes === null || Number.isNaN(usedBytes) ? [] : [{ usedBytes, limitBytes }]
+  })
+  return uses.toSorted((a, b) => b.usedBytes / b.limitBytes - a.usedBytes / a.limitBytes)[0] ?? null
+}
+
 /** Returns the lowest limit, ignoring the values that mean unlimited: `max`, -1 and nearly 2^63. */
 function lowest(values: readonly number[]): number | null {
   const limits = values.filter((value) => value > 0 && value < Number.MAX_SAFE_INTEGER)

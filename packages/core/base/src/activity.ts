@@ -1,3 +1,6 @@
+import type { StateCreator } from './memory/state-creators.ts'
+import type { StateReport } from './memory/state-ledger.ts'
+
 /**
  * The phases in which a produce request waits, in order. The `quota` phase is throttle time, which delays the client's
  * next request.
@@ -85,4 +88,16 @@ export interface BrokerActivity {
   readonly quotas: readonly ExceededQuota[]
   readonly traffic: readonly ClientTopicActivity[]
   readonly rejected: readonly RejectedWrites[]
+  /** The budgets for the state that clients create. Older nodes do not report them. */
+  readonly budgets?: readonly StateReport[] | undefined
+}
+
+/**
+ * Returns the clients that are worth naming for a budget, with the user's name as `principal`. Short-lived clients are
+ * left out, so that random client IDs do not become metric series.
+ */
+export function heavyCreators({ top }: StateReport): readonly StateCreator[] {
+  return top
+    .filter(({ created, perSecond }) => created >= 50 || perSecond >= 5)
+    .map((creator) => ({ ...creator, principal: creator.principal.replace(/^User:/, '') }))
 }

@@ -67,7 +67,9 @@ async function scraped(): Promise<Sample[]> {
   await consumer.run({ eachMessage: async () => {} })
   await joined
   await consumer.disconnect()
-  await admin.groups.alterOffsets('late', [{ topic: 't', partition: 0, offset: 1 }])
+  // A client appears in the metrics of a budget only if it creates many groups.
+  const groups = ['late', ...Array.from({ length: 50 }, (_, number) => `random-${number}`)]
+  await Promise.all(groups.map((group) => admin.groups.alterOffsets(group, [{ topic: 't', partition: 0, offset: 1 }])))
   return await eventually('all metrics', async () => {
     const samples = parseExposition(await (await fetch(`${cluster.http[0]}/metrics`)).text())
     return LATE_METRICS.every((late) => samples.some(({ name }) => name === late)) ? samples : null

@@ -1,6 +1,7 @@
 export { checkAddresses } from './doctor/addresses.ts'
 export { checkBackups, checkBucket } from './doctor/bucket.ts'
 export { backupText } from './judge/backups.ts'
+export { stateKindText } from './judge/budgets.ts'
 export { checkCertificates } from './doctor/certificates.ts'
 export type { CheckResult } from './doctor/check-result.ts'
 export { checkClocks } from './doctor/clocks.ts'
@@ -13,7 +14,7 @@ export {
   checkTopics,
   checkVersions,
 } from './doctor/cluster.ts'
-export { type ActivityReport, checkRequests } from './doctor/requests.ts'
+export { type ActivityReport, checkBudgets, checkRequests } from './doctor/requests.ts'
 export { checkControllers } from './doctor/controllers.ts'
 export { aclMissing, checkPermissions, messageAndCommand, missingAcls } from './doctor/permissions.ts'
 export type { Finding, Subject } from './finding.ts'

@@ -97,6 +97,8 @@ export type MemoryPools = Readonly<Record<keyof typeof POOLS, number>>
  * setting overrides the corresponding budget.
  */
 export interface Budgets {
+  /** The memory limit that the budgets are sized for, or null if there is none. */
+  readonly processBytes: number | null
   /**
    * The memory for a listener's requests. Requests that are waiting for records, followers or group members have a
    * second budget of the same size.
@@ -133,7 +135,7 @@ export interface Budgets {
 }
 
 const UNLIMITED = Object.fromEntries(Object.entries(POOLS).map(([name, { bytes }]) => [name, bytes])) as MemoryPools
-const current = computeBudgets(UNLIMITED)
+const current = computeBudgets(UNLIMITED, null)
 
 /**
  * The current budgets. They can change, so read them at the point of use instead of copying them into module constants.
@@ -168,7 +170,7 @@ export function divideMemory(limitBytes: number, users: MemoryUsers): MemoryPool
 export function limitMemory(limitBytes: number, users: MemoryUsers): Disposable {
   const pools = divideMemory(limitBytes, users)
   const before = { ...current }
-  Object.assign(current, computeBudgets(pools))
+  Object.assign(current, computeBudgets(pools, limitBytes))
   const limits = overrideLimits({
     tailCacheBytes: pools.tailCache,
     indexCacheBytes: pools.indexCache,
@@ -211,11 +213,12 @@ export function heapBudget(limitBytes: number): HeapBudget {
   return { maxBytes: Math.floor(limitBytes / 2), growingPercent: clamp(30, limitBytes / (10 * MIB), 200) }
 }
 
-function computeBudgets(pools: MemoryPools): Budgets {
+function computeBudgets(pools: MemoryPools, processBytes: number | null): Budgets {
   const queries = split(pools.queries, QUERY, 1)
   const results = split(pools.results, RESULT, 12)
   const readers = split(pools.readers, READER, 4)
   return {
+    processBytes,
     requestBytes: Math.floor(pools.requests / 2),
     compactionKeyBytes: pools.compactionKeys,
     decisionBytes: pools.decisions,

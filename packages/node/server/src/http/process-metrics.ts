@@ -1,9 +1,11 @@
 // These metrics have the names and labels of prom-client's default metrics, so that dashboards for Node work.
 import { readdir, readFile } from 'node:fs/promises'
+import { totalmem } from 'node:os'
 import { constants, type EventLoopUtilization, performance, PerformanceObserver } from 'node:perf_hooks'
 import { setInterval } from 'node:timers'
 import { getHeapSpaceStatistics, getHeapStatistics } from 'node:v8'
-import { type Exposition, Histogram, histogram } from '@millrace/base'
+import { BUDGETS, type Exposition, gauge, Histogram, histogram, STATE_BUDGETS } from '@millrace/base'
+import { cgroupMemoryUse } from '@millrace/runtime/cgroup'
 
 const TICK_MS = 100
 const SPAN_MS = 30_000
@@ -14,6 +16,8 @@ const GC_KINDS = {
   incremental: constants.NODE_PERFORMANCE_GC_INCREMENTAL,
   weakcb: constants.NODE_PERFORMANCE_GC_WEAKCB,
 }
+const MEMORY_USED = gauge('millrace_memory_used_bytes', ['scope'], 'Memory in use in the heap, process or cgroup.')
+const MEMORY_LIMIT = gauge('millrace_memory_limit_bytes', ['scope'], 'Memory limit of the heap, process or cgroup.')
 const LAG_QUANTILES = { min: 0, p50: 0.5, p90: 0.9, p99: 0.99, max: 1 }
 
 /**
@@ -45,6 +49,7 @@ export async function addProcessMetrics(into: Exposition): Promise<void> {
   const [major = '', minor = '', patch = ''] = process.versions.node.split('.')
   into.addAll('nodejs_version_info', 'The version of Node.', [[{ version: process.version, major, minor, patch }, 1]])
   addHeapSpaces(into)
+  addMemoryLimits(into)
   monitor ??= new RuntimeMonitor()
   monitor.addMetrics(into)
 }
@@ -66,6 +71,20 @@ async function countDescriptors(): Promise<readonly [open: number | null, max: n
   const open = await readdir('/proc/self/fd').catch(() => null)
   const max = /^Max open files +(\d+)/m.exec(await readFile('/proc/self/limits', 'utf8').catch(() => ''))
   return [open?.length ?? null, max === null ? null : Number(max[1])]
+}
+
+/** Adds each limit at which the node can run out of memory. For the heap, only the old generation counts. */
+function addMemoryLimits(into: Exposition): void {
+  const oldSpaces = getHeapSpaceStatistics().filter((space) => !space.space_name.startsWith('new_'))
+  const scopes = {
+    heap: { usedBytes: oldSpaces.reduce((sum, space) => sum + space.space_used_size, 0), limitBytes: STATE_BUDGETS.heap },
+    process: { usedBytes: residentBytes(), limitBytes: BUDGETS.processBytes ?? totalmem() },
+    cgroup: cgroupMemoryUse(),
+  }
+  for (const [scope, use] of Object.entries(scopes)) {
+    into.add(MEMORY_USED, [scope], use?.usedBytes ?? null)
+    into.add(MEMORY_LIMIT, [scope], use?.limitBytes ?? null)
+  }
 }
 
 function addHeapSpaces(into: Exposition): void {

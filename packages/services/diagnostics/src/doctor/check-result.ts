@@ -9,6 +9,7 @@ export interface CheckResult {
     | 'topics'
     | 'disks'
     | 'requests'
+    | 'budgets'
     | 'retries'
     | 'bucket'
     | 'backups'

@@ -1,5 +1,6 @@
-import { listText } from '@millrace/base'
+import { type BrokerActivity, listText } from '@millrace/base'
 import type { ClusterHealth } from '@millrace/client'
+import { diagnoseBudgets } from '../judge/budgets.ts'
 import { diagnoseRequests, parseActivity } from '../judge/requests.ts'
 import { type CheckResult, orOk } from './check-result.ts'
 import type { NodeReport } from './clocks.ts'
@@ -15,7 +16,7 @@ export function checkRequests(
   health: ClusterHealth | null = null,
 ): readonly CheckResult[] {
   const check = 'requests'
-  const activities = reports.flatMap(({ activity }) => parseActivity(activity?.body ?? '') ?? [])
+  const activities = parseActivities(reports)
   const missing = reports.filter(({ node }) => !activities.some(({ broker }) => broker === node))
   const found = diagnoseRequests(activities, health).map(({ severity, message, fix }): CheckResult => ({
     check,
@@ -43,4 +44,18 @@ function notChecked({ node, url, failure, activity }: ActivityReport): readonly 
       : [`${url}/activity returned ${activity.status}`, 'Use credentials that may describe the cluster.']
   const message = `The requests of broker ${node} were not checked: ${why}.`
   return [{ check: 'requests', severity: 'warning', message, fix }]
+}
+
+/** Reports the budgets for client state that are filling up. `checkRequests` reports the nodes that did not respond. */
+export function checkBudgets(reports: readonly ActivityReport[]): readonly CheckResult[] {
+  const check = 'budgets'
+  const activities = parseActivities(reports).filter(({ budgets }) => budgets !== undefined)
+  if (activities.length === 0) return []
+  const found = diagnoseBudgets(activities).map(({ severity, message, fix }): CheckResult => ({ check, severity, message, fix }))
+  const brokers = listText(activities.map(({ broker }) => broker))
+  return orOk(check, found, `There is room for new producers, groups and other client state on broker ${brokers}.`)
+}
+
+function parseActivities(reports: readonly ActivityReport[]): readonly BrokerActivity[] {
+  return reports.flatMap(({ activity }) => parseActivity(activity?.body ?? '') ?? [])
 }

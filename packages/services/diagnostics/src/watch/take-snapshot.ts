@@ -2,6 +2,7 @@ import { appendTo } from '@millrace/base'
 import { diagnoseBackups, diagnoseClosedTopics } from '../judge/backups.ts'
 import type { Finding } from '../finding.ts'
 import { type TopicGrowth, diagnoseBroker } from '../judge/brokers.ts'
+import { diagnoseBudgets } from '../judge/budgets.ts'
 import { diagnoseGroup } from '../judge/groups.ts'
 import { diagnoseMissingTopics, missingTopicRisk, type MissingUse } from '../judge/missing-topics.ts'
 import { mergeFindings, rankFindings } from '../judge/ranking.ts'
@@ -49,7 +50,7 @@ export async function takeSnapshot(
     })
   })
   const activities = [...cluster.trackers.values()].flatMap(({ activity }) => activity ?? [])
-  ofBrokers.push(...diagnoseHealth(cluster.health), ...diagnoseRequests(activities, cluster.health))
+  ofBrokers.push(...diagnoseHealth(cluster.health), ...diagnoseRequests(activities, cluster.health), ...diagnoseBudgets(activities))
   const { states: groups, findings: ofGroups } = await groupStates(known, takenMs, slices)
   const risks = Array.from(topics.values(), ({ risk }) => risk).filter(
     (risk) => risk !== null && risk.kind !== 'disk-fills',

@@ -16,7 +16,7 @@ import { buildUrl, type PageRequest } from '../page.ts'
 const MAX_ROWS = 20
 
 /** The part of a broker's recent activity that its page shows. */
-type ShownActivity = Pick<BrokerActivity, 'spanMs' | 'phases' | 'traffic'>
+type ShownActivity = Pick<BrokerActivity, 'spanMs' | 'phases' | 'traffic' | 'budgets'>
 
 /**
  * Returns a broker's recent activity, limited to the topics that the user may see. Returns null if the broker does not
@@ -28,7 +28,7 @@ export function visibleActivity(broker: number, { history, snapshot }: PageReque
   const traffic = activity.traffic
     .filter(({ topic }) => snapshot.topics.has(topic))
     .toSorted((a, b) => b.bytesIn + b.bytesOut - a.bytesIn - a.bytesOut)
-  return { spanMs: activity.spanMs, phases: activity.phases, traffic: traffic.slice(0, MAX_ROWS) }
+  return { spanMs: activity.spanMs, phases: activity.phases, traffic: traffic.slice(0, MAX_ROWS), budgets: activity.budgets }
 }
 
 /** Charts the mean latency of each phase of a produce request, and highlights the phase that is currently slowest. */

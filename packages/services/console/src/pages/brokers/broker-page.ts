@@ -7,6 +7,7 @@ import { fixText } from '../overview/finding-line.ts'
 import { diskChart } from '../overview/charts.ts'
 import { buildUrl, type Page, type PageRequest, type PageView, PageError } from '../page.ts'
 import { phaseChart, trafficTable, visibleActivity } from './activity.ts'
+import { budgetsTable } from './budgets.ts'
 import { fullText, growthText } from './broker-table.ts'
 import { needsCluster } from './brokers-page.ts'
 import { jobOf } from './moves/move-changes.ts'
@@ -54,6 +55,7 @@ export const brokerPage: Page = {
           <section>${diskChart([broker], request)}</section>
           <section>${directoriesTable(broker.directories)}</section>
           <section>${partitionsTable(partitions, broker.id)}</section>
+          ${activity?.budgets !== undefined && html`<section>${budgetsTable(activity.budgets)}</section>`}
         </div>`,
       data: {
         ...broker,

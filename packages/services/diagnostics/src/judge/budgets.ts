@@ -1,0 +1,120 @@
+import {
+  type BrokerActivity,
+  countText,
+  heavyCreators,
+  pluralize,
+  roundedDurationText,
+  sizeText,
+  type StateCreator,
+  type StateKind,
+  type StateReport,
+  sum,
+} from '@millrace/base'
+import { brokerWarning, type Finding } from '../finding.ts'
+import { clientText, formatNames, percentText } from '../text.ts'
+
+/** A budget is reported from this share of its soft limit, however slowly it fills. */
+const NEAR_SOFT_LIMIT = 0.8
+/** Below that, it is reported if a client fills it within this time, and the growth is more than a short burst. */
+const FORECAST_MS = 6 * 3_600_000
+const MIN_FORECAST_SHARE = 0.01
+
+const PRUNE = "millrace group prune 'PATTERN' --idle-for 1h --dry-run"
+
+/** What each kind of state is called, and how an application stops accumulating it. */
+const KINDS: Readonly<Record<StateKind, { readonly noun: string; readonly advice: string }>> = {
+  producers: { noun: 'producer', advice: 'Reuse one producer, instead of creating one for each request.' },
+  groups: { noun: 'group', advice: `Reuse one group ID, and delete the abandoned groups: ${PRUNE}` },
+  transactionalIds: {
+    noun: 'transactional ID',
+    advice: 'Keep one transactional ID for each instance. Unused ones expire after transactional.id.expiration.ms.',
+  },
+  queues: { noun: 'share partition', advice: `Reuse one share group ID, and delete the abandoned groups: ${PRUNE}` },
+  topics: {
+    noun: 'topic',
+    advice: 'Use fixed topic names or set auto.create.topics.enable=false, and delete the unused topics.',
+  },
+}
+
+type Budget = StateReport & { readonly broker: number }
+
+/** Returns the plural noun for a kind of state. A newer broker can report a kind that this version does not know. */
+export function stateKindText(kind: StateKind): string {
+  return kind in KINDS ? `${KINDS[kind].noun}s` : kind
+}
+
+/** Reports the budgets that are filling up, once for each kind, and the coordinator partitions that do not fit. */
+export function diagnoseBudgets(activities: readonly Pick<BrokerActivity, 'broker' | 'budgets'>[]): readonly Finding[] {
+  const all = activities
+    .flatMap(({ broker, budgets = [] }) => budgets.map((budget) => ({ broker, ...budget })))
+    .filter(({ kind }) => kind in KINDS)
+  return [...all.flatMap(diagnoseUnloaded), ...[...Map.groupBy(all, ({ kind }) => kind).values()].flatMap(diagnoseKind)]
+}
+
+function diagnoseKind(budgets: readonly Budget[]): readonly Finding[] {
+  const culprit = findCulprit(budgets)
+  const [fullest] = budgets
+    .filter((budget) => isNearLimit(budget) || (culprit !== undefined && isFillingFast(budget)))
+    .toSorted((a, b) => usedShare(b) - usedShare(a))
+  if (fullest === undefined) return []
+  const { broker, kind, budgetBytes } = fullest
+  const level = `Broker ${broker} has used ${percentText(usedShare(fullest))} of its ${sizeText(budgetBytes)} for ${stateKindText(kind)}`
+  const finding = brokerWarning('budget-fills', broker, {
+    message: `${level}${outlook(fullest)}.${culprit === undefined ? '' : ` ${culpritText(culprit, kind)}`}`,
+    brief: `running out of memory for ${stateKindText(kind)}`,
+    fix: `${culprit === undefined ? 'Add memory if all are needed. ' : ''}${KINDS[kind].advice}`,
+  })
+  return [usedShare(fullest) >= 1 ? { ...finding, severity: 'problem' } : finding]
+}
+
+function usedShare({ usedBytes, budgetBytes }: StateReport): number {
+  return usedBytes / budgetBytes
+}
+
+function isNearLimit({ usedBytes, softLimitBytes }: StateReport): boolean {
+  return usedBytes > NEAR_SOFT_LIMIT * softLimitBytes
+}
+
+function isFillingFast(budget: StateReport): boolean {
+  return (budget.fullInMs ?? Infinity) < FORECAST_MS && usedShare(budget) >= MIN_FORECAST_SHARE
+}
+
+function outlook(budget: StateReport): string {
+  if (usedShare(budget) >= 1) return ', and accepts no new ones'
+  if (budget.usedBytes >= budget.softLimitBytes) return ', and limits the clients that create the most'
+  return isFillingFast(budget) ? `, and this budget is full in ${roundedDurationText(budget.fullInMs ?? 0)}` : ''
+}
+
+/** Adds up each client over all brokers and addresses, because the fullest broker may only have inherited its state. */
+function findCulprit(budgets: readonly StateReport[]): StateCreator | undefined {
+  const clients = Map.groupBy(budgets.flatMap(heavyCreators), ({ principal, clientId }) => `${principal}\n${clientId}`)
+  const totals = Array.from(clients.values(), (same) => ({
+    ...(same[0] as StateCreator),
+    address: formatNames([...new Set(same.map(({ address }) => address))]),
+    created: sum(same.map(({ created }) => created)),
+    perSecond: Math.round(sum(same.map(({ perSecond }) => perSecond))),
+  }))
+  return totals.toSorted((a, b) => b.perSecond - a.perSecond || b.created - a.created)[0]
+}
+
+function culpritText({ principal, clientId, address, created, perSecond }: StateCreator, kind: StateKind): string {
+  const { noun } = KINDS[kind]
+  const deed =
+    perSecond === 0
+      ? `has created ${pluralize(created, noun)}`
+      : `asks for ${pluralize(perSecond, `new ${noun}`)} a second and has created ${countText(created)}`
+  return `The top creator is ${clientText({ user: principal, clientId })} at ${address}, which ${deed}.`
+}
+
+function diagnoseUnloaded({ broker, kind, unloadedPartitions }: Budget): readonly Finding[] {
+  if (unloadedPartitions.length === 0) return []
+  const partitions = pluralize(unloadedPartitions.length, 'coordinator partition')
+  const numbers = formatNames(unloadedPartitions.map(({ partition }) => String(partition)))
+  const needed = sizeText(sum(unloadedPartitions.map(({ neededBytes }) => neededBytes)))
+  const finding = brokerWarning('coordinator-unloaded', broker, {
+    message: `Broker ${broker} has no memory to load ${partitions} (${numbers}). The ${stateKindText(kind)} there are unavailable, and need about ${needed}.`,
+    brief: `cannot load ${stateKindText(kind)}`,
+    fix: `Restart the broker with more memory. ${KINDS[kind].advice}`,
+  })
+  return [{ ...finding, severity: 'problem' }]
+}
