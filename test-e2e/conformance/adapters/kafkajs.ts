@@ -58,6 +58,8 @@ interface Member {
   readonly topic: string
   queue: ReadRecord[]
   assigned: number[]
+  /** The error that has stopped the consumer for good. */
+  failure?: Error
   /** The offsets to commit, by partition. */
   readonly next: Map<number, number>
 }
@@ -170,6 +172,9 @@ async function join({ member, group, topic }: JoinArgs) {
     own.assigned = []
     own.next.clear()
   })
+  consumer.on(consumer.events.CRASH, ({ payload }) => {
+    if (!payload.restart) own.failure = payload.error
+  })
   consumer.on(consumer.events.GROUP_JOIN, ({ payload }) => {
     own.queue = []
     own.assigned = payload.memberAssignment[topic] ?? []
@@ -191,6 +196,7 @@ function memberOf(name: string): Member {
 
 async function poll({ member: name, timeoutMs }: { member: string; timeoutMs: number }) {
   const member = memberOf(name)
+  if (member.failure !== undefined) throw member.failure
   await within(timeoutMs, () => member.queue.length > 0)
   const records = member.queue.splice(0)
   for (const { partition, offset } of records) member.next.set(partition, offset + 1)

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { type CgroupLimits, cgroupLimits } from '../src/cgroup.ts'
+import { type CgroupLimits, cgroupLimits, cgroupMemoryUse } from '../src/cgroup.ts'
 
 const AT = '/sys/fs/cgroup'
 const NO_LIMIT = '9223372036854771712'
@@ -8,11 +8,29 @@ const unified = (root: string, at = AT): string => `30 25 0:26 ${root} ${at} rw 
 const legacy = (root: string, names: string): string =>
   `31 25 0:27 ${root} ${AT}/${names} ro - cgroup cgroup rw,${names}`
 
-function limitsOf(groups: string[], mounts: string[], files: Record<string, string>): CgroupLimits {
+function reader(groups: string[], mounts: string[], files: Record<string, string>): (path: string) => string {
   const all = new Map(Object.entries(files).map(([path, text]) => [`${AT}/${path}`, text]))
   all.set('/proc/self/cgroup', groups.join('\n')).set('/proc/self/mountinfo', mounts.join('\n'))
-  return cgroupLimits((path) => (all.has(path) ? `${all.get(path)}\n` : ''))
+  return (path) => (all.has(path) ? `${all.get(path)}\n` : '')
 }
+
+const limitsOf = (...layout: Parameters<typeof reader>): CgroupLimits => cgroupLimits(reader(...layout))
+
+it('the memory in use is that of the fullest control group, without the page cache', () => {
+  const v2 = {
+    'pod/memory.max': '2000',
+    'pod/memory.stat': 'anon 1900\nfile 100',
+    'pod/node/memory.max': '1000',
+    'pod/node/memory.stat': 'anon 500\nfile 100',
+  }
+  expect(cgroupMemoryUse(reader(['0::/pod/node'], [unified('/')], v2))).toEqual({ usedBytes: 1900, limitBytes: 2000 })
+  const v1 = (limit: string) =>
+    reader(['4:memory:/'], [legacy('/', 'memory')], {
+      'memory/memory.stat': `hierarchical_memory_limit ${limit}\ntotal_cache 700\ntotal_rss 300`,
+    })
+  expect(cgroupMemoryUse(v1('1000'))).toEqual({ usedBytes: 300, limitBytes: 1000 })
+  expect(cgroupMemoryUse(v1(NO_LIMIT))).toBeNull()
+})
 
 describe('the limits of control groups', () => {
   it('are read in a container with cgroup v2', () => {

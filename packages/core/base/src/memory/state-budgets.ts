@@ -15,6 +15,8 @@ export interface StateBudgets extends Readonly<Record<StateKind, number>> {
   readonly lagMonitoring: number
   /** A coordinator loads stored state beyond its own budget as long as all kinds together stay below this size. */
   readonly total: number
+  /** The heap that these budgets are shares of. */
+  readonly heap: number
 }
 
 /** The heap size that Node chooses on a large machine. */
@@ -44,5 +46,6 @@ function divideHeap(heapBytes: number): StateBudgets {
     topics: 2 * eighth,
     lagMonitoring: 2 * eighth,
     total: 4 * eighth,
+    heap: heapBytes,
   }
 }

@@ -1,5 +1,6 @@
 import {
   type BrokerActivity,
+  commandText,
   countText,
   heavyCreators,
   pluralize,
@@ -19,7 +20,7 @@ const NEAR_SOFT_LIMIT = 0.8
 const FORECAST_MS = 6 * 3_600_000
 const MIN_FORECAST_SHARE = 0.01
 
-const PRUNE = "millrace group prune 'PATTERN' --idle-for 1h --dry-run"
+const PRUNE = 'millrace group prune PATTERN --idle-for 1h --dry-run'
 
 /** What each kind of state is called, and how an application stops accumulating it. */
 const KINDS: Readonly<Record<StateKind, { readonly noun: string; readonly advice: string }>> = {
@@ -62,7 +63,7 @@ function diagnoseKind(budgets: readonly Budget[]): readonly Finding[] {
   const finding = brokerWarning('budget-fills', broker, {
     message: `${level}${outlook(fullest)}.${culprit === undefined ? '' : ` ${culpritText(culprit, kind)}`}`,
     brief: `running out of memory for ${stateKindText(kind)}`,
-    fix: `${culprit === undefined ? 'Add memory if all are needed. ' : ''}${KINDS[kind].advice}`,
+    fix: advice(kind, culprit),
   })
   return [usedShare(fullest) >= 1 ? { ...finding, severity: 'problem' } : finding]
 }
@@ -106,13 +107,20 @@ function culpritText({ principal, clientId, address, created, perSecond }: State
   return `The top creator is ${clientText({ user: principal, clientId })} at ${address}, which ${deed}.`
 }
 
+function advice(kind: StateKind, culprit: StateCreator | undefined): string {
+  const text = KINDS[kind].advice
+  if (culprit === undefined) return `Add memory if all are needed. ${text}`
+  // A pattern without a prefix would also match the groups of other applications.
+  return /^[^*]+\*$/.test(culprit.names) ? text.replace('PATTERN', () => commandText(culprit.names)) : text
+}
+
 function diagnoseUnloaded({ broker, kind, unloadedPartitions }: Budget): readonly Finding[] {
   if (unloadedPartitions.length === 0) return []
   const partitions = pluralize(unloadedPartitions.length, 'coordinator partition')
-  const numbers = formatNames(unloadedPartitions.map(({ partition }) => String(partition)))
+  const names = formatNames(unloadedPartitions.map(({ topic, partition }) => `${topic}-${partition}`))
   const needed = sizeText(sum(unloadedPartitions.map(({ neededBytes }) => neededBytes)))
   const finding = brokerWarning('coordinator-unloaded', broker, {
-    message: `Broker ${broker} has no memory to load ${partitions} (${numbers}). The ${stateKindText(kind)} there are unavailable, and need about ${needed}.`,
+    message: `Broker ${broker} has no memory to load ${partitions} (${names}). The ${stateKindText(kind)} there are unavailable, and need about ${needed}.`,
     brief: `cannot load ${stateKindText(kind)}`,
     fix: `Restart the broker with more memory. ${KINDS[kind].advice}`,
   })
