@@ -66,7 +66,11 @@ export interface MemoryUse {
 export function cgroupMemoryUse(read: Read = readText): MemoryUse | null {
   const uses = [...cgroupDirectories('', read), ...cgroupDirectories('memory', read)].flatMap((dir) => {
     const stat = read(`${dir}/memory.stat`)
-    const limits = [/^hierarchical_memory_limit (\d+)/m.exec(stat)?.[1], read(`${dir}/memory.max`), read(`${dir}/memory.high`)]
+    const limits = [
+      /^hierarchical_memory_limit (\d+)/m.exec(stat)?.[1],
+      read(`${dir}/memory.max`),
+      read(`${dir}/memory.high`),
+    ]
     const limitBytes = lowest(limits.map(Number))
     const usedBytes = Number(/^(?:anon|total_rss) (\d+)/m.exec(stat)?.[1])
     return limitBytes === null || Number.isNaN(usedBytes) ? [] : [{ usedBytes, limitBytes }]

@@ -209,8 +209,13 @@ async function askLeaders(
   { partitions }: TopicMetadata,
   ask: (leader: number, indexes: readonly number[]) => Promise<Results>,
 ): Promise<number> {
-  const requests = Array.from(Map.groupBy(partitions, ({ leaderId }) => leaderId), ([leader, led]) =>
-    ask(leader, led.map(({ partitionIndex }) => partitionIndex)),
+  const requests = Array.from(
+    Map.groupBy(partitions, ({ leaderId }) => leaderId),
+    ([leader, led]) =>
+      ask(
+        leader,
+        led.map(({ partitionIndex }) => partitionIndex),
+      ),
   )
   return firstError((await Promise.all(requests)).flat())
 }

@@ -33,11 +33,20 @@ const options = program(USAGE, {
 })
 
 function format({ service, p99Ms, floods, nodes, findings }: Report): string {
-  const list = (figures: object): string => Object.entries(figures).map((pair) => pair.join(' ')).join(', ')
-  const floodRows = floods.map(({ kind, outcomes, namedAfterSeconds }) => [kind, list(outcomes), String(namedAfterSeconds ?? '–')])
+  const list = (figures: object): string =>
+    Object.entries(figures)
+      .map((pair) => pair.join(' '))
+      .join(', ')
+  const floodRows = floods.map(({ kind, outcomes, namedAfterSeconds }) => [
+    kind,
+    list(outcomes),
+    String(namedAfterSeconds ?? '–'),
+  ])
   const nodeRows = nodes.map(({ id, peakBytes, oomKills, budgets }) => [
     ...[id, Math.round(peakBytes / MIB), oomKills].map(String),
-    budgets.map(({ kind, usedBytes, budgetBytes }) => `${kind} ${Math.round((100 * usedBytes) / budgetBytes)}%`).join(', '),
+    budgets
+      .map(({ kind, usedBytes, budgetBytes }) => `${kind} ${Math.round((100 * usedBytes) / budgetBytes)}%`)
+      .join(', '),
   ])
   return [
     markdownTable(['flood', 'responses', 'named by doctor after s'], floodRows),

@@ -61,7 +61,12 @@ export class Service {
   /** The 99th percentile of the latency of the orders that were sent between two readings of `performance.now`. */
   p99Ms(fromMs: number, toMs: number): number {
     const sent = this.orders.filter(({ sentMs }) => sentMs >= fromMs && sentMs < toMs)
-    return Math.round(percentile(sent.map(({ latencyMs }) => latencyMs), 99))
+    return Math.round(
+      percentile(
+        sent.map(({ latencyMs }) => latencyMs),
+        99,
+      ),
+    )
   }
 
   /** Stops the service, and compares the stored invoices with the orders. */

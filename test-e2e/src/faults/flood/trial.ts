@@ -142,7 +142,9 @@ export class Trial {
     await this.cluster.startAll()
     await using client = createClient({ bootstrap: this.cluster.bootstrap })
     const replicationFactor = Math.min(3, this.options.nodes)
-    await client.admin.createTopics([FLOODED_TOPIC, ...SERVICE_TOPICS].map((topic) => ({ ...topic, replicationFactor })))
+    await client.admin.createTopics(
+      [FLOODED_TOPIC, ...SERVICE_TOPICS].map((topic) => ({ ...topic, replicationFactor })),
+    )
     await this.service.restart('billing-1')
     await this.service.catchUp()
   }
@@ -165,7 +167,7 @@ export class Trial {
   private async awaitNames(): Promise<void> {
     const { floods, namedAfterSeconds, options } = this
     const startMs = performance.now()
-    for (let seconds = 0; namedAfterSeconds.size < floods.length && seconds < options.seconds; ) {
+    for (let seconds = 0; namedAfterSeconds.size < floods.length && seconds < options.seconds;) {
       await sleep(DOCTOR_INTERVAL_MS)
       const findings = await this.doctor()
       seconds = Math.round((performance.now() - startMs) / 1000)

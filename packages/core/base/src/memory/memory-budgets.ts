@@ -97,8 +97,6 @@ export type MemoryPools = Readonly<Record<keyof typeof POOLS, number>>
  * setting overrides the corresponding budget.
  */
 export interface Budgets {
-  /** The memory limit that the budgets are sized for, or null if there is none. */
-  readonly processBytes: number | null
   /**
    * The memory for a listener's requests. Requests that are waiting for records, followers or group members have a
    * second budget of the same size.
@@ -135,12 +133,19 @@ export interface Budgets {
 }
 
 const UNLIMITED = Object.fromEntries(Object.entries(POOLS).map(([name, { bytes }]) => [name, bytes])) as MemoryPools
-const current = computeBudgets(UNLIMITED, null)
+const current = computeBudgets(UNLIMITED)
 
 /**
  * The current budgets. They can change, so read them at the point of use instead of copying them into module constants.
  */
 export const BUDGETS: Budgets = current
+
+let currentLimitBytes: number | null = null
+
+/** Returns the memory limit that the budgets are sized for, or null if there is none. */
+export function memoryLimitBytes(): number | null {
+  return currentLimitBytes
+}
 
 /**
  * Divides a process's memory among its pools by weight. Each pool is capped at its default size, and the surplus goes
@@ -169,8 +174,9 @@ export function divideMemory(limitBytes: number, users: MemoryUsers): MemoryPool
  */
 export function limitMemory(limitBytes: number, users: MemoryUsers): Disposable {
   const pools = divideMemory(limitBytes, users)
-  const before = { ...current }
-  Object.assign(current, computeBudgets(pools, limitBytes))
+  const [before, limitBefore] = [{ ...current }, currentLimitBytes]
+  currentLimitBytes = limitBytes
+  Object.assign(current, computeBudgets(pools))
   const limits = overrideLimits({
     tailCacheBytes: pools.tailCache,
     indexCacheBytes: pools.indexCache,
@@ -188,6 +194,7 @@ export function limitMemory(limitBytes: number, users: MemoryUsers): Disposable 
   })
   return {
     [Symbol.dispose]: () => {
+      currentLimitBytes = limitBefore
       Object.assign(current, before)
       limits[Symbol.dispose]()
     },
@@ -213,12 +220,11 @@ export function heapBudget(limitBytes: number): HeapBudget {
   return { maxBytes: Math.floor(limitBytes / 2), growingPercent: clamp(30, limitBytes / (10 * MIB), 200) }
 }
 
-function computeBudgets(pools: MemoryPools, processBytes: number | null): Budgets {
+function computeBudgets(pools: MemoryPools): Budgets {
   const queries = split(pools.queries, QUERY, 1)
   const results = split(pools.results, RESULT, 12)
   const readers = split(pools.readers, READER, 4)
   return {
-    processBytes,
     requestBytes: Math.floor(pools.requests / 2),
     compactionKeyBytes: pools.compactionKeys,
     decisionBytes: pools.decisions,

@@ -4,7 +4,7 @@ import { totalmem } from 'node:os'
 import { constants, type EventLoopUtilization, performance, PerformanceObserver } from 'node:perf_hooks'
 import { setInterval } from 'node:timers'
 import { getHeapSpaceStatistics, getHeapStatistics } from 'node:v8'
-import { BUDGETS, type Exposition, gauge, Histogram, histogram, STATE_BUDGETS } from '@millrace/base'
+import { type Exposition, gauge, Histogram, histogram, memoryLimitBytes, STATE_BUDGETS } from '@millrace/base'
 import { cgroupMemoryUse } from '@millrace/runtime/cgroup'
 
 const TICK_MS = 100
@@ -77,8 +77,11 @@ async function countDescriptors(): Promise<readonly [open: number | null, max: n
 function addMemoryLimits(into: Exposition): void {
   const oldSpaces = getHeapSpaceStatistics().filter((space) => !space.space_name.startsWith('new_'))
   const scopes = {
-    heap: { usedBytes: oldSpaces.reduce((sum, space) => sum + space.space_used_size, 0), limitBytes: STATE_BUDGETS.heap },
-    process: { usedBytes: residentBytes(), limitBytes: BUDGETS.processBytes ?? totalmem() },
+    heap: {
+      usedBytes: oldSpaces.reduce((sum, space) => sum + space.space_used_size, 0),
+      limitBytes: STATE_BUDGETS.heap,
+    },
+    process: { usedBytes: residentBytes(), limitBytes: memoryLimitBytes() ?? totalmem() },
     cgroup: cgroupMemoryUse(),
   }
   for (const [scope, use] of Object.entries(scopes)) {

@@ -64,7 +64,8 @@ export async function route(roles: Roles, health: Health, path: string): Promise
   if (path === '/metrics') return { status: 200, type: EXPOSITION_TYPE, body: await collectMetrics(roles) }
   if (path === '/') return json(200, { node: nodeId, endpoints: listEndpoints(broker) })
   if (broker === null) return unknownPath(path, broker)
-  if (path === '/activity' && roles.kafka !== null) return json(200, { ...roles.kafka.activity.describe(), budgets: broker.stateReports() })
+  if (path === '/activity' && roles.kafka !== null)
+    return json(200, { ...roles.kafka.activity.describe(), budgets: broker.stateReports() })
   if (path === '/retries') return json(200, { retries: roles.services.scheduler?.retries() ?? [] })
   return path === '/migration' ? json(200, roles.services.migration ?? {}) : groupsResponse(broker, path)
 }

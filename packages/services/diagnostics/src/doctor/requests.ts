@@ -51,7 +51,12 @@ export function checkBudgets(reports: readonly ActivityReport[]): readonly Check
   const check = 'budgets'
   const activities = parseActivities(reports).filter(({ budgets }) => budgets !== undefined)
   if (activities.length === 0) return []
-  const found = diagnoseBudgets(activities).map(({ severity, message, fix }): CheckResult => ({ check, severity, message, fix }))
+  const found = diagnoseBudgets(activities).map(({ severity, message, fix }): CheckResult => ({
+    check,
+    severity,
+    message,
+    fix,
+  }))
   const brokers = listText(activities.map(({ broker }) => broker))
   return orOk(check, found, `There is room for new producers, groups and other client state on broker ${brokers}.`)
 }

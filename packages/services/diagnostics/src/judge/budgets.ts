@@ -20,17 +20,30 @@ const NEAR_SOFT_LIMIT = 0.8
 const FORECAST_MS = 6 * 3_600_000
 const MIN_FORECAST_SHARE = 0.01
 
-const PRUNE = 'millrace group prune PATTERN --idle-for 1h --dry-run'
+const PRUNE = 'prune PATTERN --idle-for 1h --dry-run'
 
 /** What each kind of state is called, and how an application stops accumulating it. */
-const KINDS: Readonly<Record<StateKind, { readonly noun: string; readonly advice: string }>> = {
+const KINDS: Readonly<
+  Record<StateKind | 'schedules' | 'abortedTransactions', { readonly noun: string; readonly advice: string }>
+> = {
   producers: { noun: 'producer', advice: 'Reuse one producer, instead of creating one for each request.' },
-  groups: { noun: 'group', advice: `Reuse one group ID, and delete the abandoned groups: ${PRUNE}` },
+  abortedTransactions: {
+    noun: 'aborted transaction',
+    advice: 'Abort less often, or shorten the retention of the topics.',
+  },
+  groups: { noun: 'group', advice: `Reuse one group ID, and delete the abandoned groups: millrace group ${PRUNE}` },
   transactionalIds: {
     noun: 'transactional ID',
-    advice: 'Keep one transactional ID for each instance. Unused ones expire after transactional.id.expiration.ms.',
+    advice: `Keep one transactional ID for each instance, and delete the abandoned IDs: millrace transaction ${PRUNE}`,
   },
-  queues: { noun: 'share partition', advice: `Reuse one share group ID, and delete the abandoned groups: ${PRUNE}` },
+  queues: {
+    noun: 'share partition',
+    advice: `Reuse one share group ID, and delete the abandoned groups: millrace group ${PRUNE}`,
+  },
+  schedules: {
+    noun: 'scheduled record',
+    advice: 'Schedule fewer records or shorter delays, and cancel those that are not needed.',
+  },
   topics: {
     noun: 'topic',
     advice: 'Use fixed topic names or set auto.create.topics.enable=false, and delete the unused topics.',
@@ -122,7 +135,7 @@ function diagnoseUnloaded({ broker, kind, unloadedPartitions }: Budget): readonl
   const finding = brokerWarning('coordinator-unloaded', broker, {
     message: `Broker ${broker} has no memory to load ${partitions} (${names}). The ${stateKindText(kind)} there are unavailable, and need about ${needed}.`,
     brief: `cannot load ${stateKindText(kind)}`,
-    fix: `Restart the broker with more memory. ${KINDS[kind].advice}`,
+    fix: `Add memory, or delete what is abandoned: millrace ${kind === 'transactionalIds' ? 'transaction' : 'group'} ${PRUNE}${kind === 'queues' ? ' --force' : ''}`,
   })
   return [{ ...finding, severity: 'problem' }]
 }

@@ -50,7 +50,11 @@ export async function takeSnapshot(
     })
   })
   const activities = [...cluster.trackers.values()].flatMap(({ activity }) => activity ?? [])
-  ofBrokers.push(...diagnoseHealth(cluster.health), ...diagnoseRequests(activities, cluster.health), ...diagnoseBudgets(activities))
+  ofBrokers.push(
+    ...diagnoseHealth(cluster.health),
+    ...diagnoseRequests(activities, cluster.health),
+    ...diagnoseBudgets(activities),
+  )
   const { states: groups, findings: ofGroups } = await groupStates(known, takenMs, slices)
   const risks = Array.from(topics.values(), ({ risk }) => risk).filter(
     (risk) => risk !== null && risk.kind !== 'disk-fills',

@@ -28,7 +28,12 @@ export function visibleActivity(broker: number, { history, snapshot }: PageReque
   const traffic = activity.traffic
     .filter(({ topic }) => snapshot.topics.has(topic))
     .toSorted((a, b) => b.bytesIn + b.bytesOut - a.bytesIn - a.bytesOut)
-  return { spanMs: activity.spanMs, phases: activity.phases, traffic: traffic.slice(0, MAX_ROWS), budgets: activity.budgets }
+  return {
+    spanMs: activity.spanMs,
+    phases: activity.phases,
+    traffic: traffic.slice(0, MAX_ROWS),
+    budgets: activity.budgets,
+  }
 }
 
 /** Charts the mean latency of each phase of a produce request, and highlights the phase that is currently slowest. */
