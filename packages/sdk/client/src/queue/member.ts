@@ -1,12 +1,13 @@
-import { ErrorCode, isRetriable } from '@millrace/base'
+import { ErrorCode } from '@millrace/base'
 import { ShareGroupHeartbeatApi, type ShareGroupHeartbeatResponse } from '@millrace/protocol'
 import { checkResponse } from '../cluster/check-response.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import type { Coordinators } from '../cluster/coordinators.ts'
 import { reactionTo } from '../error-reactions.ts'
-import { isUnsupported, KafkaError, mayContinue } from '../errors.ts'
+import { isUnsupported, KafkaError } from '../errors.ts'
 import { responseTimeoutMs, leaveWithTimeout } from '../group/membership/membership.ts'
 import { withTopicNames } from '../group/membership/subscribed-topics.ts'
+import { retriesMembership } from '../group/membership/join-retries.ts'
 import { WakeUp } from '../group/membership/wake-up.ts'
 import { backoff } from '../retry.ts'
 import { FETCH } from './requests.ts'
@@ -77,7 +78,11 @@ export class ShareMember {
     const { identity, signal } = this.deps
     while (!signal.aborted) {
       const intervalMs = await this.heartbeat().catch(async (error: unknown) => {
-        if (signal.aborted || (this.hasJoined ? mayContinue(error) : isRetriable(error))) return RETRY_MS
+        if (
+          signal.aborted ||
+          retriesMembership(this.deps.cluster, { group: identity.groupId, hasJoined: this.hasJoined }, error)
+        )
+          return RETRY_MS
         if (isUnsupported(error)) return this.refused(unsupported(identity.groupId), 'the cluster supports them again')
         throw await withTopicNames(this.deps.cluster, this.topics, error)
       })

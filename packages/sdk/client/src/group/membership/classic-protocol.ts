@@ -1,4 +1,4 @@
-import { ErrorCode, isRetriable, timerMs } from '@millrace/base'
+import { ErrorCode, timerMs } from '@millrace/base'
 import {
   HeartbeatApi,
   JoinGroupApi,
@@ -11,7 +11,6 @@ import {
 import { checkResponse, type ErrorFields } from '../../cluster/check-response.ts'
 import type { Coordinators } from '../../cluster/coordinators.ts'
 import { reactionTo } from '../../error-reactions.ts'
-import { mayContinue } from '../../errors.ts'
 import type { TopicPartition } from '../../records/topic-partition.ts'
 import { sleep } from '../../world.ts'
 import type { GroupSettings } from '../options.ts'
@@ -30,6 +29,7 @@ import {
 import { withTopicNames } from './subscribed-topics.ts'
 import { decodeAssignment, encodeSubscription } from './subscription-messages.ts'
 import { TopicPartitions } from './topic-partitions.ts'
+import { retriesMembership } from './join-retries.ts'
 import { WakeUp } from './wake-up.ts'
 
 const NO_GENERATION = -1
@@ -194,7 +194,11 @@ export class ClassicProtocolMember implements Membership {
         else await this.heartbeat()
         if (!this.rejoinNeeded) await this.wakeUp.wait(this.heartbeatMs, signal)
       } catch (error) {
-        const mayRetry = this.hasJoined ? mayContinue(error) : isRetriable(error)
+        const mayRetry = retriesMembership(
+          this.deps.cluster,
+          { group: this.settings.group, hasJoined: this.hasJoined },
+          error,
+        )
         if (!mayRetry && !signal.aborted)
           return reconciler.fail(await withTopicNames(this.deps.cluster, this.topics, error as Error))
         await this.wakeUp.wait(RETRY_MS, signal)

@@ -1,4 +1,4 @@
-import { ErrorCode, isRetriable, timerMs } from '@millrace/base'
+import { ErrorCode, timerMs } from '@millrace/base'
 import {
   ConsumerGroupHeartbeatApi,
   type ConsumerGroupHeartbeatRequest,
@@ -6,7 +6,6 @@ import {
 } from '@millrace/protocol'
 import { checkResponse } from '../../cluster/check-response.ts'
 import { reactionTo } from '../../error-reactions.ts'
-import { mayContinue } from '../../errors.ts'
 import { byTopic, type TopicPartition } from '../../records/topic-partition.ts'
 import type { GroupSettings } from '../options.ts'
 import {
@@ -17,6 +16,7 @@ import {
   leaveWithTimeout,
 } from './membership.ts'
 import { withTopicNames } from './subscribed-topics.ts'
+import { retriesMembership } from './join-retries.ts'
 import { WakeUp } from './wake-up.ts'
 
 /** Special member epochs. */
@@ -133,7 +133,11 @@ export class ConsumerProtocolMember implements Membership {
         if (this.onIdReleased !== null && reconciler.owned.length === 0) await this.releaseId()
         intervalMs = await this.heartbeat()
       } catch (error) {
-        const mayRetry = this.hasJoined ? mayContinue(error) : isRetriable(error)
+        const mayRetry = retriesMembership(
+          this.deps.cluster,
+          { group: this.settings.group, hasJoined: this.hasJoined },
+          error,
+        )
         if (!mayRetry && !signal.aborted)
           return reconciler.fail(await withTopicNames(this.deps.cluster, this.topics, error as Error))
       }
@@ -203,8 +207,9 @@ export class ConsumerProtocolMember implements Membership {
   private async joining(pending: Promise<ConsumerGroupHeartbeatResponse>): Promise<void> {
     this.unconfirmedJoins++
     const errorCode = await pending.then((response) => response.errorCode).catch(() => null)
-    // Only this error proves that the join failed. Other errors can occur after the new member was persisted.
-    if (errorCode === ErrorCode.COORDINATOR_LOAD_IN_PROGRESS) this.unconfirmedJoins--
+    // Only these errors prove that the join failed. Other errors can occur after the new member was persisted.
+    if (errorCode === ErrorCode.COORDINATOR_LOAD_IN_PROGRESS || errorCode === ErrorCode.GROUP_MAX_SIZE_REACHED)
+      this.unconfirmedJoins--
   }
 
   /**
