@@ -1,7 +1,8 @@
-import type { Random } from '@millrace/base'
+import { getOrInsert, type Random } from '@millrace/base'
 import { describeClassicMembers } from './classic/description.ts'
 import { ClassicGroup } from './classic/group.ts'
 import { ConsumerGroup } from './consumer/group.ts'
+import { emptyGroupBytes, Footprint } from './footprint.ts'
 import { GroupOffsets, matchesTopicId } from './offsets/group-offsets.ts'
 import { PendingOffsets } from './offsets/pending-offsets.ts'
 import type { GroupRecord, RecordNamed } from './records/kinds.ts'
@@ -12,9 +13,6 @@ import { partitionsWithState, describeShareMembers } from './share/description.t
 import { ShareGroup } from './share/group.ts'
 import { isShareRecord, type ShareRecord } from './share/group-state.ts'
 import type { CommittedOffset, GroupMemberView, GroupState, GroupView, Rebalance } from './shard-interface.ts'
-
-/** The approximate heap size of a group without its ID, members and offsets. */
-const GROUP_BYTES = { classic: 3000, consumer: 7000, share: 7000 }
 
 /** The types of groups that commit offsets. */
 export type OffsetGroup = ClassicGroup | ConsumerGroup
@@ -36,6 +34,7 @@ export class GroupRegistry {
   private readonly names: TopicNames
   private readonly groups = new Map<string, Group>()
   private readonly offsets = new Map<string, GroupOffsets>()
+  private readonly footprints = new Map<string, Footprint>()
   private bytes = 0
 
   constructor(context: GroupsContext) {
@@ -48,7 +47,21 @@ export class GroupRegistry {
   }
 
   get stateBytes(): number {
-    return this.bytes
+    return this.bytes + this.pending.bytes
+  }
+
+  vacatedBytes(groupId: string): number {
+    return this.footprints.get(groupId)?.vacatedBytes ?? 0
+  }
+
+  /** Updates `stateBytes`. Call this when the members of a group may have changed. */
+  measure(groupId: string): void {
+    const group = this.groups.get(groupId)
+    if (group === undefined) return
+    const footprint = getOrInsert(this.footprints, group.groupId, () => new Footprint())
+    this.bytes -= footprint.bytes
+    footprint.changed(group)
+    this.bytes += footprint.bytes
   }
 
   get(groupId: string): Group | null {
@@ -171,7 +184,8 @@ export class GroupRegistry {
   }
 
   private remove(groupId: string): void {
-    this.bytes -= groupBytes(this.get(groupId))
+    this.bytes -= groupBytes(this.get(groupId)) + (this.footprints.get(groupId)?.bytes ?? 0)
+    this.footprints.delete(groupId)
     this.groups.delete(groupId)
   }
 
@@ -204,7 +218,7 @@ export class GroupRegistry {
 }
 
 function groupBytes(group: Group | null): number {
-  return group === null ? 0 : GROUP_BYTES[group.type] + 2 * group.groupId.length
+  return group === null ? 0 : emptyGroupBytes(group.type, group.groupId)
 }
 
 class View implements GroupView {

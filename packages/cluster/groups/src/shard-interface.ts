@@ -1,4 +1,4 @@
-import type { CoordinatorMachine, Decision, Uuid } from '@millrace/base'
+import type { CoordinatorMachine, Decision, StateClaim, Uuid } from '@millrace/base'
 import type { ShareStateRound } from './config.ts'
 import type { ClientInfo, CommonRequest, NamedPartitions } from './requests.ts'
 import type { ShareRequest } from './share-requests.ts'
@@ -63,10 +63,12 @@ export interface RebalanceCause {
 
 /** The state machine of one partition of `__consumer_offsets`: its groups and their offsets. */
 export interface GroupShard extends CoordinatorMachine<GroupRequest> {
-  /** The approximate heap size of the groups and their committed offsets. */
+  /** The approximate heap size of the groups, with their members and offsets. */
   readonly stateBytes: number
   /** The number of groups. */
   readonly size: number
+  /** Estimates the memory that a request would add, or returns null if it adds none. */
+  claim(request: GroupRequest): Omit<StateClaim, 'owner'> | null
   loaded(nowMs: number, wallMs?: number): GroupDecision
   handle(request: GroupRequest, nowMs: number, wallMs?: number): GroupDecision
   /** Times out sessions and rebalances, removes expired offsets, and reacts to changed topics. */

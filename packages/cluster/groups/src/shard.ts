@@ -1,5 +1,6 @@
-import { assert, type CoordinatorHeader, type Random, type Uuid } from '@millrace/base'
+import { assert, type CoordinatorHeader, type Random, type StateClaim, type Uuid } from '@millrace/base'
 import { handleAdmin } from './admin.ts'
+import { claimOf } from './claims.ts'
 import { DueGroups } from './due-groups.ts'
 import { MemberRequests } from './member-requests.ts'
 import { OffsetExpiry } from './offsets/expiry.ts'
@@ -41,6 +42,9 @@ const READ_ONLY: ReadonlySet<GroupRequest['kind']> = new Set([
   'listGroups',
 ])
 
+/** These requests can change the members without writing a record. */
+const CHANGES_MEMBERS: ReadonlySet<GroupRequest['kind']> = new Set(['joinGroup', 'syncGroup', 'leaveGroup'])
+
 class Shard implements GroupShard {
   private readonly topics: TopicsView
   private readonly registry: GroupRegistry
@@ -79,6 +83,7 @@ class Shard implements GroupShard {
     if (record === null) return
     if (producerId >= 0 && record.name === 'offsetCommit') this.registry.addPending(producerId, record)
     else this.registry.apply(record)
+    if (record.name !== 'offsetCommit') this.registry.measure(record.key.groupId)
   }
 
   transactionEnded(producerId: number, commit: boolean): void {
@@ -108,8 +113,14 @@ class Shard implements GroupShard {
     this.dispatch(request, call)
     if (!('groupId' in request)) return out
     this.afterChange(request.groupId, call)
+    if (CHANGES_MEMBERS.has(request.kind) || (out.records.length > 0 && request.kind !== 'offsetCommit'))
+      this.registry.measure(request.groupId)
     if (!this.isReadOnly(request)) this.expiry.retainSubscribed(request.groupId, out)
     return out
+  }
+
+  claim(request: GroupRequest): Omit<StateClaim, 'owner'> | null {
+    return claimOf(this.registry, request)
   }
 
   isReadOnly({ kind }: GroupRequest): boolean {
@@ -125,6 +136,7 @@ class Shard implements GroupShard {
     for (const groupId of due) {
       this.registry.get(groupId)?.tick(nowMs, out)
       this.afterChange(groupId, { nowMs, out })
+      this.registry.measure(groupId)
       this.expiry.retainSubscribed(groupId, out)
     }
     this.expiry.tick({ nowMs, wallMs, earliestMs }, out, (groupId) => this.reschedule(groupId))
@@ -177,6 +189,7 @@ class Shard implements GroupShard {
     const out = this.decision(nowMs)
     const group = this.registry.get(groupId)
     if (group?.type === 'share') run(group, { nowMs, out })
+    this.registry.measure(groupId)
     this.reschedule(groupId)
     return out
   }
@@ -215,7 +228,9 @@ class Shard implements GroupShard {
     this.topicsVersion = this.topics.version
     for (const group of this.registry) {
       if (group.type === 'classic') continue
+      const written = out.records.length
       group.topicsChanged(nowMs, out)
+      if (out.records.length > written) this.registry.measure(group.groupId)
       this.afterChange(group.groupId, { nowMs, out })
       this.expiry.retainSubscribed(group.groupId, out)
     }

@@ -1,5 +1,5 @@
-/** The status of a group on a partition, with Burrow's names. */
-export type LagStatus = 'OK' | 'WARN' | 'STOP' | 'STALL' | 'REWIND'
+/** The status of a group on a partition, with Burrow's names. It is UNKNOWN if the group is not monitored. */
+export type LagStatus = 'OK' | 'WARN' | 'STOP' | 'STALL' | 'REWIND' | 'UNKNOWN'
 
 /** One measurement: the group's last commit for the partition, and the end of the log. */
 export interface LagMeasurement {
@@ -104,7 +104,7 @@ function computeLag(offset: number, logEnd: number): number {
 }
 
 /** The lag statuses, from least to most severe. */
-const SEVERITY: readonly LagStatus[] = ['OK', 'WARN', 'REWIND', 'STALL', 'STOP']
+const SEVERITY: readonly LagStatus[] = ['OK', 'UNKNOWN', 'WARN', 'REWIND', 'STALL', 'STOP']
 
 /** The status of a group is the worst status of its partitions. */
 export function worstStatus(statuses: Iterable<LagStatus>): LagStatus {

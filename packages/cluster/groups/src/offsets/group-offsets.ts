@@ -4,8 +4,12 @@ import type { RecordNamed } from '../records/kinds.ts'
 import type { CommittedOffset } from '../shard-interface.ts'
 
 /** The approximate heap sizes of a commit and of a topic's map of commits, without their texts. */
-const COMMIT_BYTES = 250
-const TOPIC_BYTES = 250
+const COMMIT_BYTES = 180
+const TOPIC_BYTES = 400
+
+export function commitBytes(metadata: string): number {
+  return COMMIT_BYTES + 2 * metadata.length
+}
 
 /** The committed offset of a partition. */
 export interface Commit extends CommittedOffset {
@@ -33,7 +37,7 @@ export class GroupOffsets {
   readonly unread = new Set<string>()
   private readonly view: TopicsView
   private readonly topics = new Map<string, Map<number, Commit>>()
-  private readonly totals = { count: 0, bytes: 0, lastCommitMs: -1 }
+  private readonly totals = { count: 0, bytes: 0, peakBytes: 0, lastCommitMs: -1 }
 
   constructor(view: TopicsView) {
     this.view = view
@@ -46,6 +50,11 @@ export class GroupOffsets {
   /** The approximate heap size of the offsets. */
   get bytes(): number {
     return this.totals.bytes + this.topics.size * TOPIC_BYTES
+  }
+
+  /** How much smaller the offsets are than at their largest. Metadata of varying length can use it without a claim. */
+  get vacatedBytes(): number {
+    return this.totals.peakBytes - this.totals.bytes
   }
 
   get lastCommitMs(): number {
@@ -88,7 +97,10 @@ export class GroupOffsets {
   }
 
   replay({ key, value }: RecordNamed<'offsetCommit'>): void {
-    const { topic, partition } = key
+    const { partition } = key
+    // All commits share the metadata's copies of a topic's name and ID. Decoded copies would double their size.
+    const known = this.view.byName(key.topic)
+    const topic = known?.name ?? key.topic
     const commits = this.topics.get(topic)
     const replaced = commits?.get(partition)
     if (replaced !== undefined) this.account(replaced, -1)
@@ -99,7 +111,8 @@ export class GroupOffsets {
       this.unread.delete(topic)
       return
     }
-    const { offset, leaderEpoch, metadata, commitMs, topicId, unreadMs = -1 } = value
+    const { offset, leaderEpoch, metadata, commitMs, unreadMs = -1 } = value
+    const topicId = known?.id === value.topicId ? known.id : value.topicId
     const expireMs = Math.max(value.expireMs, value.ownExpireMs)
     const commit: Commit = { topic, partition, offset, leaderEpoch, metadata, commitMs, expireMs, topicId, unreadMs }
     if (unreadMs !== -1) this.unread.add(topic)
@@ -108,10 +121,11 @@ export class GroupOffsets {
     this.account(commit, 1)
   }
 
-  private account({ topic, metadata, commitMs }: Commit, sign: 1 | -1): void {
+  private account({ metadata, commitMs }: Commit, sign: 1 | -1): void {
     const { totals } = this
     totals.count += sign
-    totals.bytes += sign * (COMMIT_BYTES + topic.length + 2 * metadata.length)
+    totals.bytes += sign * commitBytes(metadata)
+    totals.peakBytes = Math.max(totals.peakBytes, totals.bytes)
     totals.lastCommitMs = Math.max(totals.lastCommitMs, commitMs)
   }
 }

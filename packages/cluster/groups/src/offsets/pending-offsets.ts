@@ -3,6 +3,13 @@ import type { RecordNamed } from '../records/kinds.ts'
 
 type OffsetRecord = RecordNamed<'offsetCommit'>
 
+const PENDING_BYTES = 600
+
+/** Returns the approximate heap size of an offset in an open transaction. */
+export function pendingBytes({ groupId, topic }: Omit<OffsetRecord['key'], 'partition'>, metadata = ''): number {
+  return PENDING_BYTES + groupId.length + 2 * (topic.length + metadata.length)
+}
+
 interface PendingOffset {
   readonly topic: string
   readonly topicId: Uuid
@@ -22,6 +29,11 @@ export class PendingOffsets {
   private readonly groups = new Map<string, Map<string, PendingOffset[]>>()
   private readonly byProducer = new Map<number, Set<string>>()
   private order = 0
+  private totalBytes = 0
+
+  get bytes(): number {
+    return this.totalBytes
+  }
 
   /** The offsets that open transactions may commit for a partition, in the order of the log. */
   at(groupId: string, topic: string, partition: number): readonly PendingOffset[] {
@@ -53,7 +65,9 @@ export class PendingOffsets {
     const key = partitionKey({ topic, partition })
     const others = (partitions.get(key) ?? []).filter((pending) => pending.producerId !== producerId)
     const topicId = record.value?.topicId ?? ZERO_UUID
-    partitions.set(key, [...others, { topic, topicId, partition, record, producerId, order: this.order++ }])
+    const offsets = [...others, { topic, topicId, partition, record, producerId, order: this.order++ }]
+    this.totalBytes += listBytes(offsets) - listBytes(partitions.get(key))
+    partitions.set(key, offsets)
     getOrInsert(this.byProducer, producerId, () => new Set()).add(groupId)
   }
 
@@ -88,6 +102,7 @@ export class PendingOffsets {
   private keep(groupId: string, key: string, isKept: (offset: PendingOffset) => boolean): void {
     const partitions = this.groups.get(groupId)
     const left = partitions?.get(key)?.filter(isKept) ?? []
+    this.totalBytes += listBytes(left) - listBytes(partitions?.get(key))
     if (left.length > 0) partitions?.set(key, left)
     else partitions?.delete(key)
     if (partitions?.size === 0) this.groups.delete(groupId)
@@ -95,3 +110,7 @@ export class PendingOffsets {
 }
 
 const NOTHING: readonly PendingOffset[] = []
+
+function listBytes(offsets = NOTHING): number {
+  return offsets.reduce((bytes, { record }) => bytes + pendingBytes(record.key, record.value?.metadata), 0)
+}

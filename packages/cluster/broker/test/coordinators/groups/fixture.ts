@@ -29,6 +29,7 @@ export class FakeShard implements GroupShard {
   memberBytes = 0
   readonly stateBytes = 0
   readonly size = 0
+  readonly claim = (): null => null
   /** The deleted partitions, formatted as `<topic>/<first partition>`. */
   readonly gone: string[] = []
   parked: CoordinatorResponse[] = []

@@ -1,0 +1,81 @@
+import { setFlagsFromString } from 'node:v8'
+import { runInNewContext } from 'node:vm'
+import { expect, test } from 'vitest'
+import { SeededRandom } from '../../runtime/src/random.ts'
+import { createGroupShard, type GroupRequest, type GroupShard } from '../src/index.ts'
+import { groupsConfig, Topics } from './consumer/harness.ts'
+import { consumerHeartbeat, joinGroup, offsetCommit } from './requests.ts'
+
+const COUNT = 2000
+const NOW_MS = 1_800_000_000_000
+
+setFlagsFromString('--expose-gc')
+const collect = runInNewContext('gc') as () => void
+const topics = new Topics()
+const id = topics.set('t', 12)
+const reply = (): void => {}
+const name = (at: number): string => `checkout-${String(at).padStart(31, '0')}`
+const config = groupsConfig()
+const share = { ...config.share, states: { isAvailable: () => true, change: () => {} } }
+const newShard = (): GroupShard => createGroupShard({ ...config, share }, topics, new SeededRandom('1'))
+
+function heapBytes(): number {
+  collect()
+  return process.memoryUsage().heapUsed
+}
+
+function commit(groupId: string, length: number, metadata = '') {
+  const partitions = Array.from({ length }, (_, partition) => ({ partition, offset: 1, leaderEpoch: 0, metadata }))
+  return offsetCommit({ groupId, topics: [{ name: 't', id, partitions }] })(reply)
+}
+
+const pending = (producerId: number): GroupRequest => ({
+  ...commit(name(producerId % 100), 12),
+  kind: 'txnOffsetCommit',
+  producerId,
+  producerEpoch: 0,
+})
+const join = (groupId: string) => joinGroup({ groupId, requireKnownMemberId: false })(reply)
+const beat = (groupId: string, memberId: string, memberEpoch = 0) =>
+  consumerHeartbeat({ groupId, memberId, memberEpoch, rebalanceTimeoutMs: 1000, topicNames: ['t'], owned: [] })(reply)
+
+const FLOODS: Readonly<Record<string, (at: number) => GroupRequest>> = {
+  'groups with one offset': (at) => commit(name(at), 1),
+  'groups with 12 offsets': (at) => commit(name(at), 12),
+  'classic groups': (at) => join(name(at)),
+  'classic members': (at) => join(name(at % 40)),
+  'pending members': (at) => joinGroup({ groupId: name(at % 40) })(reply),
+  'consumer groups': (at) => beat(name(at), name(at)),
+  'consumer members': (at) => beat(name(at % 40), name(at)),
+  'share groups': (at) => ({ ...beat(name(at), name(at)), topicNames: ['missing'], kind: 'shareHeartbeat' }),
+  'pending offsets': pending,
+}
+
+test.each(Object.entries(FLOODS))('%s are claimed, and their estimate is close to the heap', (_, request) => {
+  const shard = newShard()
+  shard.loaded(NOW_MS)
+  const before = heapBytes()
+  let claimed = 0
+  for (let at = 0; at < COUNT; at++) {
+    claimed += shard.claim(request(at))?.bytes ?? 0
+    shard.handle(request(at), NOW_MS)
+  }
+  const ratio = shard.stateBytes / (heapBytes() - before)
+  expect(ratio).toBeGreaterThan(0.8)
+  expect(ratio).toBeLessThan(2.5)
+  expect(claimed).toBeGreaterThan(shard.stateBytes / 2)
+})
+
+test('a running application claims nothing, even when it restarts, and a deleted group leaves nothing', () => {
+  const shard = newShard()
+  shard.loaded(NOW_MS)
+  const group = name(0)
+  for (const request of [commit(group, 12, 'long'), commit(group, 12), beat(group, 'a'), beat(group, 'a', -1)])
+    shard.handle(request, NOW_MS)
+  for (const request of [commit(group, 12, 'long'), beat(group, 'b'), pending(0)])
+    expect(shard.claim(request)).toBeNull()
+  expect(shard.claim(commit(group, 12, 'longer'))).toMatchObject({ isGrowth: true })
+  shard.handle(pending(0), NOW_MS)
+  shard.handle({ kind: 'deleteGroup', groupId: group, reply }, NOW_MS)
+  expect(shard.stateBytes).toBe(0)
+})
