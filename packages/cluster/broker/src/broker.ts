@@ -43,6 +43,7 @@ import { ServedReplicas } from './replicas/served-replicas.ts'
 import { ReplicationStreams } from './replication/replication-streams.ts'
 import { StateLedgers } from './state-ledgers.ts'
 import { type BrokerTiering, createTiering, computeRemoteSizes } from './tiering/broker-tiering.ts'
+import { topicMemory } from './topic-memory.ts'
 import { Turn } from './turn.ts'
 import type { BrokerConfig, BrokerContext } from './types.ts'
 import { demotedFollowers } from './replicas/demoted-followers.ts'
@@ -187,7 +188,8 @@ class BrokerNode implements Broker, BrokerInspection {
     const tasks = new PeriodicTasks(env, { clock, directories, hanging, lag, membership, producerBudget, slots, ticks })
     const expediteRetention = (): void => tasks.expediteRetention()
     this.fullDirectories = new FullDirectories({ world, image, directories, slots, expediteRetention, heartbeatSoon })
-    this.lags = new LagService({ world, config, membership, slots, groups, shareStates })
+    this.lags = new LagService({ world, config, membership, slots, groups, shareStates, ledgers })
+    ledgers.track('topics', topicMemory(image, slots))
 
     // The replicas.
     const handovers = (this.handovers = new Handovers(env, slots, disks.acknowledged))

@@ -1,4 +1,5 @@
 import {
+  ErrorCode,
   STATE_BUDGETS,
   type StateBudgets,
   type StateClaim,
@@ -8,6 +9,7 @@ import {
   type StateReport,
   type World,
 } from '@millrace/base'
+import type { PruneCallback, PruneQuery } from './coordinators/runtime/coordinator-budget.ts'
 
 const WARNING_INTERVAL_MS = 60_000
 
@@ -21,8 +23,14 @@ const WARNINGS: Readonly<Record<StateKind, string>> = {
     'new transactional IDs are refused to stay within their memory budget: make the top client reuse its transactional ID and run millrace transaction prune',
   queues:
     'new share partitions are refused to stay within their memory budget: make the top client reuse its group ID and delete the unused share groups',
+  schedules:
+    'scheduled records or new schedule topics are refused to stay within their memory budget: make the top client schedule less and cancel the records that are not needed',
   topics:
     'topics are not created automatically, to stay within their memory budget: make the top client reuse its topics and delete the unused ones',
+}
+
+interface PrunableHolder extends StateHolder {
+  prune?(query: PruneQuery, done: PruneCallback): void
 }
 
 type LedgersWorld = Pick<World, 'log' | 'clock' | 'stateBudgets'>
@@ -30,14 +38,14 @@ type LedgersWorld = Pick<World, 'log' | 'clock' | 'stateBudgets'>
 /** A broker's ledgers, one for each kind of state that clients create. */
 export class StateLedgers {
   private readonly world: LedgersWorld
-  private readonly kinds = new Map<StateKind, { ledger: StateLedger; holder: StateHolder; warnedMs: number }>()
+  private readonly kinds = new Map<StateKind, { ledger: StateLedger; holder: PrunableHolder; warnedMs: number }>()
 
   constructor(world: LedgersWorld) {
     this.world = world
   }
 
   /** Opens the ledger of a kind. Until then, all its claims are admitted. */
-  track(kind: StateKind, holder: StateHolder): void {
+  track(kind: StateKind, holder: PrunableHolder): void {
     const limits = { budgetBytes: () => this.budgetBytes(kind), capacityBytes: () => this.capacityBytes(kind) }
     this.kinds.set(kind, { ledger: new StateLedger(kind, holder, limits), holder, warnedMs: -Infinity })
   }
@@ -58,6 +66,12 @@ export class StateLedgers {
     return Math.max(this.budgetBytes(kind), this.spareBytes() + (this.kinds.get(kind)?.holder.usedBytes() ?? 0))
   }
 
+  /** Returns the memory for lag monitoring, which gives up most of its budget when the state itself needs the room. */
+  monitoringBytes(): number {
+    const budgetBytes = this.budgetBytes('lagMonitoring')
+    return Math.min(budgetBytes, Math.max(this.spareBytes() / 2, budgetBytes / 8))
+  }
+
   /** Returns whether the state may be created, and logs refusals. See `StateLedger` for the rule. */
   admit(kind: StateKind, claim: StateClaim): boolean {
     const entry = this.kinds.get(kind)
@@ -70,6 +84,13 @@ export class StateLedgers {
     const fields = { ...refused, topClient: top[0], usedBytes, budgetBytes, rejected }
     this.world.log.warn(fields, `${WARNINGS[kind]}, or add memory`)
     return false
+  }
+
+  /** Deletes a page of idle IDs from a coordinator partition that this broker leads. */
+  prune(kind: string, query: PruneQuery, done: PruneCallback): void {
+    const holder = this.kinds.get(kind as StateKind)?.holder
+    if (holder?.prune === undefined) done(ErrorCode.INVALID_REQUEST)
+    else holder.prune(query, done)
   }
 
   reports(): readonly StateReport[] {

@@ -57,6 +57,7 @@ import {
   OffsetFetchApi,
   OffsetForLeaderEpochApi,
   ProduceApi,
+  PruneStateApi,
   RemoveRaftVoterApi,
   RestoreClusterApi,
   SaslAuthenticateApi,
@@ -159,6 +160,7 @@ import {
   describeDemotedLag,
   describeDemotedLagAccess,
 } from './apis/broker-health.ts'
+import { pruneState, pruneStateAccess } from './apis/prune-state.ts'
 
 type Versions = readonly [min: number, max: number]
 
@@ -273,6 +275,7 @@ export const API_TABLE: readonly ServedApi[] = [
   forwarded(DescribeBrokerHealthApi, [0, 0], onCluster(Operation.DESCRIBE, brokerHealthError), brokerHealthError),
   forwarded(AlterDemotionApi, [0, 0], onCluster(Operation.ALTER, alterDemotionError), alterDemotionError),
   served(DescribeDemotedLagApi, [0, 0], describeDemotedLagAccess, describeDemotedLag),
+  served(PruneStateApi, [0, 0], pruneStateAccess, pruneState),
 ]
 
 /** The APIs of a broker with remote storage. */

@@ -1,3 +1,4 @@
+import type { StateOwner } from '@millrace/base'
 import type { BrokerContext, BrokerListenerConfig } from '@millrace/broker'
 import type {
   ApiVersionsResponse,
@@ -93,6 +94,8 @@ export interface SharedDeps extends FetchResources {
   readonly sourceClusterId: () => string | null
   /** Whether the records scheduled for a topic have reached `scheduler.max.records`. */
   readonly isScheduleFull: (target: string) => boolean
+  /** Whether the memory budget for schedules has room for a client's records. */
+  readonly admitScheduled: (target: string, owner: StateOwner, records: number) => boolean
   /**
    * Whether this node has caught up with the metadata log since its start, and so knows the current credentials and
    * ACLs.

@@ -132,6 +132,7 @@ export class ServingListener implements KafkaListener, ConnectionHost {
       activity: shared.activity,
       changes: shared.changes,
       sourceClusterId: shared.sourceClusterId,
+      admitScheduled: shared.admitScheduled,
       isScheduleFull: shared.isScheduleFull,
       hasCaughtUp: shared.hasCaughtUp,
       restores: shared.restores,

@@ -28,6 +28,7 @@ export class KafkaServer {
   sourceClusterId: () => string | null = () => null
   /** Returns whether a topic has too many scheduled records. */
   isScheduleFull: (target: string) => boolean = () => false
+  admitScheduled: SharedDeps['admitScheduled'] = () => true
   /** The backup and restore service. If the broker has remote storage, set this before creating listeners. */
   restores: Restores | null = null
   debug: Debug | null = null
@@ -61,6 +62,7 @@ export class KafkaServer {
       activity: this.activity,
       changes,
       sourceClusterId,
+      admitScheduled: (...claim) => this.admitScheduled(...claim),
       isScheduleFull: (target) => this.isScheduleFull(target),
       hasCaughtUp: () => this.hasCaughtUp,
       restores: () => this.restores,

@@ -206,3 +206,4 @@ export {
   DescribeDemotedLagApi,
   DescribeDemotedLagResponse,
 } from './messages/broker-health.ts'
+export { PruneStateApi, PruneStateRequest, PruneStateResponse } from './messages/prune-state.ts'

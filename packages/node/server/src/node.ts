@@ -222,6 +222,7 @@ class RunningNode implements Node {
     const server = (this.kafkaServer = new KafkaServer(broker.context, undefined, this.changed))
     server.debug = this.debug
     server.sourceClusterId = () => this.services.sourceClusterId()
+    server.admitScheduled = (...claim) => this.services.scheduler?.admit(...claim) ?? true
     server.isScheduleFull = (target) => this.services.scheduler?.isFull(target) ?? false
     if (tiering !== null) server.restores = await this.services.addTiering({ broker, tiering, openCluster })
     for (const listener of this.config.listeners) {

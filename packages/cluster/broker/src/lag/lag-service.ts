@@ -15,6 +15,7 @@ import type { GroupView, Rebalance } from '@millrace/groups'
 import type { TopicImage } from '@millrace/metadata'
 import type { Hello } from '@millrace/rpc'
 import { SteadyTime } from '../coordinators/runtime/steady-time.ts'
+import type { StateLedgers } from '../state-ledgers.ts'
 import type { BrokerConfig } from '../types.ts'
 import { brokerProperties, topicSettings } from '../replicas/topic-settings.ts'
 import { FirstRecords } from './first-records.ts'
@@ -24,7 +25,7 @@ import { acceptOffsetRequests, type OffsetStreamsDeps } from './offset-streams.t
 import type { GroupLag, GroupLags, Position } from './types.ts'
 import { SharePositions, type SharePositionsDeps } from './share-positions.ts'
 import { BoundsCollector } from './bounds-collector.ts'
-import { selectMonitored } from './monitored-groups.ts'
+import { MonitoredGroups } from './monitored-groups.ts'
 import { WatchedGroup } from './watched-group.ts'
 import { type WatchedLog, WatchedLogs } from './watched-logs.ts'
 
@@ -39,6 +40,7 @@ const MIN_SWEEP_SIZE = 1000
 export interface LagServiceDeps extends OffsetStreamsDeps, SharePositionsDeps {
   readonly world: World
   readonly config: BrokerConfig
+  readonly ledgers: StateLedgers
 }
 
 /**
@@ -48,7 +50,6 @@ export interface LagServiceDeps extends OffsetStreamsDeps, SharePositionsDeps {
  */
 export class LagService implements GroupLags {
   scannedMs: number | null = null
-  unmonitored = 0
   private readonly deps: LagServiceDeps
   private readonly intervalMs: number
   private readonly collector: BoundsCollector
@@ -62,13 +63,17 @@ export class LagService implements GroupLags {
   private time: SteadyTime
   private timer: Timer | null = null
   private scans = 0
-  private monitoredIds: ReadonlySet<string> = new Set()
+  private readonly monitored: MonitoredGroups
   /** Without scans, unmonitored groups are forgotten when this many groups are watched. */
   private sweepSize = MIN_SWEEP_SIZE
 
   constructor(deps: LagServiceDeps) {
     this.deps = deps
     this.intervalMs = parseInteger(brokerConfigValue(deps.config.properties, 'group.lag.interval.ms'))
+    this.monitored = new MonitoredGroups(
+      () => deps.groups.views(),
+      () => deps.ledgers.monitoringBytes(),
+    )
     this.positions = new SharePositions(deps)
     this.times = new LogReads(deps.world.log)
     this.firstRecords = new FirstRecords(deps.world, Math.max(60_000, 3 * this.intervalMs))
@@ -105,31 +110,31 @@ export class LagService implements GroupLags {
   rebalanced(rebalance: Rebalance): void {
     this.watched(rebalance.groupId).rebalances.add(rebalance)
     if (this.intervalMs > 0 || this.groups.size < this.sweepSize) return
-    const { ids } = selectMonitored(this.deps.groups.views())
+    const ids = new Set(Array.from(this.monitored.visit(), (group) => group?.groupId))
     for (const groupId of this.groups.keys()) if (!ids.has(groupId)) this.groups.delete(groupId)
     this.sweepSize = MIN_SWEEP_SIZE + 2 * this.groups.size
   }
 
-  private *monitored(): Iterable<GroupView> {
-    const { ids, omitted } = selectMonitored(this.deps.groups.views())
-    this.unmonitored = omitted
-    this.monitoredIds = ids
-    for (const group of this.deps.groups.views()) if (ids.has(group.groupId)) yield group
+  get unmonitored(): number {
+    return this.monitored.omitted.size
   }
 
   // Reports.
 
   *all(): Iterable<GroupLag> {
     const retentions = new Map<string, Retention>()
-    for (const group of this.monitored()) yield this.report(group, retentions)
+    for (const group of this.monitored.visit()) if (group !== null) yield this.report(group, retentions)
   }
 
   isMonitored(groupId: string): boolean {
-    return this.unmonitored === 0 || this.monitoredIds.has(groupId)
+    return !this.monitored.omitted.has(groupId)
   }
 
   of(group: GroupView): GroupLag {
-    return this.report(group, new Map())
+    const report = this.report(group, new Map())
+    if (this.isMonitored(group.groupId)) return report
+    const status = 'UNKNOWN'
+    return { ...report, status, partitions: report.partitions.map((partition) => ({ ...partition, status })) }
   }
 
   /** Builds a group's lag report. `retentions` caches each topic's retention settings. */
@@ -205,8 +210,10 @@ export class LagService implements GroupLags {
 
   /** Collects the logs that groups have committed offsets for, each once. */
   private *collect(): Steps {
-    for (const group of this.monitored()) {
+    yield* this.monitored.select()
+    for (const group of this.monitored.visit()) {
       yield
+      if (group === null) continue
       for (const commit of this.positions.of(group)) {
         const topic = this.findTopic(commit.topic, commit.partition)
         const log = topic === null ? null : this.logs.mark(topic, commit, this.scans)
@@ -222,9 +229,10 @@ export class LagService implements GroupLags {
   }
 
   private *comparisons(): Steps {
-    for (const group of this.monitored()) {
-      const watched = this.watched(group.groupId)
+    for (const group of this.monitored.visit()) {
       yield
+      if (group === null) continue
+      const watched = this.watched(group.groupId)
       for (const commit of this.positions.of(group)) {
         this.compareOne(watched, commit)
         yield

@@ -104,7 +104,7 @@ export interface GroupLags {
   readonly unmonitored: number
   /** Computes each monitored group's lag lazily, so that the caller can yield between groups. */
   all(): Iterable<GroupLag>
-  /** False if the group was left out. Its status is then `OK`, however far behind it is. */
+  /** False if the group was left out. Its status is then `UNKNOWN`. */
   isMonitored(groupId: string): boolean
   of(group: GroupView): GroupLag
 }

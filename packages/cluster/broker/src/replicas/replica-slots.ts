@@ -63,6 +63,11 @@ export class ReplicaSlots {
   private readonly topics = new Map<Uuid, Map<number, ReplicaSlot>>()
   /** The replicas of all slots, for frequent iteration. */
   private readonly replicas = new Set<BrokerReplica>()
+  private count = 0
+
+  get size(): number {
+    return this.count
+  }
 
   all(): Iterable<BrokerReplica> {
     return this.replicas
@@ -88,6 +93,7 @@ export class ReplicaSlots {
 
   add(slot: ReplicaSlot): void {
     const { topicId, partition } = slot.image
+    if (this.get(topicId, partition) === undefined) this.count++
     getOrInsert(this.topics, topicId, () => new Map()).set(partition, slot)
   }
 
@@ -95,7 +101,7 @@ export class ReplicaSlots {
   remove({ image: { topicId, partition } }: ReplicaSlot): boolean {
     const partitions = this.topics.get(topicId)
     if (partitions === undefined) return false
-    partitions.delete(partition)
+    if (partitions.delete(partition)) this.count--
     return partitions.size === 0 && this.topics.delete(topicId)
   }
 

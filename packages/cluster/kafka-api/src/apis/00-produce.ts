@@ -140,6 +140,7 @@ class PendingProduce extends Deadline {
   start(): void {
     this.exchange.isWorking = true
     const validator = new BatchValidator(this.deps, {
+      sender: this.exchange,
       version: this.exchange.version,
       transactionalId: this.transactionalId,
       nowMs: this.deps.broker.world.clock.wallMs(),

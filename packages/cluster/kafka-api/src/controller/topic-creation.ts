@@ -17,9 +17,10 @@ import {
 } from '@millrace/protocol'
 import { decode, encodeToBytes } from '@millrace/codec'
 import { principalText } from '@millrace/security'
-import type { BrokerContext } from '@millrace/broker'
+import { type BrokerContext, SCHEDULER_BYTES, topicBytes } from '@millrace/broker'
 import type { ChangeObserver } from '../changes/change-observer.ts'
 import { createTopicsChanges } from '../changes/topic-changes.ts'
+import { budgetedClient } from '../connections/budgeted-client.ts'
 import type { Exchange } from '../connections/exchange.ts'
 import type { EffectiveSettings } from '../settings/effective-settings.ts'
 
@@ -27,6 +28,8 @@ const CREATE_TOPICS_VERSION = CreateTopicsApi.versions[1]
 const TIMEOUT_MS = 10_000
 /** The maximum number of topics being auto-created at once. It bounds the work that Metadata requests can trigger. */
 const MAX_TOPICS = 1000
+/** A budget does not count the topics that are being created, so they may take only this share of it. */
+const IN_PROGRESS_SHARE = 1 / 16
 
 /**
  * Creates missing topics that a client asks for in a Metadata request. The client retries until they exist. This covers
@@ -82,10 +85,8 @@ export class TopicCreation {
    */
   create(names: readonly string[], exchange: Pick<Exchange, 'clientId' | 'connection' | 'api'>): void {
     const { clientId, connection } = exchange
-    const free = MAX_TOPICS - this.inProgress.size
-    const created = names.filter((name) => !this.inProgress.has(name)).slice(0, free)
+    const created = names.filter((name) => this.begin(name, exchange))
     if (created.length === 0) return
-    for (const name of created) this.inProgress.add(name)
     const request = {
       apiKey: CreateTopicsApi.key,
       apiVersion: CREATE_TOPICS_VERSION,
@@ -105,6 +106,23 @@ export class TopicCreation {
       this.logRefusals(response, clientId)
       this.changes?.report(exchange, createTopicsChanges({ topics: [] }, this.broker)(response))
     })
+  }
+
+  /** Marks a topic as being created, unless it has to wait for other topics or for room in a memory budget. */
+  private begin(name: string, exchange: Pick<Exchange, 'clientId' | 'connection'>): boolean {
+    const { inProgress } = this
+    if (inProgress.has(name) || inProgress.size >= MAX_TOPICS) return false
+    const { ledgers, image } = this.broker
+    const partitions = Number(this.settings.broker('num.partitions'))
+    const factor = Number(this.settings.broker('default.replication.factor'))
+    const replicas = Math.ceil((partitions * Math.max(1, factor)) / Math.max(1, image.brokers.size))
+    const kind = scheduleTarget(name) === null ? 'topics' : 'schedules'
+    const bytes = kind === 'topics' ? topicBytes({ topics: 1, partitions, replicas }) : SCHEDULER_BYTES
+    if (inProgress.size * bytes > ledgers.budgetBytes(kind) * IN_PROGRESS_SHARE) return false
+    const owner = budgetedClient(exchange)
+    if (owner !== null && !ledgers.admit(kind, { owner, name, bytes })) return false
+    inProgress.add(name)
+    return true
   }
 
   /**

@@ -24,6 +24,8 @@ import {
   recordsSection,
   setMaxTimestamp,
 } from '@millrace/records'
+import { budgetedClient } from '../connections/budgeted-client.ts'
+import type { Exchange } from '../connections/exchange.ts'
 import type { HandlerDeps } from '../handler-deps.ts'
 import type { TopicSettings } from '../settings/effective-settings.ts'
 import type { ProducePartition } from './produce-partition.ts'
@@ -34,6 +36,7 @@ export interface ProduceInfo {
   readonly version: number
   readonly transactionalId: string | null
   readonly nowMs: number
+  readonly sender: Pick<Exchange, 'clientId' | 'connection'>
 }
 
 /** The first version of Produce that supports zstd. */
@@ -174,7 +177,7 @@ export class BatchValidator {
     if (target === null) return topic
     const result = checkScheduledRecords(
       this.deps,
-      { target, partition, bytes: batch.length },
+      { target, partition, bytes: batch.length, owner: budgetedClient(this.request.sender) },
       new RecordReader(batch, 0, records),
     )
     if (!('message' in result)) return result.hasValues ? this.deps.settings.topic(target) : topic

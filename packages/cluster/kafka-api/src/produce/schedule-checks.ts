@@ -1,6 +1,6 @@
 // The broker validates records before they enter a schedule topic. A producer thus learns of an invalid record when
 // sending it, whichever client library it uses.
-import { ErrorCode, scheduleTargetProblem } from '@millrace/base'
+import { ErrorCode, scheduleTargetProblem, type StateOwner } from '@millrace/base'
 import { type BatchVerdict, type RecordError, type RecordReader, scheduleProblem } from '@millrace/records'
 import type { HandlerDeps } from '../handler-deps.ts'
 import type { ProducePartition } from './produce-partition.ts'
@@ -11,6 +11,7 @@ interface ScheduledBatch {
   readonly target: string
   readonly partition: ProducePartition
   readonly bytes: number
+  readonly owner: StateOwner | null
 }
 
 /**
@@ -18,8 +19,8 @@ interface ScheduledBatch {
  * they are how a delivered or cancelled record is removed from the schedule.
  */
 export function checkScheduledRecords(
-  { broker, settings, isScheduleFull }: HandlerDeps,
-  { target, partition, bytes }: ScheduledBatch,
+  { broker, settings, isScheduleFull, admitScheduled }: HandlerDeps,
+  { target, partition, bytes, owner }: ScheduledBatch,
   records: RecordReader,
 ): BatchVerdict & { readonly hasValues?: boolean } {
   const { image, world } = broker
@@ -39,12 +40,12 @@ export function checkScheduledRecords(
   // Accept any record that fits the target's batch size limit, even above `max.decompressed.message.bytes`. The
   // scheduler delivers such a record uncompressed, so that setting does not apply to it.
   const maxRecordBytes = Math.max(maxBatchBytes, ofTarget.maxDecompressedMessageBytes ?? Infinity)
-  let hasValues = false
+  let values = 0
   const isFull = isScheduleFull(target)
   const recordErrors: RecordError[] = []
   for (let index = 0; recordErrors.length < MAX_RECORD_ERRORS && records.next(); index++) {
     if (records.value === null && partition.index === 0) continue
-    hasValues = true
+    values++
     // Reject the whole batch. Producers then split it until they have isolated any oversized record.
     if (bytes > maxBatchBytes) {
       const setting = maxBatchBytes === maxMessageBytes ? 'max.message.bytes' : 'segment.bytes'
@@ -56,11 +57,14 @@ export function checkScheduledRecords(
     if (problem !== null) recordErrors.push({ index, message: `cannot schedule for topic ${target}: ${problem}` })
   }
   const [first] = recordErrors
-  return first === undefined
-    ? { error: ErrorCode.NONE, hasValues }
-    : { error: ErrorCode.INVALID_RECORD, message: first.message, recordErrors }
+  if (first !== undefined) return { error: ErrorCode.INVALID_RECORD, message: first.message, recordErrors }
+  if (values > 0 && owner !== null && !admitScheduled(target, owner, values))
+    return { error: ErrorCode.NOT_ENOUGH_REPLICAS, message: `cannot schedule for topic ${target}: ${NO_MEMORY}` }
+  return { error: ErrorCode.NONE, hasValues: values > 0 }
 }
 
+/** This comes with an error that all producers retry, because the batch may itself be a retry of a stored one. */
+const NO_MEMORY = 'the memory budget for schedules has no room; cancel waiting records, or give the brokers more memory'
 const FULL = 'too many records are waiting; raise scheduler.max.records of the topic'
 
 /**

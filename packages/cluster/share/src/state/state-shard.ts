@@ -40,6 +40,10 @@ export interface StateShardHost {
 const EPOCHS = 2 ** 31
 const NOTHING: Decision = { records: [], responses: [] }
 
+/** The approximate heap sizes of a state and of each range of offsets in it. */
+const STATE_BYTES = 600
+const BATCH_BYTES = 80
+
 type Records = DecisionBuilder<SnapshotRecord>
 
 /**
@@ -50,9 +54,18 @@ export class StateShard implements CoordinatorMachine<StateRequest> {
   readonly nextDueMs = Infinity
   private readonly host: StateShardHost
   private readonly states = new Map<string, SnapshotRecord>()
+  private bytes = 0
 
   constructor(host: StateShardHost) {
     this.host = host
+  }
+
+  get size(): number {
+    return this.states.size
+  }
+
+  get stateBytes(): number {
+    return this.bytes
   }
 
   replay(key: Uint8Array, value: Uint8Array | null): void {
@@ -155,6 +168,7 @@ export class StateShard implements CoordinatorMachine<StateRequest> {
 
   private apply(record: SnapshotRecord): void {
     const key = coordinatorKey(record.key)
+    this.bytes += heapBytes(record) - heapBytes(this.states.get(key))
     if (record.snapshot === null) this.states.delete(key)
     else this.states.set(key, record)
   }
@@ -187,4 +201,9 @@ function applyLeaderOperation(
 
 function nextSnapshot(before: ShareSnapshot, wallMs: number): ShareSnapshot {
   return { ...before, snapshotEpoch: (before.snapshotEpoch + 1) % EPOCHS, writeTimestamp: wallMs }
+}
+
+function heapBytes(record: SnapshotRecord | undefined): number {
+  if (!record?.snapshot) return 0
+  return STATE_BYTES + 2 * record.key.groupId.length + record.snapshot.batches.length * BATCH_BYTES
 }

@@ -5,6 +5,7 @@ export const STATE_KINDS = [
   'groups',
   'transactionalIds',
   'queues',
+  'schedules',
   'topics',
 ] as const
 export type StateKind = (typeof STATE_KINDS)[number]
@@ -43,6 +44,8 @@ function divideHeap(heapBytes: number): StateBudgets {
     groups: 2 * eighth,
     transactionalIds: eighth,
     queues: eighth,
+    // The indexes of schedules are outside the heap.
+    schedules: 4 * eighth,
     topics: 2 * eighth,
     lagMonitoring: 2 * eighth,
     total: 4 * eighth,

@@ -19,6 +19,9 @@ const ALLOWANCE_CLAIMS = 4
 /** A single claim may take this share of the free reserve. */
 const CLAIM_SHARE = 1 / 4
 
+/** This share of the budget remains as a reserve on top of inherited state, and for the growth of existing items. */
+const OVERDRAFT_SHARE = 1 / 4
+
 /** A request for memory. */
 export interface StateClaim {
   readonly owner: StateOwner
@@ -48,6 +51,8 @@ export interface StateHolder {
   /** The part of `usedBytes` that counts for admission, if the holder bounds the rest by itself. */
   chargedBytes?(): number
   count(): number
+  /** The part of the state that was loaded, at a start or a failover. */
+  inheritedBytes?(): number
   unloadedPartitions?(): readonly UnloadedPartition[]
 }
 
@@ -146,12 +151,11 @@ export class StateLedger {
 
   private freeBytes({ isGrowth = false }: StateClaim, usedBytes: number): number {
     const budgetBytes = this.limits.budgetBytes()
-    if (!isGrowth) return budgetBytes - usedBytes
-    // Existing items have some room even on a broker that has loaded all that it can.
-    return Math.max(
-      budgetBytes - usedBytes,
-      Math.min(0, this.limits.capacityBytes() - usedBytes) + budgetBytes * CLAIM_SHARE,
-    )
+    const baseBytes = isGrowth ? usedBytes : (this.holder.inheritedBytes?.() ?? 0)
+    // The next start could not load more than the capacity. A little growth beyond it lets members join their groups.
+    const ceilingBytes = this.limits.capacityBytes() + (isGrowth ? budgetBytes / 16 : 0)
+    const overdraftEnd = Math.min(baseBytes + budgetBytes * OVERDRAFT_SHARE, ceilingBytes)
+    return Math.max(budgetBytes, overdraftEnd) - usedBytes
   }
 
   private takeFromReserve(claim: StateClaim, freeBytes: number, nowMs: number): boolean {

@@ -5,6 +5,7 @@ import {
   scheduleTarget,
   scheduleTargetProblem,
   scheduleTopic,
+  type StateOwner,
   type Timer,
   type World,
 } from '@millrace/base'
@@ -17,6 +18,7 @@ import { parseBoolean, parseInteger, TOPIC_KEYS } from '@millrace/settings'
 import type { NodeCluster } from '../cluster/node-cluster.ts'
 import type { HealthReason } from '../http/health.ts'
 import { schedulerModule } from '../lazy-modules.ts'
+import { ScheduleMemory } from './schedule-memory.ts'
 
 export interface NodeSchedulerDeps {
   readonly world: World
@@ -55,6 +57,7 @@ export class NodeScheduler {
   private targets: readonly string[] = []
   /** The running schedulers, keyed by `keyOf`. */
   private readonly running = new Map<string, TopicScheduler>()
+  private readonly memory: ScheduleMemory
   private runtime: Runtime | null = null
   private opening: Promise<void> | null = null
   private failure: { readonly message: string; readonly retry: Timer } | null = null
@@ -62,6 +65,7 @@ export class NodeScheduler {
 
   constructor(deps: NodeSchedulerDeps) {
     this.deps = deps
+    this.memory = new ScheduleMemory(deps.world.clock, deps.broker.context.ledgers, this.running)
     deps.broker.onImageChanged = (hasNewConfigs) => this.update({ hasNewConfigs })
     this.update({ hasNewConfigs: true })
   }
@@ -83,8 +87,17 @@ export class NodeScheduler {
   }
 
   isFull(target: string): boolean {
+    return (this.schedulerOf(target)?.size ?? 0) >= parseInteger(this.setting(target, 'scheduler.max.records'))
+  }
+
+  admit(target: string, owner: StateOwner, records: number): boolean {
+    const scheduler = this.schedulerOf(target)
+    return scheduler === undefined || this.memory.admit(scheduler, { owner, name: target, records })
+  }
+
+  private schedulerOf(target: string): TopicScheduler | undefined {
     const { id = '' } = this.deps.broker.context.image.topicByName(scheduleTopic(target)) ?? {}
-    return (this.running.get(this.keyOf(id))?.size ?? 0) >= parseInteger(this.setting(target, 'scheduler.max.records'))
+    return this.running.get(this.keyOf(id))
   }
 
   get problems(): readonly HealthReason[] {

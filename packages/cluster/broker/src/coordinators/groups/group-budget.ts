@@ -1,31 +1,42 @@
 import { ErrorCode } from '@millrace/base'
-import type { GroupRequest, GroupShard } from '@millrace/groups'
-import type { CoordinatorBudget } from '../runtime/coordinator-runtime.ts'
+import { decodeGroupRecord, type GroupDecision, type GroupRequest, type GroupShard } from '@millrace/groups'
+import type { CoordinatorBudget, Pruning } from '../runtime/coordinator-budget.ts'
 
-/** The budget for groups and their offsets. It refuses only new groups, so existing applications can restart. */
+const GROUP_PRUNING: Pruning<GroupShard> = {
+  idOf: (key) => decodeGroupRecord(key, null)?.key.groupId ?? null,
+
+  // Sessions do not expire in an unloaded partition, so the members that its log lists may be long gone. A share group
+  // makes progress without writing to this log.
+  isInUse(key, value, force) {
+    const record = force ? null : decodeGroupRecord(key, value)
+    if (record?.name === 'groupMetadata') return record.value?.members.length !== 0
+    return record?.name === 'consumerMember' || record?.name === 'shareGroup'
+  },
+
+  *idle(machine, force) {
+    for (const { groupId, type, members, idleSinceMs, rebalances } of machine.groups()) {
+      if (idleSinceMs !== null) yield [groupId, idleSinceMs]
+      // A share group does not store when its last member left, and its history is lost at a failover.
+      else if (force && type === 'share' && members === 0) yield [groupId, rebalances.at(-1)?.endedMs ?? 0]
+    }
+  },
+
+  remove(machine, ids, ...times): GroupDecision {
+    const decisions = ids.map((groupId) => machine.handle({ kind: 'deleteGroup', groupId, reply: () => {} }, ...times))
+    return {
+      records: decisions.flatMap(({ records }) => records),
+      responses: decisions.flatMap(({ responses }) => responses),
+      rebalances: decisions.flatMap(({ rebalances }) => rebalances),
+    }
+  },
+}
+
+/** The budget for groups of all protocols, with their members and offsets. */
 export const GROUP_BUDGET: CoordinatorBudget<GroupRequest, GroupShard> = {
   kind: 'groups',
   error: ErrorCode.GROUP_MAX_SIZE_REACHED,
+  pruning: GROUP_PRUNING,
   usedBytes: (machine) => machine.stateBytes,
   count: (machine) => machine.size,
-  claim: (machine, request) =>
-    'groupId' in request && mayCreateGroup(request) && machine.group(request.groupId) === null
-      ? { name: request.groupId, bytes: 7000 }
-      : null,
-}
-
-/** A former member of a missing group creates nothing, and must get the usual error, which makes it join again. */
-function mayCreateGroup(request: GroupRequest): boolean {
-  switch (request.kind) {
-    case 'joinGroup':
-      return request.memberId === ''
-    case 'consumerHeartbeat':
-    case 'shareHeartbeat':
-      return request.memberEpoch === 0
-    case 'offsetCommit':
-    case 'txnOffsetCommit':
-      return request.generation < 0
-    default:
-      return request.kind === 'resetShareOffsets'
-  }
+  claim: (machine, request) => machine.claim(request),
 }

@@ -1,18 +1,13 @@
-import {
-  type CoordinatorMachine,
-  ErrorCode,
-  type StateClaim,
-  type StateKind,
-  type StateOwner,
-  type World,
-} from '@millrace/base'
+import { type CoordinatorMachine, ErrorCode, type StateOwner, type World } from '@millrace/base'
 import type { PartitionImage } from '@millrace/metadata'
 import type { StateLedgers } from '../../state-ledgers.ts'
 import type { CoordinatedReplica } from './coordinated-replica.ts'
+import type { CoordinatorBudget, PruneCallback, PruneQuery } from './coordinator-budget.ts'
 import { InternalTopic, type InternalTopicBroker, type InternalTopicSettings } from './internal-topic.ts'
+import type { LoadLimit } from './shard-loader.ts'
 import { Shard, type ShardHost } from './shard.ts'
 import { SteadyTime } from './steady-time.ts'
-import { WorkQueue } from './work-queue.ts'
+import { SerialJobs, WorkQueue } from './work-queue.ts'
 
 /** The broker that a coordinator runs in. */
 export interface CoordinatorBroker extends InternalTopicBroker {
@@ -22,16 +17,9 @@ export interface CoordinatorBroker extends InternalTopicBroker {
   readonly ledgers?: StateLedgers
 }
 
-/** Limits the state that clients create in all shards of a coordinator. */
-export interface CoordinatorBudget<Request, Machine> {
-  readonly kind: StateKind
-  /** The error for a refused request. */
-  readonly error: ErrorCode
-  usedBytes(machine: Machine): number
-  count(machine: Machine): number
-  /** Returns the memory that the request would add, or null if it adds none. */
-  claim(machine: Machine, request: Request): Omit<StateClaim, 'owner'> | null
-}
+/** A scan of an oversized log takes at most this much memory, and at most this share of the total budget. */
+const MAX_SCAN_BYTES = 16 * 2 ** 20
+const SCAN_SHARE = 1 / 8
 
 /** What distinguishes one kind of coordinator from the others. */
 export interface CoordinatorKind<Request, Machine extends CoordinatorMachine<Request>> {
@@ -59,6 +47,7 @@ export class CoordinatorRuntime<Request, Machine extends CoordinatorMachine<Requ
   readonly world: World
   readonly time: SteadyTime
   readonly replays: WorkQueue
+  readonly loadLimit: LoadLimit<Machine> | null
   private readonly broker: CoordinatorBroker
   private readonly kind: CoordinatorKind<Request, Machine>
   private readonly topic: InternalTopic
@@ -71,12 +60,7 @@ export class CoordinatorRuntime<Request, Machine extends CoordinatorMachine<Requ
     this.time = new SteadyTime(broker.world.clock)
     this.replays = new WorkQueue(broker.world.timers)
     this.topic = new InternalTopic(broker, kind.topic)
-    const { budget } = kind
-    if (budget === undefined) return
-    broker.ledgers?.track(budget.kind, {
-      usedBytes: () => this.total((machine) => budget.usedBytes(machine)),
-      count: () => this.total((machine) => budget.count(machine)),
-    })
+    this.loadLimit = kind.budget && broker.ledgers ? this.openLedger(kind.budget, broker.ledgers) : null
   }
 
   /** The shards on this broker, including those that are loading. */
@@ -142,15 +126,48 @@ export class CoordinatorRuntime<Request, Machine extends CoordinatorMachine<Requ
     if (isLeader) this.byPartition.set(partition, new Shard(this, replica))
   }
 
+  private prune(query: PruneQuery, done: PruneCallback): void {
+    const pruning = this.kind.budget?.pruning
+    const shard = this.shardAt(query.partition)
+    if (pruning === undefined) done(ErrorCode.INVALID_REQUEST)
+    else if (shard === null) done(ErrorCode.NOT_COORDINATOR)
+    else shard.prune(pruning, query, done)
+  }
+
   /** Fails all open requests with NOT_COORDINATOR. Called when the broker stops. */
   end(): void {
     for (const shard of this.byPartition.values()) shard.end()
     this.byPartition.clear()
   }
 
-  private total(measure: (machine: Machine) => number): number {
+  private openLedger(budget: CoordinatorBudget<Request, Machine>, ledgers: StateLedgers): LoadLimit<Machine> | null {
+    const usedBytes = (): number => this.total((machine) => budget.usedBytes(machine))
+    ledgers.track(budget.kind, {
+      usedBytes,
+      count: () => this.total((machine) => budget.count(machine)),
+      inheritedBytes: () => this.total((machine, loadedBytes) => Math.min(loadedBytes, budget.usedBytes(machine))),
+      unloadedPartitions: () =>
+        [...this.shards()].flatMap(({ replica: { topic, partition }, loader: { neededBytes } }) =>
+          neededBytes === null ? [] : { topic, partition, neededBytes },
+        ),
+      prune: (query, done) => this.prune(query, done),
+    })
+    if (budget.pruning === undefined) return null
+    return {
+      inspector: budget.pruning,
+      jobs: new SerialJobs(),
+      usedBytes: (machine) => budget.usedBytes(machine),
+      freeBytes: () => ledgers.capacityBytes(budget.kind) - usedBytes(),
+      scanBytes: () => Math.min(MAX_SCAN_BYTES, ledgers.budgetBytes('total') * SCAN_SHARE),
+    }
+  }
+
+  /** Sums a figure over the state machines, including those that are being loaded. */
+  private total(measure: (machine: Machine, loadedBytes: number) => number): number {
     let total = 0
-    for (const { machine } of this.shards()) if (machine !== null) total += measure(machine)
+    for (const { machine, loader } of this.shards())
+      if (machine !== null) total += measure(machine, loader.loadedBytes)
+      else if (loader.partial !== null) total += measure(loader.partial, Infinity)
     return total
   }
 
@@ -161,7 +178,8 @@ export class CoordinatorRuntime<Request, Machine extends CoordinatorMachine<Requ
     if (budget === undefined || owner === null) return ErrorCode.NONE
     const claim = budget.claim(machine, request)
     const isRefused = claim !== null && this.broker.ledgers?.admit(budget.kind, { ...claim, owner }) === false
-    return isRefused ? budget.error : ErrorCode.NONE
+    if (!isRefused) return ErrorCode.NONE
+    return claim.isGrowth === true ? ErrorCode.COORDINATOR_LOAD_IN_PROGRESS : budget.error
   }
 
   get commitTimeoutMs(): number {

@@ -23,6 +23,11 @@ const MAX_INFLATED_BYTES = 512 * 1024 * 1024
  */
 const MAX_EMPTY_READS = 100
 
+export interface ReplayedRecord extends CoordinatorRecord {
+  readonly offset: number
+  readonly timestamp: number
+}
+
 export interface ReplayDeps {
   readonly replica: CoordinatedReplica
   readonly compute: Compute
@@ -31,7 +36,7 @@ export interface ReplayDeps {
    * Applies a record, and throws if it is unreadable. `producerId` is -1 unless the record belongs to a client's
    * transaction.
    */
-  readonly replay: (record: CoordinatorRecord, producerId: number) => void
+  readonly replay: (record: ReplayedRecord, producerId: number) => void
   /** Applies a marker that ended the transaction of a producer. */
   readonly transactionEnded: (producerId: number, commit: boolean) => void
   /** Called once with the log end offset or an error, unless the replay is cancelled. */
@@ -93,7 +98,7 @@ export class LogReplay {
   }
 
   private replayBatches(batches: readonly Uint8Array[], from: number, then: () => void): void {
-    for (let at = from; at < batches.length; at++) {
+    for (let at = from; at < batches.length && !this.isDone; at++) {
       const batch = batches[at] as Uint8Array
       if (isControl(batch, 0)) {
         this.replayMarker(batch)
@@ -131,18 +136,18 @@ export class LogReplay {
     try {
       const reader = new RecordReader(batch, 0, section)
       const producer = isTransactional(batch, 0) ? producerId(batch, 0) : -1
-      while (reader.next()) if (reader.key !== null) this.replayRecord(reader, producer)
+      while (!this.isDone && reader.next()) if (reader.key !== null) this.replayRecord(reader, producer)
     } catch (error) {
       this.skip(baseOffset(batch, 0), error)
     }
   }
 
-  private replayRecord({ offset, key, value, headers }: RecordReader, producer: number): void {
+  private replayRecord({ offset, timestamp, key, value, headers }: RecordReader, producer: number): void {
     try {
       // Copy the value out of the read buffer. The state machine keeps slices of the value, and those would otherwise
       // keep the whole buffer in memory.
       this.deps.replay(
-        { key: key as Uint8Array, value: value === null ? null : new Uint8Array(value), headers },
+        { offset, timestamp, key: key as Uint8Array, value: value === null ? null : new Uint8Array(value), headers },
         producer,
       )
       this.records++

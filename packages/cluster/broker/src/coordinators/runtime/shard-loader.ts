@@ -1,8 +1,17 @@
-import type { CoordinatorMachine, Timer, World } from '@millrace/base'
+import { type CoordinatorMachine, ErrorCode, type Timer, type World } from '@millrace/base'
 import { Backoff } from '../../backoff.ts'
 import type { CoordinatedReplica } from './coordinated-replica.ts'
+import type { PruneCallback, PruneQuery } from './coordinator-budget.ts'
 import { LogReplay } from './log-replay.ts'
+import { type LoadMemory, type Overflow, OversizedLog } from './oversized-log.ts'
 import type { WorkQueue } from './work-queue.ts'
+
+/** A load checks the free memory whenever its state has grown by this much. */
+const CHECK_BYTES = 32 * 1024
+
+export interface LoadLimit<Machine> extends LoadMemory {
+  usedBytes(machine: Machine): number
+}
 
 /** Identifies a shard in log messages. */
 export interface ShardFields {
@@ -16,6 +25,7 @@ export interface LoaderDeps<Machine> {
   readonly replica: CoordinatedReplica
   readonly fields: ShardFields
   readonly replays: WorkQueue
+  readonly limit: LoadLimit<Machine> | null
   createMachine(): Machine
   loaded(machine: Machine): void
 }
@@ -24,6 +34,9 @@ export interface LoaderDeps<Machine> {
 export class ShardLoader<Machine extends CoordinatorMachine<never>> {
   private readonly deps: LoaderDeps<Machine>
   private readonly backoff: Backoff
+  private building: Machine | null = null
+  private builtBytes = 0
+  private oversized: OversizedLog | null = null
   private replay: LogReplay | null = null
   private retry: Timer | null = null
   private unwatch: (() => void) | null = null
@@ -33,20 +46,65 @@ export class ShardLoader<Machine extends CoordinatorMachine<never>> {
     this.backoff = new Backoff(deps.world.random)
   }
 
+  /** The incomplete state machine of the running load. It may only be measured. */
+  get partial(): Machine | null {
+    return this.building
+  }
+
+  /** The size of the state when it was last loaded. */
+  get loadedBytes(): number {
+    return this.builtBytes
+  }
+
+  /** The estimated size of a state that does not fit into memory, or null for any other state. */
+  get neededBytes(): number | null {
+    return this.oversized?.neededBytes ?? null
+  }
+
   load(): void {
-    const { world, replica, replays } = this.deps
+    const { world, replica, replays, limit } = this.deps
+    this.build(null, (overflow) => {
+      const callbacks = { load: this.build.bind(this), failed: this.failed.bind(this) }
+      this.oversized = limit && new OversizedLog({ world, replica, replays, memory: limit, ...callbacks }, overflow)
+    })
+  }
+
+  prune(query: PruneQuery, done: PruneCallback): void {
+    if (this.oversized === null) done(ErrorCode.COORDINATOR_LOAD_IN_PROGRESS)
+    else this.oversized.prune(query, done)
+  }
+
+  private build(accepts: ((key: Uint8Array) => boolean) | null, overflowed: (overflow: Overflow) => void): void {
+    const { world, replica, replays, limit } = this.deps
     const startedUs = world.clock.monotonicUs()
-    const machine = this.deps.createMachine()
+    const machine = (this.building = this.deps.createMachine())
+    const { logStart, endOffset } = replica.log
+    let checkedBytes = 0
+    const checkMemory = (offset: number): void => {
+      const reachedBytes = limit?.usedBytes(machine) ?? 0
+      if (limit === null || reachedBytes < checkedBytes + CHECK_BYTES) return
+      checkedBytes = reachedBytes
+      if (limit.freeBytes() >= 0) return
+      this.dropReplay()
+      const factor = Math.max(1, (endOffset - logStart) / Math.max(1, offset + 1 - logStart))
+      overflowed({ reachedBytes, neededBytes: Math.round(reachedBytes * factor) })
+    }
     const replay = new LogReplay({
       replica,
       compute: world.compute,
       queue: replays,
-      replay: ({ key, value, headers }, producerId) => machine.replay(key, value, producerId, headers),
+      replay: ({ offset, key, value, headers }, producerId) => {
+        if (accepts?.(key) === false) return
+        machine.replay(key, value, producerId, headers)
+        checkMemory(offset)
+      },
       transactionEnded: (producerId, commit) => machine.transactionEnded?.(producerId, commit),
       done: (error, end) => {
         if (error !== null) return this.failed(error)
+        this.endOversized()
+        this.builtBytes = limit?.usedBytes(machine) ?? 0
         this.whenCommitted(end, () => {
-          this.replay = null
+          this.dropReplay()
           this.log(replay, startedUs)
           this.deps.loaded(machine)
         })
@@ -54,6 +112,18 @@ export class ShardLoader<Machine extends CoordinatorMachine<never>> {
     })
     this.replay = replay
     replay.start()
+  }
+
+  private dropReplay(): void {
+    this.replay?.cancel()
+    this.replay = null
+    this.building = null
+  }
+
+  private endOversized(): void {
+    const { oversized } = this
+    this.oversized = null
+    oversized?.end()
   }
 
   /** Loads after a delay, which grows with each call. */
@@ -69,8 +139,8 @@ export class ShardLoader<Machine extends CoordinatorMachine<never>> {
   }
 
   cancel(): void {
-    this.replay?.cancel()
-    this.replay = null
+    this.dropReplay()
+    this.endOversized()
     this.retry?.cancel()
     this.retry = null
     this.unwatch?.()
@@ -105,7 +175,7 @@ export class ShardLoader<Machine extends CoordinatorMachine<never>> {
   }
 
   private failed(error: Error): void {
-    this.replay = null
+    this.cancel()
     this.deps.world.log.error({ ...this.deps.fields, error }, 'cannot load the coordinator state; retrying')
     this.loadLater()
   }

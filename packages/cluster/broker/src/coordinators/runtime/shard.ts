@@ -9,13 +9,15 @@ import {
   type World,
   assert,
 } from '@millrace/base'
-import { BATCH_HEADER_BYTES, type BatchOptions, encodeBatch, type NewRecord, recordBytes } from '@millrace/records'
 import type { TransactionMarker } from '../../transactions/types.ts'
 import { coordinatorError } from './append-errors.ts'
 import type { CoordinatedReplica } from './coordinated-replica.ts'
+import type { PruneCallback, PrunedPage, PruneQuery, Pruning } from './coordinator-budget.ts'
 import { DeferredRequests } from './deferred-requests.ts'
 import { InFlightRequests, type Requester, type PendingAppend } from './in-flight-requests.ts'
-import { type ShardFields, ShardLoader } from './shard-loader.ts'
+import { loadedPage } from './prune-pages.ts'
+import { recordBatches } from './record-batches.ts'
+import { type LoadLimit, type ShardFields, ShardLoader } from './shard-loader.ts'
 import { ShardTimer, type TimedShard } from './shard-timer.ts'
 import type { SteadyTime } from './steady-time.ts'
 import type { WorkQueue } from './work-queue.ts'
@@ -45,6 +47,7 @@ export interface ShardHost<Request, Machine extends CoordinatorMachine<Request>>
   readonly world: World
   readonly time: SteadyTime
   readonly replays: WorkQueue
+  readonly loadLimit: LoadLimit<Machine> | null
   /** How long a response waits for the commit of its records. */
   readonly commitTimeoutMs: number
   createMachine(): Machine
@@ -84,9 +87,9 @@ type Call<Machine> = (machine: Machine, ...times: [nowMs: number, wallMs: number
 export class Shard<Request, Machine extends CoordinatorMachine<Request>> implements TimedShard {
   readonly replica: CoordinatedReplica
   readonly leaderEpoch: number
+  readonly loader: ShardLoader<Machine>
   private readonly host: ShardHost<Request, Machine>
   private readonly fields: ShardFields
-  private readonly loader: ShardLoader<Machine>
   private readonly requests: InFlightRequests
   private readonly deferred: DeferredRequests
   private readonly timer: ShardTimer
@@ -111,6 +114,7 @@ export class Shard<Request, Machine extends CoordinatorMachine<Request>> impleme
       replica,
       replays,
       fields: this.fields,
+      limit: host.loadLimit,
       createMachine: () => host.createMachine(),
       loaded: (machine) => this.loaded(machine),
     })
@@ -138,7 +142,7 @@ export class Shard<Request, Machine extends CoordinatorMachine<Request>> impleme
     // Run scheduled calls first. For example, a deleted topic's offsets must be removed before offsets are committed
     // for a new topic of the same name.
     this.runScheduled()
-    if (this.phase === 'loading' && call.waitsForLoading === true)
+    if (this.phase === 'loading' && call.waitsForLoading === true && this.loader.neededBytes === null)
       return this.deferred.add({ send: () => this.submit(id, call), failed: (error) => call.failed(error) })
     const { current, requests } = this
     if (current === null) {
@@ -160,6 +164,21 @@ export class Shard<Request, Machine extends CoordinatorMachine<Request>> impleme
     requests.add(id, reply, call)
     this.decide(id, (machine, nowMs, wallMs) => machine.handle(request, nowMs, wallMs))
     return () => requests.drop(reply)
+  }
+
+  /** Deletes a page of idle IDs, even if the shard does not fit into memory. Calls `done` once that is committed. */
+  prune(pruning: Pruning<Machine>, query: PruneQuery, done: PruneCallback): void {
+    this.runScheduled()
+    const { current: machine, requests } = this
+    if (!this.canWrite) return done(ErrorCode.COORDINATOR_NOT_AVAILABLE)
+    if (machine === null) return this.loader.prune(query, done)
+    const page = loadedPage({ machine, pruning }, query, this.host.world.clock)
+    if (query.dryRun || page.ids.length === 0) return done(page)
+    const requester: Requester<PrunedPage> = { completed: done, failed: done }
+    const reply = requests.replyTo(requester)
+    requests.add('', reply, requester)
+    this.decide(null, (_, nowMs, wallMs) => pruning.remove(machine, page.ids, nowMs, wallMs))
+    requests.respond({ id: '', reply, response: page as never })
   }
 
   /** Calls the state machine as soon as the shard can write, and before the next request. */
@@ -350,43 +369,3 @@ function producerIdentity({ producerId, producerEpoch }: TransactionalRecords): 
 }
 
 const NOTHING = (): void => {}
-
-/** The size limit for a single record, regardless of the topic's limit. See {@link recordBatches}. */
-const MAX_BATCH_BYTES = 16 * 1024 * 1024
-
-const NO_HEADERS = [] as const
-
-/**
- * Encodes the records of one decision as batches of at most `maxBytes` (the topic's `max.message.bytes`). There is
- * usually one batch. If there are several, a failure can leave only the first few in the log.
- *
- * A record larger than `maxBytes` gets its own batch. (Kafka rejects such a record, so its group can never finish a
- * rebalance.) Returns null if that batch would exceed {@link MAX_BATCH_BYTES}, the most that followers and readers
- * accept.
- *
- * `options` identifies the producer if the records are transactional.
- */
-function recordBatches(
-  records: readonly CoordinatorRecord[],
-  timestamp: number,
-  maxBytes: number,
-  options: Partial<BatchOptions> = {},
-): Uint8Array[] | null {
-  const batches: Uint8Array[] = []
-  let batch: NewRecord[] = []
-  let bytes = BATCH_HEADER_BYTES
-  for (const { key, value, headers = NO_HEADERS } of records) {
-    const record: NewRecord = { timestamp, key, value, headers }
-    const size = recordBytes(record, 0, batch.length)
-    if (BATCH_HEADER_BYTES + size > Math.max(maxBytes, MAX_BATCH_BYTES)) return null
-    if (batch.length > 0 && bytes + size > maxBytes) {
-      batches.push(encodeBatch(batch, options))
-      batch = []
-      bytes = BATCH_HEADER_BYTES
-    }
-    batch.push(record)
-    bytes += size
-  }
-  if (batch.length > 0) batches.push(encodeBatch(batch, options))
-  return batches
-}

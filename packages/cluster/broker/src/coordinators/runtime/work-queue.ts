@@ -37,3 +37,17 @@ export class WorkQueue {
     if (this.queue.length > 0) this.schedule()
   }
 }
+
+/** Runs asynchronous jobs one after another. Each job must call `end` once. */
+export class SerialJobs {
+  private readonly jobs: ((end: () => void) => void)[] = []
+
+  add(job: (end: () => void) => void): void {
+    if (this.jobs.push(job) === 1) job(this.next)
+  }
+
+  private readonly next = (): void => {
+    this.jobs.shift()
+    this.jobs[0]?.(this.next)
+  }
+}

@@ -1,10 +1,11 @@
-import { SHARE_STATE_TOPIC } from '@millrace/base'
+import { ErrorCode, SHARE_STATE_TOPIC } from '@millrace/base'
 import { type PartitionImage, brokersWithout, topicIncarnation } from '@millrace/metadata'
 import { brokerConfigValue, parseInteger } from '@millrace/settings'
-import { statePartition, type StateRequest, type StateResult, StateShard } from '@millrace/share'
+import { decodeSnapshotRecord, statePartition, type StateRequest, type StateResult, StateShard } from '@millrace/share'
 import type { MetadataDelta } from '../../controller-link/metadata-delta.ts'
 import type { BrokerRequests } from '../runtime/broker-requests.ts'
 import type { CoordinatedReplica } from '../runtime/coordinated-replica.ts'
+import type { CoordinatorBudget } from '../runtime/coordinator-budget.ts'
 import { CoordinatorRuntime, type CoordinatorBroker } from '../runtime/coordinator-runtime.ts'
 import { ShareStateApi, type ShareStateRequest, type ShareStateResponse } from './state-api.ts'
 
@@ -17,6 +18,24 @@ const MIN_SEGMENT_BYTES = 1024 * 1024
  */
 const ANY_STATE = ''
 const WARNING_INTERVAL_US = 60_000_000
+
+/**
+ * Only brokers send requests to this coordinator. The group coordinator admits the state of a share group, and deletes
+ * it with the group. So only a partition that cannot be loaded is pruned here, without knowing the group's members.
+ */
+const QUEUE_BUDGET: CoordinatorBudget<StateRequest, StateShard> = {
+  kind: 'queues',
+  error: ErrorCode.COORDINATOR_LOAD_IN_PROGRESS,
+  usedBytes: (machine) => machine.stateBytes,
+  count: (machine) => machine.size,
+  claim: () => null,
+  pruning: {
+    idOf: (key) => decodeSnapshotRecord(key, null)?.key.groupId ?? null,
+    isInUse: (_key, _value, force) => !force,
+    idle: () => [],
+    remove: (machine) => machine.tick(),
+  },
+}
 
 /** Coordinates the share partition states stored in the `__share_group_state` partitions that this broker leads. */
 export class ShareCoordinator {
@@ -37,6 +56,7 @@ export class ShareCoordinator {
         minInSyncReplicas: number('state.topic.min.isr'),
         segmentBytes: Math.max(MIN_SEGMENT_BYTES, number('state.topic.segment.bytes')),
       },
+      budget: QUEUE_BUDGET,
       commitTimeoutMs: number('write.timeout.ms'),
       partitionOf: statePartition,
       createMachine: () =>

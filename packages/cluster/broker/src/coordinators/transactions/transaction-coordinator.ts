@@ -15,7 +15,8 @@ import type { ProducerIdBlocks } from '../../controller-link/producer-id-blocks.
 import type { MarkerWriter } from '../../transactions/marker-writer.ts'
 import type { TransactionCall, Transactions } from '../../transactions/types.ts'
 import type { CoordinatedReplica } from '../runtime/coordinated-replica.ts'
-import { CoordinatorRuntime, type CoordinatorBroker, type CoordinatorBudget } from '../runtime/coordinator-runtime.ts'
+import type { CoordinatorBudget } from '../runtime/coordinator-budget.ts'
+import { CoordinatorRuntime, type CoordinatorBroker } from '../runtime/coordinator-runtime.ts'
 import type { InternalTopicSettings } from '../runtime/internal-topic.ts'
 
 export interface TransactionCoordinatorDeps {

@@ -3,11 +3,14 @@ import {
   type CoordinatorRecord,
   type Decision,
   DecisionBuilder,
-  type ErrorCode,
+  ErrorCode,
   errorName,
   type Reply,
+  type StateBudgets,
   type Uuid,
 } from '@millrace/base'
+import type { CoordinatorBudget } from '../../../src/coordinators/runtime/coordinator-budget.ts'
+import { StateLedgers } from '../../../src/state-ledgers.ts'
 import { CoordinatorRuntime } from '../../../src/coordinators/runtime/coordinator-runtime.ts'
 import { FakeBroker } from '../../../../kafka-api/test/fake-broker.ts'
 import { type TestWorld, testWorld } from '@millrace/sim-world'
@@ -72,6 +75,12 @@ export class Counters implements CoordinatorMachine<CounterRequest> {
     return decision
   }
 
+  remove(ids: readonly string[]): Decision {
+    const decision = this.decision()
+    for (const id of ids) decision.record({ id, value: null })
+    return decision
+  }
+
   isReadOnly({ kind }: CounterRequest): boolean {
     return kind === 'get'
   }
@@ -107,6 +116,23 @@ function encode({ id, value }: Counter): CoordinatorRecord {
   return logRecord(id, value === null ? null : String(value))
 }
 
+export const COUNTER_BYTES = 10_000
+
+/** A negative counter counts as being in use. */
+const BUDGET: CoordinatorBudget<CounterRequest, Counters> = {
+  kind: 'groups',
+  error: ErrorCode.GROUP_MAX_SIZE_REACHED,
+  usedBytes: ({ values }) => values.size * COUNTER_BYTES,
+  count: ({ values }) => values.size,
+  claim: () => null,
+  pruning: {
+    idOf: (key) => text.decode(key),
+    isInUse: (_key, value) => Number(text.decode(value)) < 0,
+    idle: ({ values }) => [...values].filter(([, value]) => value > 0).map(([id]) => [id, 0] as const),
+    remove: (machine, ids) => machine.remove(ids),
+  },
+}
+
 /** The outcomes that a request received, each a value or an error name. There must never be more than one. */
 export type Outcomes = (number | string)[]
 
@@ -122,14 +148,18 @@ export class CounterFixture {
   readonly expired: string[] = []
   isServing = true
 
-  constructor() {
+  readonly ledgers: StateLedgers
+
+  constructor(stateBudgets: Partial<StateBudgets> = {}) {
     const { world, broker } = this
+    const ledgers = (this.ledgers = new StateLedgers({ log: world.log, clock: world.clock, stateBudgets }))
     const { config, image, controller } = broker
     this.replica = this.newReplica()
     this.coordinator = new CoordinatorRuntime(
-      { world, config, image, controller, serving: () => this.isServing },
+      { world, config, image, controller, ledgers, serving: () => this.isServing },
       {
         topic: { name: TOPIC, partitions: 1, replicas: 1, segmentBytes: 1024 * 1024 },
+        budget: BUDGET,
         commitTimeoutMs: 5000,
         partitionOf: () => 0,
         createMachine: () => {

@@ -1,0 +1,54 @@
+import type { Decision, ErrorCode, StateClaim, StateKind } from '@millrace/base'
+
+/** Limits the state that clients create in all shards of a coordinator. */
+export interface CoordinatorBudget<Request, Machine> {
+  readonly kind: StateKind
+  /** The error for a refused new ID. Refused growth gets COORDINATOR_LOAD_IN_PROGRESS, which clients retry. */
+  readonly error: ErrorCode
+  /** Without a way to prune, a shard loads whatever its log holds. */
+  readonly pruning?: Pruning<Machine>
+  usedBytes(machine: Machine): number
+  count(machine: Machine): number
+  /** Returns the memory that the request would add, or null if it adds none. */
+  claim(machine: Machine, request: Request): Omit<StateClaim, 'owner'> | null
+}
+
+/** Reads single records of a coordinator's log, without its state machine. Both methods throw for invalid bytes. */
+export interface RecordInspector {
+  /** Returns the group or transactional ID of a record, or null if its type is unknown. */
+  idOf(key: Uint8Array): string | null
+  /** Whether the record keeps its ID from being pruned, as long as it is the latest one for its key. */
+  isInUse(key: Uint8Array, value: Uint8Array, force: boolean): boolean
+}
+
+/** Finds and deletes the idle IDs of a coordinator. */
+export interface Pruning<Machine> extends RecordInspector {
+  /** Returns the IDs that are not in use, each with the wall-clock time of its last use. */
+  idle(machine: Machine, force: boolean): Iterable<readonly [id: string, sinceMs: number]>
+  /** Deletes IDs that `idle` has just returned. */
+  // oxlint-disable-next-line max-params -- a state machine takes both times.
+  remove(machine: Machine, ids: readonly string[], nowMs: number, wallMs: number): Decision
+}
+
+/** Selects one page of idle IDs in a partition. Pages are ranges of the IDs' hashes. */
+export interface PruneQuery {
+  readonly partition: number
+  /** The pattern of the IDs, in which `*` matches any text. */
+  readonly pattern: string
+  readonly idleMs: number
+  readonly dryRun: boolean
+  /** Whether to include IDs for which it is unknown if they are in use. */
+  readonly force: boolean
+  /** The first hash of the page: 0, or the `next` of the previous page. */
+  readonly cursor: number
+}
+
+export interface PrunedPage {
+  readonly ids: readonly string[]
+  /** The number of further IDs that only `force` would include. */
+  readonly uncertain: number
+  /** The cursor of the next page, or -1 after the last one. */
+  readonly next: number
+}
+
+export type PruneCallback = (outcome: PrunedPage | ErrorCode) => void
