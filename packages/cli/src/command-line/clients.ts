@@ -47,10 +47,8 @@ export function addGroup(program: Command): void {
         fallback: '1d',
       }),
     )
-    .option(...HTTP_OPTION)
-    .action(async (pattern, options) =>
-      (await import('../commands/groups/group-prune.ts')).pruneGroups(pattern, options),
-    )
+    .option('--force', 'include empty share groups, and groups with members in a partition that is too large to load')
+    .action(async (pattern, options) => (await import('../commands/prune.ts')).pruneState('groups', pattern, options))
   addGroupLag(group)
   addGroupReset(group)
   addGroupConfig(group)

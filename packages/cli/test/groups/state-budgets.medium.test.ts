@@ -1,14 +1,23 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { limitState } from '@millrace/base'
+import { limitState, ZERO_UUID } from '@millrace/base'
+import { createClient } from '@millrace/client'
+import { MetadataApi } from '@millrace/protocol'
 import { createTestCluster, type TestCluster } from '@millrace/testing'
-import { afterEach, beforeEach, expect, it } from 'vitest'
+import { afterEach, beforeEach, expect, it, vi } from 'vitest'
 import { connectTo, type Ended, jsonLines, run } from '../command.ts'
+
+const WAIT = { timeout: 20_000 }
 
 let cluster: TestCluster
 
 const group = (...args: string[]): Promise<Ended> => run(['group', ...args, ...connectTo(cluster)])
 const commit = (groupId: string, offset = 0): Promise<unknown> =>
   cluster.client.admin.groups.alterOffsets(groupId, [{ topic: 't', partition: 0, offset }])
+const report = (kind: string) =>
+  cluster
+    .node(1)
+    .broker?.stateReports()
+    .find((found) => found.kind === kind)
 const listed = async (...args: string[]): Promise<string[]> =>
   jsonLines<{ group: string }>(await group(...args, '--json'))
     .map((line) => line.group)
@@ -20,7 +29,15 @@ async function metric(name: string): Promise<number> {
 }
 
 beforeEach(async () => {
-  cluster = await createTestCluster({ nodes: 1, http: true })
+  cluster = await createTestCluster({
+    nodes: 1,
+    http: true,
+    properties: {
+      'group.lag.interval.ms': '100',
+      'offsets.topic.num.partitions': '2',
+      'auto.create.topics.enable': 'true',
+    },
+  })
   await cluster.client.admin.createTopic({ name: 't', partitions: 1 })
 })
 
@@ -44,20 +61,82 @@ it('a full budget refuses only new groups, until idle ones are pruned', async ()
   expect(await metric('state_bytes{kind="groups"}')).toBe(0)
 })
 
-it.each(['consumer', 'classic'] as const)('a full budget refuses a new group of the %s protocol', async (protocol) => {
-  await commit('shop')
-  using _ = limitState(undefined, { groups: await metric('state_bytes{kind="groups"}') })
-  await using consumer = cluster.client.consumer({ group: 'new', topics: ['t'], protocol })
-  await expect(consumer.run(() => {})).rejects.toMatchObject({ codeName: 'GROUP_MAX_SIZE_REACHED' })
+it.each(['consumer', 'classic'] as const)(
+  'a new group of the %s protocol warns and waits for room',
+  async (protocol) => {
+    await commit('shop')
+    using warn = vi.spyOn(process, 'emitWarning').mockReturnValue()
+    using limit = limitState(undefined, { groups: await metric('state_bytes{kind="groups"}') })
+    await using consumer = cluster.client.consumer({ group: 'new', topics: ['t'], protocol })
+    void consumer.run(() => {})
+    await expect.poll(() => String(warn.mock.calls), WAIT).toContain('group prune')
+    limit[Symbol.dispose]()
+    await expect.poll(() => consumer.assignment, WAIT).toHaveLength(1)
+  },
+)
+
+it('a flood of groups is refused before another application is', async () => {
+  using _ = limitState(undefined, { groups: 200_000 })
+  const flood = async (): Promise<void> => {
+    for (let at = 0; at < 50; at++) await commit(`checkout-${at}`)
+  }
+  await expect(flood()).rejects.toMatchObject({ codeName: 'GROUP_MAX_SIZE_REACHED' })
+  await using consumer = cluster.client.consumer({ group: 'mail', topics: ['t'] })
+  void consumer.run(() => {})
+  await expect.poll(() => consumer.assignment, WAIT).toHaveLength(1)
+})
+
+it('a node starts with more groups than it can load, and serves the others once they are pruned', async () => {
+  await commit('shop', 7)
+  await Promise.all(Array.from({ length: 200 }, (_, at) => commit(`checkout-${at}`)))
+  await cluster.stop(1)
+  using _ = limitState(undefined, { groups: 50_000, total: 100_000 })
+  await cluster.start(1)
+  await expect.poll(() => report('groups')?.unloadedPartitions, WAIT).toHaveLength(2)
+  expect(await listed('prune', 'checkout-*', '--idle-for', '0')).toHaveLength(200)
+  expect(await cluster.client.admin.groups.list()).toMatchObject([{ groupId: 'shop' }])
+  expect(await cluster.client.admin.groups.offsets('shop')).toMatchObject([{ offset: 7 }])
+})
+
+it('a flood of automatically created topics stops, while another topic is still created', async () => {
+  using _ = limitState(undefined, { topics: 1_000_000 })
+  const { admin } = cluster.client
+  const request = (names: readonly string[]): Promise<unknown> => {
+    const topics = names.map((name) => ({ name, topicId: ZERO_UUID }))
+    const operations = { includeClusterAuthorizedOperations: false, includeTopicAuthorizedOperations: false }
+    return admin['calls'].run({}, (call) =>
+      call.sendToAny(MetadataApi, { topics, allowAutoTopicCreation: true, ...operations }),
+    )
+  }
+  const flood = Array.from({ length: 500 }, (_name, at) => `reply-${at}`)
+  await expect.poll(() => request(flood).then(() => report('topics')?.rejected), WAIT).toBeGreaterThan(1000)
+  await expect.poll(() => request(['orders']).then(() => admin.describeTopic('orders')), WAIT).toBeDefined()
+  expect(report('topics')?.usedBytes).toBeLessThan(600_000)
+})
+
+it('a scheduled record waits for room in the budget', async () => {
+  await using client = createClient(cluster.connection)
+  const producer = client.producer()
+  const records = (length: number) =>
+    Array.from({ length }, () => ({ topic: 't', value: 'x', deliverAfter: 3_600_000 }))
+  await producer.sendAll(records(1))
+  await expect.poll(() => report('schedules')?.count, WAIT).toBe(1)
+  using limit = limitState(undefined, { schedules: 1000 })
+  const waiting = producer.sendAll(records(10))
+  await expect.poll(() => report('schedules')?.rejected, WAIT).toBeGreaterThan(0)
+  limit[Symbol.dispose]()
+  await waiting
+  await expect.poll(() => report('schedules')?.count, WAIT).toBe(11)
 })
 
 it('lag monitoring leaves out the groups that have been idle longest, and counts them', async () => {
   for (const name of ['a', 'b', 'c', 'd', 'a']) await commit(name).then(() => sleep(5))
-  using _ = limitState(80_000)
-  expect(await listed('lag')).toEqual(['a', 'd'])
+  using _ = limitState(undefined, { lagMonitoring: 20_000 })
+  await expect.poll(() => listed('lag'), WAIT).toEqual(['a', 'd'])
   expect((await group('lag')).stderr).toContain('left out 2 groups')
   expect((await group('lag', 'b')).stderr).toContain('Group b is not monitored')
   expect((await group('lag', 'a')).stderr).not.toContain('not monitored')
+  expect(jsonLines(await group('lag', 'b', '--json'))).toMatchObject([{ status: 'UNKNOWN' }])
   expect(await metric('unmonitored_groups')).toBe(2)
 })
 

@@ -8,6 +8,7 @@ import {
   DebugNodeApi,
   DescribeBrokerHealthApi,
   DescribeDemotedLagApi,
+  PruneStateApi,
   RestoreClusterApi,
 } from '@millrace/protocol'
 import type { TestCluster, TestClusterOptions } from '@millrace/testing'
@@ -73,6 +74,10 @@ const TASKS: Readonly<Record<string, Task>> = {
     calls: [({ health }) => health.describe(), readLag],
   },
   'Demote or promote a broker': { apis: [AlterDemotionApi], calls: [({ health }) => health.promote([1])] },
+  'Prune groups or transactional IDs': {
+    apis: [PruneStateApi],
+    calls: [(admin) => admin.prune('groups', { pattern: '*', idleMs: 0 })],
+  },
 }
 
 const OPERATIONS = {

@@ -43,7 +43,7 @@ export async function groupLag(names: readonly string[], options: LagOptions): P
     const lag = await fetchGroup<GroupLag & { readonly unmonitored?: boolean }>(endpoints, name, '')
     if (lag.unmonitored === true)
       note(
-        `Group ${displayName(name)} is not monitored for lack of memory, so ignore its status. For its lag, run millrace group describe.`,
+        `Group ${displayName(name)} is not monitored for lack of memory, so its status is unknown. For its lag, run millrace group describe.`,
       )
     const group = { ...lag, retries: retries.get(name) }
     if (options.json === true) printJson(group)
@@ -98,7 +98,7 @@ function causesText(causes: readonly RebalanceCause[]): string {
 }
 
 /** Returns the HTTP endpoints of `--http`, or else those that the brokers report. */
-export async function findEndpoints(options: LagOptions): Promise<readonly HttpEndpoint[]> {
+async function findEndpoints(options: LagOptions): Promise<readonly HttpEndpoint[]> {
   if (options.http === undefined)
     return withClient(options, async (client, connection) => httpEndpoints(client, await httpAccess(connection)))
   watchReader({ outlivesReader: false })
@@ -239,7 +239,7 @@ const MAX_ATTEMPTS = 10
 const PAUSE_MS = 300
 
 /** Sends a request to the group's coordinator, waiting if the coordinator is still loading or not yet elected. */
-export async function fetchGroup<T>(endpoints: readonly HttpEndpoint[], name: string, what: string): Promise<T> {
+async function fetchGroup<T>(endpoints: readonly HttpEndpoint[], name: string, what: string): Promise<T> {
   const path = `/groups/${encodeURIComponent(name)}${what}`
   for (let tries = 1; ; tries++) {
     try {

@@ -27,6 +27,7 @@ import {
   reassignments,
 } from './partitions.ts'
 import { QuorumAdmin } from './quorum.ts'
+import { prune, PRUNE_ARGUMENTS, type PruneKind, type PruneOptions, type PruneResult } from './prune.ts'
 import { QuotaAdmin } from './quotas.ts'
 import {
   deleteRecords,
@@ -112,6 +113,15 @@ export class Admin extends BackupAdmin {
     this.logDirs = new LogDirAdmin(this.calls)
     this.nodes = new NodeAdmin(this.calls)
     this.transactions = new TransactionAdmin(this.calls)
+  }
+
+  /**
+   * Deletes the idle groups or transactional IDs that match a pattern, even if their coordinator has no memory to load
+   * them. The call needs Millrace 0.3 and the ALTER permission on the cluster.
+   */
+  async prune(kind: PruneKind, options: PruneOptions): Promise<PruneResult> {
+    check('admin.prune', PRUNE_ARGUMENTS, { kind, options })
+    return this.calls.run(options, (call) => prune(call, kind, options))
   }
 
   /**

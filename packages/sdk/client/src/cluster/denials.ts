@@ -9,6 +9,7 @@ import {
   DebugNodeApi,
   DescribeBrokerHealthApi,
   DescribeDemotedLagApi,
+  PruneStateApi,
   MetadataApi,
   RestoreClusterApi,
 } from '@millrace/protocol'
@@ -65,6 +66,7 @@ const OPERATIONS: Readonly<Record<number, Denial['operation'] | Partial<Record<R
   [DescribeBrokerHealthApi.key]: 'describe',
   [DescribeDemotedLagApi.key]: 'describe',
   [AlterDemotionApi.key]: 'alter',
+  [PruneStateApi.key]: 'alter',
   [DebugNodeApi.key]: 'alter-configs',
   [RestoreClusterApi.key]: 'alter',
 }

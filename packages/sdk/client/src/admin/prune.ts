@@ -1,0 +1,91 @@
+import { argument, ErrorCode } from '@millrace/base'
+import { PruneStateApi, type PruneStateRequest, type PruneStateResponse } from '@millrace/protocol'
+import { checkResponse } from '../cluster/check-response.ts'
+import { KafkaError } from '../errors.ts'
+import { limits, namedArguments, notIgnored, OPTIONS } from './arguments.ts'
+import type { AdminCall, CallOptions } from './calls.ts'
+
+/** What `admin.prune` deletes. */
+export type PruneKind = 'groups' | 'transactionalIds'
+
+/** The options of `admin.prune`. */
+export interface PruneOptions extends CallOptions {
+  /** The IDs to delete. `*` matches any text. */
+  readonly pattern: string
+  /** The minimum time since an ID was last used. */
+  readonly idleMs: number
+  /** Finds the IDs without deleting them. */
+  readonly dryRun?: boolean
+  /**
+   * Also deletes groups that may be in use: share groups without members, whose idle time can be unknown, and groups
+   * that had members when their partition became too large to load.
+   */
+  readonly force?: boolean
+  /** Receives the IDs as they are deleted. The IDs of a response that was lost are missing. */
+  readonly onIds?: (ids: readonly string[]) => void
+}
+
+/** The result of `admin.prune`. */
+export interface PruneResult {
+  /** The number of IDs that were deleted, or found by a dry run. */
+  readonly count: number
+  /** The number of further IDs that `force` would delete. */
+  readonly uncertain: number
+}
+
+const { flag, integerAtLeast, objectOf, oneOf, optional, text } = argument
+
+export const PRUNE_ARGUMENTS = namedArguments({
+  kind: oneOf('groups', 'transactionalIds'),
+  options: objectOf<PruneOptions>(
+    OPTIONS,
+    {
+      ...limits,
+      pattern: text,
+      idleMs: integerAtLeast(0),
+      dryRun: optional(flag),
+      force: optional(flag),
+      onIds: optional({ expected: 'a function', fits: (value) => typeof value === 'function' }),
+    },
+    notIgnored(/dry|validate/i, 'dryRun'),
+  ),
+})
+
+/** The kinds of coordinator to ask. Deleting a share group needs its queue state to be loaded. */
+const COORDINATORS = { groups: ['queues', 'groups'], transactionalIds: ['transactionalIds'] }
+/** A page of a partition that is not loaded takes a scan of its whole log, after the scans that are waiting. */
+const PAGE_TIMEOUT_MS = 600_000
+
+export async function prune(call: AdminCall, what: PruneKind, options: PruneOptions): Promise<PruneResult> {
+  const { pattern, idleMs, dryRun = false, force = false, onIds } = options
+  const result = { count: 0, uncertain: 0 }
+  for (const kind of COORDINATORS[what]) {
+    const query = { kind, partition: -1, pattern, idleMs, dryRun, force, cursor: 0 }
+    for (const partition of (await call.retry('pruning', () => findLeaders(call, query))).keys())
+      for (let cursor = 0; cursor >= 0;) {
+        const page = await prunePage(call, { ...query, partition, cursor })
+        result.count += page.ids.length
+        result.uncertain += page.uncertain
+        if (page.ids.length > 0) onIds?.(page.ids)
+        cursor = page.next
+      }
+  }
+  return result
+}
+
+function prunePage(call: AdminCall, request: PruneStateRequest): Promise<PruneStateResponse> {
+  const what = `pruning of coordinator partition ${request.partition}`
+  return call.retry(what, async () => {
+    const leader = (await findLeaders(call, request))[request.partition] ?? -1
+    if (leader < 0) throw new KafkaError(ErrorCode.LEADER_NOT_AVAILABLE, what)
+    const response = await call.sendToBroker(leader, PruneStateApi, request, PAGE_TIMEOUT_MS)
+    checkResponse(response, what)
+    return response
+  })
+}
+
+async function findLeaders(call: AdminCall, request: PruneStateRequest): Promise<readonly number[]> {
+  const response = await call.sendToAny(PruneStateApi, { ...request, partition: -1, dryRun: true })
+  checkResponse(response, 'pruning')
+  return response.leaders
+}
