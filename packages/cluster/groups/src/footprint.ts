@@ -8,7 +8,7 @@ type Group = ClassicGroup | ConsumerGroup | ShareGroup
 /** The size of a group without its ID, members and offsets. */
 const GROUP_BYTES = { classic: 1500, consumer: 5000, share: 3000 }
 const MEMBER_BYTES = 1500
-const PENDING_MEMBER_BYTES = 300
+const PENDING_MEMBER_BYTES = 200
 /** The size of a subscribed topic or a supported protocol, without its name. */
 export const NAME_BYTES = 150
 const ASSIGNED_PARTITION_BYTES = 120

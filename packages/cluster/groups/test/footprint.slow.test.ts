@@ -7,6 +7,8 @@ import { groupsConfig, Topics } from './consumer/harness.ts'
 import { consumerHeartbeat, joinGroup, offsetCommit } from './requests.ts'
 
 const COUNT = 2000
+/** Compiled code comes and goes during a measurement. */
+const NOISE_BYTES = 500_000
 const NOW_MS = 1_800_000_000_000
 
 setFlagsFromString('--expose-gc')
@@ -60,9 +62,9 @@ test.each(Object.entries(FLOODS))('%s are claimed, and their estimate is close t
     claimed += shard.claim(request(at))?.bytes ?? 0
     shard.handle(request(at), NOW_MS)
   }
-  const ratio = shard.stateBytes / (heapBytes() - before)
-  expect(ratio).toBeGreaterThan(0.8)
-  expect(ratio).toBeLessThan(2.5)
+  const realBytes = heapBytes() - before
+  expect(shard.stateBytes).toBeGreaterThan(0.8 * (realBytes - NOISE_BYTES))
+  expect(shard.stateBytes).toBeLessThan(2.5 * (realBytes + NOISE_BYTES))
   expect(claimed).toBeGreaterThan(shard.stateBytes / 2)
 })
 

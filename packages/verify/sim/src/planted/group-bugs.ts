@@ -4,8 +4,8 @@ import { bug, type PlantedBug, rare } from './bug.ts'
 export const GROUP_BUGS: readonly PlantedBug[] = [
   bug('a new coordinator knows nothing of what its log holds', [
     'cluster/broker/src/coordinators/runtime/shard-loader.ts',
-    'replay: ({ key, value, headers }, producerId) => machine.replay(key, value, producerId, headers),',
-    'replay: () => {},',
+    'machine.replay(key, value, producerId, headers)',
+    'void [value, producerId, headers]',
   ]),
   rare(
     'offsets',
