@@ -9,6 +9,8 @@ const MIN_STREAMS = 16
 /** One stream's use of a gRPC channel. */
 export interface ChannelLease {
   readonly client: Client
+  /** Whether the channel was created for this stream. */
+  readonly isNew: boolean
   /** Records how many streams the peer accepts on one connection. */
   setStreamLimit(streams: number): void
   /** Keeps new streams off the channel. After a failure, gRPC's own reconnect backoff would delay them. */
@@ -44,6 +46,7 @@ export class Channels {
     channel.streams++
     return {
       client: channel.client,
+      isNew: available === undefined,
       setStreamLimit: (streams) => void (pool.streamLimit = Math.min(streams, MAX_STREAMS)),
       retire: () => void pool.channels.delete(channel),
       release: () => {

@@ -1,4 +1,4 @@
-import { connect } from 'node:net'
+import { connect, type Socket } from 'node:net'
 import type {
   AcceptPeer,
   Address,
@@ -13,6 +13,7 @@ import type {
 import { addressProblem } from '../address-problem.ts'
 import type { PeerSecurity } from '../tls/peer-security.ts'
 import { Channels } from './channels.ts'
+import { ConnectionBackoff } from './connection-backoff.ts'
 import { watchHttp2Streams } from './http2-streams.ts'
 import { KnownHosts } from './known-hosts.ts'
 import { OpenedStream } from './opened-stream.ts'
@@ -20,6 +21,8 @@ import { PeerListener } from './peer-listener.ts'
 import { peerService } from './peer-service.ts'
 
 const PROBE_TIMEOUT_MS = 500
+
+type ProbeResult = 'refused' | 'alive' | 'unknown'
 
 /**
  * Streams between nodes over gRPC, using the service in proto/millrace/peer.proto.
@@ -34,6 +37,7 @@ export class GrpcPeers implements Peers {
   private readonly service = peerService()
   private readonly hosts = new KnownHosts()
   private readonly channels: Channels
+  private readonly backoff = new ConnectionBackoff((to, done) => this.dial(to, (_, socket) => done(socket)))
   readonly log: RateLimitedLog | null
   readonly security: PeerSecurity | null
 
@@ -55,21 +59,35 @@ export class GrpcPeers implements Peers {
   open(to: Address, lane: Lane, hello: Uint8Array, handler: PeerHandler): PeerStream {
     const problem = addressProblem(to)
     if (problem !== null) return brokenStream(problem, handler)
+    if (this.backoff.isWaitingFor(to)) return brokenStream('the node has yet to accept earlier connections', handler)
     this.hosts.refresh(to.host)
     const channel = this.channels.lease(to, lane)
-    return new OpenedStream({ channel, lane, method: this.service[lane] }, hello, handler)
+    const attempted = (isAnswered: boolean): void =>
+      isAnswered ? this.backoff.answered(to) : this.backoff.unanswered(to)
+    return new OpenedStream({ channel, lane, method: this.service[lane], attempted }, hello, handler)
   }
 
-  probe(to: Address, done: (seen: 'refused' | 'alive' | 'unknown') => void): void {
+  probe(to: Address, done: (seen: ProbeResult) => void): void {
     if (addressProblem(to) !== null) return void setImmediate(done, 'unknown')
+    if (this.backoff.isWaitingFor(to)) return void setImmediate(done, 'alive')
+    this.dial(to, (seen, socket) => {
+      socket?.destroy()
+      if (seen === 'alive') this.backoff.unanswered(to)
+      done(seen)
+    })
+  }
+
+  /** Opens a TCP connection. If the peer is alive, `done` gets the socket and must close it. */
+  private dial(to: Address, done: (seen: ProbeResult, socket: Socket | null) => void): void {
     const socket = connect({ host: to.host, port: to.port, autoSelectFamily: true, lookup: this.hosts.lookup })
     let reported = false
-    const report = (seen: 'refused' | 'alive' | 'unknown'): void => {
+    const report = (seen: ProbeResult): void => {
       if (reported) return
       reported = true
       clearTimeout(timeout)
+      if (seen === 'alive') return done(seen, socket)
       socket.destroy()
-      done(seen)
+      done(seen, null)
     }
     // Timers run before I/O. If this process was paused, the connection may have succeeded meanwhile.
     let expiry: NodeJS.Immediate | undefined

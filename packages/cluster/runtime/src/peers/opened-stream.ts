@@ -17,11 +17,14 @@ export interface StreamTarget {
   readonly channel: ChannelLease
   readonly lane: Lane
   readonly method: FrameMethod
+  /** Called when the peer has answered, or a new connection has been given up without an answer. */
+  readonly attempted: (isAnswered: boolean) => void
 }
 
 /** The end of a stream on the node that opened it. */
 export class OpenedStream implements PeerStream {
   private readonly channel: ChannelLease
+  private readonly attempted: StreamTarget['attempted']
   private readonly call: ClientDuplexStream<Uint8Array, Uint8Array>
   private readonly queue: FrameQueue
   private readonly handler: PeerHandler
@@ -32,9 +35,10 @@ export class OpenedStream implements PeerStream {
   private opened = false
   private isEnded = false
 
-  constructor({ channel, lane, method }: StreamTarget, hello: Uint8Array, handler: PeerHandler) {
+  constructor({ channel, lane, method, attempted }: StreamTarget, hello: Uint8Array, handler: PeerHandler) {
     this.handler = handler
     this.channel = channel
+    this.attempted = attempted
     const { path, requestSerialize, responseDeserialize } = method
     this.expected = expectStream((stream) => this.takeStream(stream, lane))
     const { metadata } = this.expected
@@ -81,6 +85,7 @@ export class OpenedStream implements PeerStream {
     if (this.isEnded || this.problem !== null) return
     if (this.opened) return runCallback(() => this.handler.frame(frame))
     this.opened = true
+    this.attempted(true)
     clearTimeout(this.timeout)
     runCallback(() => this.handler.opened(frame))
   }
@@ -97,7 +102,9 @@ export class OpenedStream implements PeerStream {
     this.expected.forget()
     // Only these statuses leave a connection fit for new streams. CANCELLED does not: a server closes a connection on
     // which too many streams are reset, and all its other streams break.
-    if (end.code !== status.OK && end.code !== status.FAILED_PRECONDITION) this.channel.retire()
+    const isAnswered = end.code === status.OK || end.code === status.FAILED_PRECONDITION
+    if (!isAnswered) this.channel.retire()
+    if (!this.opened && this.channel.isNew) this.attempted(isAnswered)
     this.channel.release()
     if (this.isEnded) return
     this.isEnded = true
