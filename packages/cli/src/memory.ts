@@ -25,6 +25,23 @@ export function memoryLimit(given?: number): number | null {
   return given ?? ownResources().memoryBytes
 }
 
+/**
+ * Replaces this process with one whose heap fits the memory limit, because V8 sets the heap size at startup. V8 follows
+ * a cgroup limit by itself, but only up to a heap of 2 or 4 GiB.
+ *
+ * Returns a warning if the process cannot be replaced: Windows has no `execve`, and an IPC channel would not survive.
+ */
+export function restartWithHeapFor(given?: number): string | null {
+  const limitBytes = memoryLimit(given)
+  const [option] = memoryArguments(limitBytes).ofNode
+  if (limitBytes === null || option === undefined) return null
+  if (given === undefined && heapBudget(limitBytes).maxBytes <= getHeapStatistics().heap_size_limit) return null
+  const { execPath, execArgv, argv, env, platform } = process
+  if (process.send === undefined && platform !== 'win32')
+    process.execve?.(execPath, [execPath, option, ...execArgv, ...argv.slice(1)], env)
+  return `this process cannot resize its heap for the memory limit: set NODE_OPTIONS=${option}`
+}
+
 /** Scales this process's memory budgets to fit the limit, if there is one. Call it before creating any component. */
 export function fitInto(limitBytes: number | null, users: MemoryUsers, log?: Logger): void {
   limitState(heapBytes(limitBytes))

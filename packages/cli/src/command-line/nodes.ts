@@ -13,7 +13,11 @@ export function addServer(program: Command): void {
       '--nodes <count>',
       'run several nodes with these settings, one process each; auto runs one per core, given 512 MiB each',
     )
-    .option('--memory <size>', 'memory limit used to size caches and buffers (default: the container limit)', parseSize)
+    .option(
+      '--memory <size>',
+      'memory limit used to size the heap, caches and buffers (default: the container limit)',
+      parseSize,
+    )
     .option('--pretty', 'log as text instead of JSON')
     .addOption(new Option('--temporary <directory>', 'for the nodes of millrace dev').hideHelp())
     .action(async (options) =>

@@ -62,6 +62,12 @@ afterAll(async () => {
   rmSync(directory, { recursive: true, force: true })
 })
 
+test('--memory limits the heap of the node to half of it', async () => {
+  const limit = ['--max-old-space-size=256', '--print', 'v8.getHeapStatistics().heap_size_limit']
+  const { stdout } = spawnSync(process.execPath, limit, { encoding: 'utf8' })
+  expect(await get(`${http}/metrics`)).toContain(`nodejs_heap_size_limit_bytes ${stdout}`)
+})
+
 test('the console shows a record on which the pattern of its schema would backtrack for ever', async () => {
   await expect.poll(() => get(`${pages}/topics/customers`), WAIT).toContain(NAME)
   expect(await get(`${http}/metrics`)).toContain('millrace_service_process_restarts_total{reason="unresponsive"} 0')

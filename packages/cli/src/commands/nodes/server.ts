@@ -3,7 +3,7 @@ import { lockDirectory, processLogger, productionWorld, SystemClock } from '@mil
 import { type Node, type NodeConfig, NodeLog, startNode } from '@millrace/server'
 import { removeNodeFiles } from '../../dev/node-files.ts'
 import { UsageError } from '../../failure.ts'
-import { fitInto, memoryLimit } from '../../memory.ts'
+import { fitInto, memoryLimit, restartWithHeapFor } from '../../memory.ts'
 import { missingMounts } from '../../missing-mounts.ts'
 import { invalidSettings, nodeSettings, type SettingsOptions } from '../../node-settings.ts'
 import type { NodeReply, NodeRequest } from '../../nodes/node-process.ts'
@@ -23,6 +23,7 @@ interface ServerOptions extends SettingsOptions {
 
 /** Runs one node until a signal stops it. */
 export async function server(options: ServerOptions): Promise<void> {
+  const heapWarning = restartWithHeapFor(options.memory)
   const read = nodeSettings(options)
   const { config, withoutEffect, ignoredVariables, settings, warnings } = read
   if (options.config === undefined && settings.size === 0 && read.problems.every(({ origin }) => origin === undefined))
@@ -41,6 +42,7 @@ export async function server(options: ServerOptions): Promise<void> {
   if (ignoredVariables.length > 0)
     log.warn({ variables: ignoredVariables }, 'some environment variables look like settings and are ignored')
   for (const warning of warnings) log.warn({}, warning)
+  if (heapWarning !== null) log.warn({}, heapWarning)
   const memory = { limitBytes: memoryLimit(options.memory), users: memoryUsers(config) }
   fitInto(memory.limitBytes, memory.users, log)
   if (config.broker) raiseOpenFiles(config)
