@@ -29,6 +29,8 @@ export interface ClaimingBatch {
   /** Receives the error if the batch is refused. */
   readonly callback: AppendCallback
   append(batch: Uint8Array): void
+  /** Called before a delayed batch is appended or refused. */
+  delayEnded?(): void
 }
 
 /**
@@ -112,11 +114,13 @@ export class ProducerBudget {
       producerId: id,
       bytes: batch.length,
       tryAppend: () => {
-        const isAdmitted = this.claim(id, claiming, { isRetry: true })
-        if (isAdmitted) claiming.append(batch)
-        return isAdmitted
+        if (!this.claim(id, claiming, { isRetry: true })) return false
+        claiming.delayEnded?.()
+        claiming.append(batch)
+        return true
       },
       expire: () => {
+        claiming.delayEnded?.()
         // A known producer is refused only if its batch would overtake earlier ones.
         if (producers.isKnown(id) && !this.delayed.has(id)) return claiming.append(batch)
         // All clients retry NOT_ENOUGH_REPLICAS, and know that the batch was not written.

@@ -291,7 +291,11 @@ class PendingProduce extends Deadline {
     if (owner === null) return this.submit(replica, batch, callback)
     const append = (admitted: Uint8Array): void =>
       this.exchange.connection.guard(() => this.submit(replica, admitted, callback))
-    producerBudget.admit(batch, { producers, owner, callback, append })
+    const delayEnded = (): void => {
+      this.exchange.startUs = this.deps.broker.world.clock.monotonicUs()
+      this.times.restart(this.exchange.startUs)
+    }
+    producerBudget.admit(batch, { producers, owner, callback, append, delayEnded })
   }
 
   private submit(replica: Replica, batch: Uint8Array, callback: AppendCallback): void {

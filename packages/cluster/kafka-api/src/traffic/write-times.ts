@@ -16,9 +16,14 @@ export class WriteTimes implements AppendProgress {
   transactionUs = 0
   diskUs = 0
   followersUs = 0
-  private readonly beganUs: number
+  private beganUs: number
 
   constructor(nowUs: number) {
+    this.beganUs = this.submittedUs = nowUs
+  }
+
+  /** Leaves out the time so far, which was a deliberate delay, and says nothing about the disks or the followers. */
+  restart(nowUs: number): void {
     this.beganUs = this.submittedUs = nowUs
   }
 
