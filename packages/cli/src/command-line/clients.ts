@@ -126,6 +126,15 @@ export function addTransaction(program: Command): void {
     .description('abort the open transactions of transactional ids, or hanging transactions in partitions')
     .option('--topic <name[:0,1]>', 'abort the hanging transactions in a topic, or in some partitions', collect)
     .action(async (ids, options) => (await load()).abortTransactions(ids, options))
+  withCluster(withConfirmation(transaction.command('prune <pattern>')))
+    .description('delete the idle transactional ids that match a pattern such as "test-*"')
+    .addOption(
+      durationOption('--idle-for', 'minimum time since the last use', { min: '0s', max: '3650d', fallback: '1d' }),
+    )
+    .option('--force', 'include ids with an undecided transaction in a partition that is too large to load')
+    .action(async (pattern, options) =>
+      (await import('../commands/prune.ts')).pruneState('transactionalIds', pattern, options),
+    )
 }
 
 export function addQuota(program: Command): void {

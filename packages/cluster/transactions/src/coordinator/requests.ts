@@ -1,4 +1,4 @@
-import type { CoordinatorMachine, ErrorCode, Reply } from '@millrace/base'
+import type { CoordinatorMachine, Decision, ErrorCode, Reply } from '@millrace/base'
 import type { InitProducerIdResult, ProducerIdentity } from '../producer-ids.ts'
 import type { TransactionPartitions } from './transaction-record.ts'
 
@@ -152,6 +152,10 @@ export interface TransactionShard extends CoordinatorMachine<TransactionRequest>
    */
   transactions(): Iterable<TransactionView>
   transaction(transactionalId: string): TransactionView | null
+  /** Returns the IDs without an open transaction, each with the wall-clock time of its last change. */
+  idle(): Iterable<readonly [transactionalId: string, sinceMs: number]>
+  /** Deletes IDs as if they had expired. Those with an open transaction are kept. */
+  remove(transactionalIds: readonly string[], nowMs: number, wallMs: number): Decision
   /** Returns the transactional ID that has this producer ID now, or null if none has. */
   transactionalIdOf(producerId: number): string | null
 }

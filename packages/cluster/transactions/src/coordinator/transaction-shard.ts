@@ -17,8 +17,8 @@ import type {
   TransactionView,
   VerifyPartitions,
 } from './requests.ts'
-import { errorResult, RAISES_EPOCH, toInitResult, Transaction, withPartitions } from './transaction.ts'
-import { partitionsBytes, transactionalIdBytes } from './transaction-memory.ts'
+import { errorResult, RAISES_EPOCH, toInitResult, type Transaction, withPartitions } from './transaction.ts'
+import { partitionsBytes } from './transaction-memory.ts'
 import {
   decodeTransactionRecord,
   encodeTransactionRecord,
@@ -27,6 +27,7 @@ import {
   type TransactionState,
   TransactionStatus,
 } from './transaction-record.ts'
+import { TransactionTable } from './transaction-table.ts'
 
 const { Empty, Ongoing, PrepareCommit, PrepareAbort, CompleteCommit, CompleteAbort } = TransactionStatus
 
@@ -82,13 +83,11 @@ export function createTransactionShard(config: TransactionsConfig, host: Transac
 class Shard implements TransactionShard {
   private readonly config: TransactionsConfig
   private readonly host: TransactionsHost
-  private readonly all = new Map<string, Transaction>()
-  private readonly byProducer = new Map<number, Transaction>()
-  private readonly open = new Set<Transaction>()
+  private readonly table = new TransactionTable()
+  private readonly all = this.table.all
+  private readonly open = this.table.open
   private readonly expiry: IdExpiry
   private timeoutCheckMs = 0
-  private idBytes = 0
-  openBytes = 0
 
   constructor(config: TransactionsConfig, host: TransactionsHost) {
     this.config = config
@@ -101,7 +100,11 @@ class Shard implements TransactionShard {
   }
 
   get stateBytes(): number {
-    return this.idBytes + this.openBytes
+    return this.table.idBytes + this.table.openBytes
+  }
+
+  get openBytes(): number {
+    return this.table.openBytes
   }
 
   get nextDueMs(): number {
@@ -111,7 +114,7 @@ class Shard implements TransactionShard {
 
   replay(key: Uint8Array, value: Uint8Array | null): void {
     const record = decodeTransactionRecord(key, value)
-    if (record !== null) this.apply(record)
+    if (record !== null) this.table.apply(record)
   }
 
   loaded(nowMs: number, wallMs = nowMs): Decision {
@@ -176,43 +179,27 @@ class Shard implements TransactionShard {
   }
 
   transactionalIdOf(producerId: number): string | null {
-    return this.byProducer.get(producerId)?.transactionalId ?? null
+    return this.table.withProducer(producerId)?.transactionalId ?? null
   }
 
   checkInvariants(): void {
-    for (const [producerId, { transactionalId }] of this.byProducer)
-      assert(this.all.get(transactionalId)?.producerId === producerId, 'the index of producer IDs is outdated')
-    for (const transaction of this.all.values()) {
-      transaction.checkInvariants()
-      assert(this.open.has(transaction) === transaction.isOpen, 'the set of open transactions is wrong')
-    }
+    this.table.checkInvariants()
+  }
+
+  *idle(): Iterable<readonly [transactionalId: string, sinceMs: number]> {
+    for (const { transactionalId, isOpen, log } of this.all.values())
+      if (!isOpen) yield [transactionalId, log.lastUpdateMs]
+  }
+
+  remove(transactionalIds: readonly string[], nowMs: number, wallMs: number): Decision {
+    const out = this.decision(nowMs, wallMs)
+    for (const transactionalId of transactionalIds)
+      if (this.all.get(transactionalId)?.isOpen === false) out.record({ transactionalId, state: null })
+    return out
   }
 
   private decision(nowMs: number, wallMs: number): TransactionDecisionBuilder {
-    return new TransactionDecisionBuilder((record) => this.apply(record), nowMs, wallMs)
-  }
-
-  private apply({ transactionalId, state }: TransactionRecord): void {
-    const known = this.all.get(transactionalId)
-    if (known !== undefined && known.producerId !== state?.producerId) this.byProducer.delete(known.producerId)
-    if (known !== undefined) this.count(known, -1)
-    if (state === null) {
-      this.all.delete(transactionalId)
-      if (known !== undefined) this.open.delete(known)
-      return
-    }
-    const transaction = known ?? new Transaction(transactionalId, state)
-    transaction.replay(state)
-    this.count(transaction, 1)
-    this.all.set(transactionalId, transaction)
-    this.byProducer.set(state.producerId, transaction)
-    if (transaction.isOpen) this.open.add(transaction)
-    else this.open.delete(transaction)
-  }
-
-  private count({ transactionalId, log }: Transaction, sign: 1 | -1): void {
-    this.idBytes += sign * transactionalIdBytes(transactionalId, log)
-    this.openBytes += sign * partitionsBytes(log.partitions)
+    return new TransactionDecisionBuilder((record) => this.table.apply(record), nowMs, wallMs)
   }
 
   /** Writes the next state. Fields that are not in `change` keep their values. */

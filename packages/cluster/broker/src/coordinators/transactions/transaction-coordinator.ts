@@ -3,7 +3,9 @@ import { groupPartition } from '@millrace/groups'
 import type { PartitionImage } from '@millrace/metadata'
 import {
   createTransactionShard,
+  decodeTransactionRecord,
   transactionalIdBytes,
+  TransactionStatus,
   type TransactionMarkers,
   type TransactionRequest,
   type TransactionShard,
@@ -45,6 +47,17 @@ const SMALL_TRANSACTION_BYTES = 1024
 const ID_BUDGET: CoordinatorBudget<TransactionRequest, TransactionShard> = {
   kind: 'transactionalIds',
   error: ErrorCode.COORDINATOR_LOAD_IN_PROGRESS,
+  pruning: {
+    idOf: (key) => decodeTransactionRecord(key, null)?.transactionalId ?? null,
+    isInUse: (key, value, force) => {
+      const status = decodeTransactionRecord(key, value)?.state?.status
+      // A decided transaction is always kept, because only some of its markers may be written.
+      const isDecided = status === TransactionStatus.PrepareCommit || status === TransactionStatus.PrepareAbort
+      return isDecided || (status === TransactionStatus.Ongoing && !force)
+    },
+    idle: (machine) => machine.idle(),
+    remove: (machine, ...removal) => machine.remove(...removal),
+  },
   usedBytes: (machine) => machine.stateBytes,
   count: (machine) => machine.size,
   claim: (machine, { kind, transactionalId: name }) =>

@@ -52,6 +52,7 @@ export class FloodsRun implements ScenarioRun {
       groups: draw.between(256, 512) * KIB,
       transactionalIds: draw.between(64, 128) * KIB,
       queues: draw.between(64, 256) * KIB,
+      schedules: draw.between(256, 512) * KIB,
       topics: draw.between(256, 512) * KIB,
     }
   }
