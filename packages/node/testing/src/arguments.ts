@@ -1,13 +1,22 @@
-import { argument, isObject } from '@millrace/base'
+import { argument, ErrorCode, isObject } from '@millrace/base'
 import type { RecordFormats } from '@millrace/client'
 import { APIS } from '@millrace/protocol'
 import type { ReadOptions, StableOptions, WaitOptions } from './cluster-states.ts'
 import { SERVICES } from './imitation/services.ts'
 import { durationMs } from './test-clock.ts'
-import type { Delays, HoldOptions, TestClusterOptions } from './test-cluster.ts'
+import type { Delays, FailureOptions, HoldOptions, TestClusterOptions } from './test-cluster.ts'
 import type { TestTopic } from './test-topics.ts'
 
 const { flag, numberAtLeast, objectOf, oneOf, optional, text, recordOf, integerAtLeast } = argument
+
+const api = oneOf(...APIS.map(({ name }) => name))
+const failureOptions = objectOf<FailureOptions>('an object with options', {
+  clientId: optional(text),
+  times: optional({
+    expected: 'a positive integer, or Infinity',
+    fits: (value) => value === Infinity || integerAtLeast(1).fits(value),
+  }),
+})
 
 /** Checks the arguments of the public functions. */
 export const check = argument.createChecker(process)
@@ -120,9 +129,18 @@ export const CLUSTER = {
     },
   }),
   hold: namedArguments({
-    api: oneOf(...APIS.map(({ name }) => name)),
+    api,
     options: objectOf<HoldOptions>('an object with options', { clientId: optional(text) }),
   }),
+  reject: namedArguments({
+    api,
+    code: {
+      expected: 'the name or number of a Kafka error code, such as "NOT_ENOUGH_REPLICAS"',
+      fits: (value) => Object.entries(ErrorCode).some(([name, code]) => code !== 0 && (value === name || value === code)),
+    },
+    options: failureOptions,
+  }),
+  loseResponse: namedArguments({ api, options: failureOptions }),
   advance: namedArguments({
     by: {
       expected: 'milliseconds, or a duration such as "90s", "10m", "12h" or "7d"',

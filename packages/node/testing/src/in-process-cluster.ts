@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { type ByteStreams, type Disk, type Logger, MillraceError } from '@millrace/base'
+import { type ByteStreams, type Disk, type Logger, MillraceError, ErrorCode } from '@millrace/base'
 import {
   type Admin,
   type Client,
@@ -19,7 +19,8 @@ import { type ClusterConsole, openClusterConsole } from './cluster-console.ts'
 import { type ClusterRegistry, startClusterRegistry } from './cluster-registry.ts'
 import { ClusterSecurity, type TestApplication, type TestLogin } from './cluster-security.ts'
 import { ClusterStates, type ReadOptions, type StableOptions, type WaitOptions } from './cluster-states.ts'
-import { RequestHolds } from './faults/holds.ts'
+import { RequestFailures } from './faults/failures.ts'
+import { type Hold, RequestHolds } from './faults/holds.ts'
 import { OBSERVER_CLIENT_ID, withGateway } from './imitation/gateway.ts'
 import { imitation } from './imitation/imitation.ts'
 import { SERVICES } from './imitation/services.ts'
@@ -27,7 +28,7 @@ import { buildNodeConfig, rackSettings, TIERED_STORAGE } from './node-settings.t
 import { type ReservedPorts, reservePorts } from './ports.ts'
 import { caCertificate } from './secured-listener.ts'
 import { type Duration, durationMs, steadyNow, TestClock } from './test-clock.ts'
-import type { Delays, Endpoint, HoldOptions, RequestHold, TestCluster, TestClusterOptions } from './test-cluster.ts'
+import type { Delays, Endpoint, FailureOptions, HoldOptions, RequestHold, TestCluster, TestClusterOptions } from './test-cluster.ts'
 import { createTopics, sendAll, type TestRecord } from './test-topics.ts'
 
 /** How long clients may take to close. This is short because the nodes are about to be killed anyway. */
@@ -110,6 +111,7 @@ class InProcessCluster implements TestCluster {
   readonly network = new DirectNetwork()
   private readonly clock = new TestClock()
   private readonly holds = new RequestHolds()
+  private readonly failures = new RequestFailures()
   private readonly nodes: readonly ClusterNode[]
   private readonly reserved: ReservedPorts
   /** The client that the test cluster's own methods use. */
@@ -133,7 +135,7 @@ class InProcessCluster implements TestCluster {
     this.http = configs.flatMap(({ http }) => (http === null ? [] : [`${scheme}://127.0.0.1:${http.bind.port}`]))
     this.reserved = reserved
     const intercept = (clients: ByteStreams, log: Logger): ByteStreams => {
-      const streams = this.holds.over(extra?.intercept(clients, log) ?? clients)
+      const streams = this.failures.over(this.holds.over(extra?.intercept(clients, log) ?? clients))
       return imitate === undefined ? streams : withGateway(streams, imitation(imitate, security), log)
     }
     const shared = { network: this.network, clock: this.clock, objects: new Map(), intercept }
@@ -287,7 +289,22 @@ class InProcessCluster implements TestCluster {
 
   hold(api: string, options: HoldOptions = {}): RequestHold {
     check('cluster.hold', CLUSTER.hold, { api, options })
-    const { hasArrived, release } = this.holds.add([api], ({ clientId }) => clientId === (options.clientId ?? clientId))
+    const hold = this.holds.add([api], ({ clientId }) => clientId === (options.clientId ?? clientId))
+    return this.awaitable(api, hold)
+  }
+
+  reject(api: string, code: keyof typeof ErrorCode | number, options: FailureOptions = {}): RequestHold {
+    check('cluster.reject', CLUSTER.reject, { api, code, options })
+    const number = typeof code === 'number' ? (code as ErrorCode) : ErrorCode[code]
+    return this.awaitable(api, this.failures.add({ ...options, api, code: number }))
+  }
+
+  loseResponse(api: string, options: FailureOptions = {}): RequestHold {
+    check('cluster.loseResponse', CLUSTER.loseResponse, { api, options })
+    return this.awaitable(api, this.failures.add({ ...options, api, code: null }))
+  }
+
+  private awaitable(api: string, { hasArrived, release }: Hold): RequestHold {
     return { arrived: (waiting = {}) => this.states.requested(api, hasArrived, waiting), release }
   }
 
@@ -328,6 +345,7 @@ class InProcessCluster implements TestCluster {
   async close(): Promise<void> {
     // Clear all faults first, or the clients' graceful close would wait for a faulty node.
     for (const node of this.nodes) node.clearFaults()
+    this.failures.releaseAll()
     this.holds.releaseAll()
     await this.heal().catch(() => undefined)
     const timeoutMs = CLIENT_CLOSE_TIMEOUT_MS

@@ -22,6 +22,7 @@ export type {
   Delays,
   End,
   Endpoint,
+  FailureOptions,
   HoldOptions,
   RequestHold,
   TestCluster,

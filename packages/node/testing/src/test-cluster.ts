@@ -1,4 +1,4 @@
-import type { Disk, Logger } from '@millrace/base'
+import type { Disk, ErrorCode, Logger } from '@millrace/base'
 import type { Client, ConsumedRecord, Data, GroupDescription, RecordFormats } from '@millrace/client'
 import type { Cut, DirectNetwork } from '@millrace/runtime'
 import type { Node } from '@millrace/server'
@@ -73,9 +73,17 @@ export interface HoldOptions {
   readonly clientId?: string
 }
 
-/** Requests that are held on their way to the nodes. */
+/** Which requests of an API fail. */
+export interface FailureOptions {
+  /** Only the requests of clients with this `client.id` fail. Default: those of all clients. */
+  readonly clientId?: string
+  /** How many requests fail. With `Infinity`, they fail until `release` is called. Default 1. */
+  readonly times?: number
+}
+
+/** A fault that holds requests, rejects them or loses their responses. */
 export interface RequestHold {
-  /** Waits until a request is held. */
+  /** Waits until the fault has hit a request. */
   arrived(options?: WaitOptions): Promise<void>
   /** Ends the fault. The held requests are delivered, except those whose connection has closed. */
   release(): void
@@ -187,6 +195,16 @@ export interface TestCluster extends AsyncDisposable {
    * requests of the same connection wait behind them. The cluster's own methods, such as `send`, are not affected.
    */
   hold(api: string, options?: HoldOptions): RequestHold
+  /**
+   * Rejects the next request of an API with an error code, such as `NOT_ENOUGH_REPLICAS`, for all its partitions. The
+   * request has no effect. The cluster's own methods are not affected.
+   */
+  reject(api: string, code: keyof typeof ErrorCode | number, options?: FailureOptions): RequestHold
+  /**
+   * Applies the next request of an API, and closes its connection instead of sending the response. The cluster's own
+   * methods are not affected.
+   */
+  loseResponse(api: string, options?: FailureOptions): RequestHold
   /** Makes all reads and writes in a directory of a node's disk fail. A node stops when all its `log.dirs` fail. */
   failDisk(id: number, path: string): void
   /**

@@ -14,6 +14,7 @@ import {
   type RequestHeader,
   responseCorrelationId,
 } from '@millrace/protocol'
+import { rejectRequest } from '../faults/rejection.ts'
 import { decodeFrame } from '../request-splitter.ts'
 import type { ServiceProfile } from './services.ts'
 
@@ -25,6 +26,8 @@ export const OBSERVER_CLIENT_ID = 'test-cluster-observer'
 
 /** What an interceptor changes. */
 export interface Interception {
+  /** The error with which the request is rejected, so that it has no effect. */
+  readonly error?: ErrorCode
   /** A replacement request to send to the node. */
   readonly request?: object
   /** These fields replace those of the node's response. */
@@ -145,7 +148,13 @@ class Gateway implements ByteStream, ByteHandler {
     }
     if (profile !== null && apiVersion > (profile.versions[api.name] ?? -1))
       return this.refuse(`it does not support version ${apiVersion} of ${api.name}`)
-    const { request, response, onResponse } = (value === null ? undefined : this.intercept?.(api, value)) ?? {}
+    const { error, request, response, onResponse } = (value === null ? undefined : this.intercept?.(api, value)) ?? {}
+    if (error !== undefined) {
+      const rejection = rejectRequest(header, value, error)
+      if (rejection === null) return this.refuse('a request with acks=0 was rejected')
+      this.rewrites.set(correlationId, () => rejection.response)
+      return rejection.request
+    }
     if (response !== undefined || onResponse !== undefined)
       this.rewrites.set(correlationId, (body) => {
         const original = decodeResponse(api, apiVersion, body).value as object
