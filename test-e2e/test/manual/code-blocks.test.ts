@@ -33,7 +33,7 @@ const GIVEN: Readonly<Record<string, readonly string[]>> = {
   'develop/producer': ['order: Order', 'orders: Order[]', 'lines: string[]'],
   'develop/queues': ['store: Handler'],
   'develop/testing': ['startBilling: (bootstrap: string[]) => { close: Handler }'],
-  'develop/transactions': [CLIENT, 'order: Order', 'payment: object', 'invoiceFor: (order: Order | null) => object'],
+  'develop/transactions': [CLIENT, 'order: Order', 'payment: object', 'lines: string[]', 'invoiceFor: (order: Order | null) => object'],
   'operate/security': ['password: string'],
   'reference/client': [CLIENT],
   'streams/async': ["orders: import('@millrace/streams').Stream<string, Order>", 'riskOf: Handler'],

@@ -2,8 +2,16 @@ import { ErrorCode, errorName, isRetriable, missingTopicFix } from '@millrace/ba
 import { isRetriableCode, type Reaction, reactionTo } from './error-reactions.ts'
 import type { SentRecord } from './records/record.ts'
 
+/** The base class of the errors with which a request, a send or a transaction fails. */
+export class ClientError extends Error {
+  /** Set on the error of a send. If it is true, the record may be in the topic, so a resend may duplicate it. */
+  declare readonly maybeWritten?: boolean
+  /** True on the error of a transaction whose outcome is unknown. `producer.wasCommitted` finds it out. */
+  declare readonly maybeCommitted?: boolean
+}
+
 /** An error that a broker returned. `code` is Kafka's error code, `fix` suggests a remedy. */
-export class KafkaError extends Error {
+export class KafkaError extends ClientError {
   override readonly name = 'KafkaError'
   readonly code: ErrorCode
   /** The name of the code, e.g. `UNKNOWN_TOPIC_OR_PARTITION`. */
@@ -22,8 +30,11 @@ export class KafkaError extends Error {
   }
 }
 
+/** The `KafkaError` of a record that names a partition which its topic does not have. */
+export class InvalidPartitionError extends KafkaError {}
+
 /** No broker could be reached, or a connection was lost. In the second case the request may have been executed. */
-export class ConnectionError extends Error {
+export class ConnectionError extends ClientError {
   override readonly name = 'ConnectionError'
   /** The connection that failed, if the error is about one. `broker` is `host:port`. */
   declare readonly connection?: { readonly broker: string; readonly wasConnected: boolean }
@@ -35,7 +46,7 @@ export class ConnectionError extends Error {
 }
 
 /** A call did not complete in time. `cause` is the error of the last attempt, if there was one. */
-export class TimeoutError extends Error {
+export class TimeoutError extends ClientError {
   override readonly name = 'TimeoutError'
   /** The connection that timed out, if the error is about one. */
   declare readonly connection?: ConnectionError['connection']
@@ -47,7 +58,7 @@ export class TimeoutError extends Error {
 export class TransactionTimeoutError extends TimeoutError {}
 
 /** The peer does not follow Kafka's protocol. The connection was closed. */
-export class ProtocolError extends Error {
+export class ProtocolError extends ClientError {
   override readonly name = 'ProtocolError'
   readonly retriable = false
   readonly fix: string
@@ -62,7 +73,7 @@ const WRONG_ADDRESS =
   'Check that the address belongs to a Kafka listener. If that uses TLS, set tls (security.protocol in a properties file).'
 
 /** The client, producer or consumer was closed before the call or during it. */
-export class ClosedError extends Error {
+export class ClosedError extends ClientError {
   override readonly name = 'ClosedError'
   readonly retriable = false
   readonly fix: string = 'Close it only after its last use, or create a new one.'
@@ -72,7 +83,7 @@ export class ClosedError extends Error {
  * A call's signal was aborted before the call completed. `cause` is the signal's reason. If `send` rejects with this
  * error, the record was not written.
  */
-export class AbortError extends Error {
+export class AbortError extends ClientError {
   override readonly name = 'AbortError'
   readonly code = 'ABORT_ERR'
   readonly retriable = false
@@ -100,7 +111,7 @@ export function sendError(error: Error, maybeWritten: boolean): SendError {
 }
 
 /** Some items of a multi-item call failed. The others succeeded. `cause` is the first error. */
-export class BatchError extends Error {
+export class BatchError extends ClientError {
   override readonly name: string = 'BatchError'
   /** Whether all items that failed may succeed later. */
   readonly retriable: boolean
@@ -123,10 +134,14 @@ export class BatchError extends Error {
 /** The `BatchError` of `sendAll`: some records were not acknowledged. */
 export class SendAllError extends BatchError {
   override readonly name = 'SendAllError'
-  declare readonly outcomes: readonly (SentRecord | Error)[]
+  declare readonly outcomes: readonly (SentRecord | SendError)[]
+  /** Whether any of the records is or may be in its topic, so that repeating the whole call may duplicate it. */
+  declare readonly maybeWritten: boolean
 
   constructor(outcomes: readonly (SentRecord | Error)[]) {
     super('records', outcomes, 'were not acknowledged')
+    const maybeWritten = this.outcomes.some((outcome) => !(outcome instanceof Error) || outcome.maybeWritten)
+    sendError(this, maybeWritten)
   }
 }
 

@@ -107,6 +107,7 @@ export type {
 export {
   AbortError,
   BatchError,
+  ClientError,
   ClosedError,
   ConnectionError,
   KafkaError,

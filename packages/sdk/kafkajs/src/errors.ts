@@ -21,6 +21,8 @@ export interface KafkaJSErrorMetadata {
 export class KafkaJSError extends Error {
   override name = 'KafkaJSError'
   readonly retriable: boolean
+  /** True on the error of a commit whose outcome is unknown. KafkaJS does not have this property. */
+  declare readonly maybeCommitted?: boolean
   declare readonly helpUrl?: string
   declare readonly cause?: Error
 

@@ -1,7 +1,7 @@
 import { ErrorCode, isRetriable } from '@millrace/base'
 import { type Cluster, type LookupLimit, UNKNOWN_TOPIC_TIMEOUT_MS } from '../cluster/cluster.ts'
 import type { TopicMetadata } from '../cluster/metadata-cache.ts'
-import { AbortError, KafkaError, sendError, TimeoutError } from '../errors.ts'
+import { AbortError, InvalidPartitionError, sendError, TimeoutError } from '../errors.ts'
 import { approximateBytes, ownRecord } from '../records/encoder.ts'
 import type { ProducerRecord } from '../records/record.ts'
 import { timeoutAfter, withDeadline } from '../retry.ts'
@@ -341,7 +341,7 @@ export class ProducerIntake {
     if (!Number.isInteger(partition) || partition < 0 || partition >= count)
       return this.fail(
         accepted,
-        new KafkaError(
+        new InvalidPartitionError(
           ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
           `partition ${partition} of topic ${record.topic}`,
           `it has partitions 0 to ${count - 1}`,

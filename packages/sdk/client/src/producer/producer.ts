@@ -7,6 +7,7 @@ import { check, HANDLER, validOrDefaults } from '../options.ts'
 import { RecordEncoder } from '../records/encoder.ts'
 import { checkLimits, RECORDS, RecordValidator } from '../records/record-checks.ts'
 import type { Cancellation, Data, ProducerRecord, SentRecord } from '../records/record.ts'
+import { findCause } from '../security/authorization-error.ts'
 import type { Tracing } from '../telemetry/tracing.ts'
 import type { ClientWorld } from '../world.ts'
 import { AbortableRecords } from './abortable-records.ts'
@@ -29,7 +30,7 @@ import { ProducerSender } from './sender.ts'
 import { ProducerStream, type ProducerStreamOptions, STREAM_OPTIONS } from './stream.ts'
 import type { Transaction } from './transactions/transaction.ts'
 import { TransactionalId } from './transactions/transactional-id.ts'
-import { TRANSACTION_OPTIONS, type TransactionOptions, Transactions } from './transactions/transactions.ts'
+import { isUndecided, TRANSACTION_OPTIONS, type TransactionOptions, Transactions } from './transactions/transactions.ts'
 
 /** The current state of a producer's buffer. */
 export interface ProducerStats {
@@ -167,6 +168,7 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
    *
    * A rejection means that nothing was committed, unless the error has `maybeCommitted`. The outcome is then unknown:
    * before the coordinator could confirm the commit, either `transactionTimeoutMs` passed or the producer was fenced.
+   * `wasCommitted` resolves it.
    */
   async transaction<T>(
     work: (transaction: Transaction<K, V>) => T | Promise<T>,
@@ -179,6 +181,22 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
         fix: "Set a stable transactionalId: client.producer({ transactionalId: 'billing-1' }).",
       })
     return this.transactions.run(work, options)
+  }
+
+  /**
+   * Resolves with whether the transaction that `transaction` rejected with this error has committed. If the outcome is
+   * unknown, the call asks the coordinator until it answers. False means that the transaction will never commit.
+   *
+   * Rejects with the same error if the outcome stays unknown: the producer is fenced or closed, the signal is aborted,
+   * or the transaction belongs to another producer.
+   */
+  async wasCommitted(error: unknown, options: Pick<TransactionOptions, 'signal'> = {}): Promise<boolean> {
+    check('producer.wasCommitted', TRANSACTION_OPTIONS, options)
+    const undecided = findCause(error, isUndecided)
+    if (undecided === null) return false
+    const isCommitted = await this.transactions?.resolve(undecided, options.signal)
+    if (isCommitted === undefined) throw error
+    return isCommitted
   }
 
   /**

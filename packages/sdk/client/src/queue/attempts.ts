@@ -5,6 +5,7 @@ import { type RecordHandler, RETRY_DEFAULTS } from '../group/handling/options.ts
 import { observedHandler, type RawHandler, type RunDeps } from '../group/handling/run-handler.ts'
 import { withDefaults } from '../options.ts'
 import { readRetried, type Retried } from '../records/retried.ts'
+import { isUnavailableOutput } from '../producer/unavailable-output.ts'
 import { backoff } from '../retry.ts'
 import { findAuthorizationError, isAccessError } from '../security/authorization-error.ts'
 import { describeThrown } from '../thrown.ts'
@@ -83,7 +84,7 @@ export class Attempts<K, V> {
       } catch (error) {
         counts.handlerErrors++
         if (job.loss !== null) return 'release'
-        if (!isAccessError(error)) return this.afterFailure(job, error)
+        if (!isAccessError(error) && !isUnavailableOutput(error)) return this.afterFailure(job, error)
         if (!(await this.waitForAccess(job, error, denials))) return 'release'
       }
   }
@@ -133,10 +134,10 @@ export class Attempts<K, V> {
   }
 
   /**
-   * Waits before retrying a job after an authorization error, which does not count as an attempt. The job stays locked,
-   * because releasing it or restarting the worker would use up a delivery. The job also keeps its concurrency slot, so
-   * that the worker does not go on to acquire every other job. Resolves with false if the job should no longer be
-   * handled.
+   * Waits before retrying a job after an authorization error or an unavailable output topic, which does not count as an
+   * attempt. The job stays locked, because releasing it or restarting the worker would use up a delivery. The job also
+   * keeps its concurrency slot, so that the worker does not go on to acquire every other job. Resolves with false if
+   * the job should no longer be handled.
    */
   private async waitForAccess(job: Job, error: unknown, tries: number): Promise<boolean> {
     const { cluster, group, signal } = this.deps
@@ -145,7 +146,7 @@ export class Attempts<K, V> {
     if (!this.warned.has(message) && this.warned.size < MAX_WARNINGS) {
       this.warned.add(message)
       world.warn(
-        'MILLRACE_NOT_AUTHORIZED',
+        isAccessError(error) ? 'MILLRACE_NOT_AUTHORIZED' : 'MILLRACE_OUTPUT_UNAVAILABLE',
         `group ${group}: ${job.name} is kept and retried, without using up attempts: ${message}`,
       )
     }

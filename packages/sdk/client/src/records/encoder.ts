@@ -1,11 +1,12 @@
 import { argument, errorMessage, isRetriable } from '@millrace/base'
+import { ClientError } from '../errors.ts'
 import type { Format, FormatContext, RecordFormats } from './formats.ts'
 import { checkLimits } from './record-checks.ts'
 import { type Data, headerEntries, isData, type ProducerHeaders, type ProducerRecord } from './record.ts'
 import { type Snapshot, snapshot } from './snapshot.ts'
 
 /** A format could not encode a key or a value. The record was not sent. */
-export class EncodingError extends Error {
+export class EncodingError extends ClientError {
   override readonly name = 'EncodingError'
   readonly topic: string
   readonly part: 'key' | 'value'

@@ -135,7 +135,8 @@ function isDenial(error: Error): boolean {
   return (error as { readonly accessDenied?: unknown }).accessDenied === true
 }
 
-function findCause(error: unknown, matches: (error: Error) => boolean): Error | null {
+/** Returns the first match among an error and its causes. */
+export function findCause(error: unknown, matches: (error: Error) => boolean): Error | null {
   let level = new Set([error])
   for (let depth = 0; depth < MAX_DEPTH && level.size > 0; depth++) {
     const errors = [...level].filter((cause) => cause instanceof Error)

@@ -1,4 +1,4 @@
-import { ConnectionError } from '../errors.ts'
+import { ClientError, ConnectionError } from '../errors.ts'
 
 /**
  * What is wrong with a certificate: it is expired or not yet valid, for another host, from an untrusted CA, revoked,
@@ -7,7 +7,7 @@ import { ConnectionError } from '../errors.ts'
 export type CertificateProblem = 'expired' | 'not-yet-valid' | 'name' | 'authority' | 'revoked' | 'missing' | 'refused'
 
 /** The client rejected a broker's certificate, or the broker rejected the client's. */
-export class CertificateError extends Error {
+export class CertificateError extends ClientError {
   override readonly name = 'CertificateError'
   readonly retriable = false
   readonly problem: CertificateProblem

@@ -3,6 +3,7 @@ import type { FetchLoop } from '../../consumer/fetch-loop.ts'
 import type { Task } from '../../consumer/scheduler.ts'
 import { isFinal } from '../../errors.ts'
 import { withDefaults } from '../../options.ts'
+import { isUnavailableOutput } from '../../producer/unavailable-output.ts'
 import type { RecordDecoder } from '../../records/decoder.ts'
 import { DecodingError } from '../../records/formats.ts'
 import type { ConsumedRecord } from '../../records/record.ts'
@@ -33,6 +34,8 @@ type Failure = { readonly error: unknown; readonly given: ConsumedRecord }
 
 /** The backoff while an undecodable record waits for the earlier records to be handled. */
 const AWAIT_EARLIER = { backoffMs: 10, backoffMaxMs: 1_000 }
+/** The backoff while a record that has used up its attempts waits for its output topic. */
+const AWAIT_OUTPUT = { backoffMs: 100, backoffMaxMs: 5_000 }
 
 /** Calls a handler for the tasks of a fetch loop, concurrently, until the consumer stops; see `GroupConsumer.run`. */
 export async function runHandler<K, V>(
@@ -76,6 +79,7 @@ export async function runHandler<K, V>(
     if (deadLetters === null) throw error
     // The shutdown may have caused the failure, so leave the record for redelivery instead of dead-lettering it.
     if (signal.aborted) return 0
+    if (isUnavailableOutput(error)) return world.now() + backoff({ world, ...AWAIT_OUTPUT }, entry.failures)
     await deadLetters.write(record, { error, attempts: failures + 1 })
     return null
   }

@@ -3,12 +3,12 @@ import type { Cursor } from '../../consumer/cursor.ts'
 import type { RecordLoop } from '../../consumer/record-loop.ts'
 import type { Task } from '../../consumer/scheduler.ts'
 import { reactionTo } from '../../error-reactions.ts'
-import { KafkaError, TimeoutError } from '../../errors.ts'
+import { KafkaError } from '../../errors.ts'
 import type { Producer } from '../../producer/producer.ts'
 import type { GroupProgress, Transaction } from '../../producer/transactions/transaction.ts'
 import { isUndecided } from '../../producer/transactions/transactions.ts'
 import type { ConsumedRecord } from '../../records/record.ts'
-import { backoff, orAborted } from '../../retry.ts'
+import { backoff } from '../../retry.ts'
 import { isAccessError } from '../../security/authorization-error.ts'
 import { type ClientWorld, sleep } from '../../world.ts'
 import { CallSizes } from './call-sizes.ts'
@@ -98,7 +98,7 @@ export async function handleInTransactions<K, V, OutK, OutV>(
       // on another producer. Calling the handler again could duplicate that transaction's records, so the consumer
       // stops.
       if (isUndecided(error) && !hasHandlerFailed) {
-        await awaitOutcome(producer, error, { world, signal: closed })
+        await producer.wasCommitted(error, { signal: closed })
         continue
       }
       // Report the abort even if the transaction never began.
@@ -121,31 +121,6 @@ function offsetRange(records: readonly { readonly offset: number }[]): Pick<Call
  */
 function keepSeek({ owner, queue, isLive }: Cursor): void {
   if (!isLive && owner.firstUncommitted?.offset === queue.handled) owner.firstUncommitted = null
-}
-
-/**
- * Retries until the coordinator reports whether the last transaction committed. If the transaction was aborted, the
- * producer makes the consumer redeliver its records. Rejects with `undecided` if the outcome cannot be determined,
- * because the consumer or the producer was closed, or the producer was fenced.
- */
-async function awaitOutcome<K, V>(
-  producer: Producer<K, V>,
-  undecided: Error,
-  { world, signal }: { readonly world: ClientWorld; readonly signal: AbortSignal },
-): Promise<void> {
-  for (let failures = 0; !signal.aborted; failures++)
-    try {
-      // Run an empty transaction. Before it begins a transaction, the producer finds out how the previous one ended.
-      return await orAborted(
-        producer.transaction(() => undefined),
-        signal,
-      )
-    } catch (error) {
-      // A `TimeoutError` is retried too, because it can mean that the cluster aborted the transaction.
-      if (!isRetriable(error) && !(error instanceof TimeoutError)) throw undecided
-      await sleep(world, backoff({ ...RETRY, world }, failures), signal)
-    }
-  throw undecided
 }
 
 /**

@@ -66,6 +66,10 @@ export class Transactions<K, V> {
   private closed = false
   /** The consumers whose offsets are in a transaction with an unknown outcome. */
   private undecided: readonly GroupProgress[] = []
+  /** The error that reported the transaction whose outcome is still unknown. */
+  private undecidedError: Error | null = null
+  /** Whether a transaction committed after all, by the error that reported its outcome as unknown. */
+  private readonly outcomes = new WeakMap<Error, boolean>()
 
   constructor(deps: TransactionDeps<K, V>) {
     this.deps = deps
@@ -86,6 +90,20 @@ export class Transactions<K, V> {
     } finally {
       resolve()
     }
+  }
+
+  /** Finds out whether the transaction of this error committed. Resolves with undefined if that is impossible. */
+  async resolve(error: Error, signal: AbortSignal | undefined): Promise<boolean | undefined> {
+    const { world } = this.deps
+    for (let tries = 0; this.undecidedError === error; tries++)
+      try {
+        // Every transaction, even an empty one, begins by finding out how the previous one ended.
+        await unlessAborted(this.run(() => undefined, {}), signal)
+      } catch (cause) {
+        if (!isRetriable(cause)) break
+        await sleep(world, backoff({ ...RETRY, world }, tries), signal)
+      }
+    return this.outcomes.get(error)
   }
 
   /** Aborts the open transaction, unless its commit has begun, and rejects all later transactions. */
@@ -165,6 +183,8 @@ export class Transactions<K, V> {
 
   /** If the previous transaction's outcome was unknown until now, tells its consumers whether it committed. */
   private notifyOutcome(isCommitted: boolean): void {
+    if (this.undecidedError !== null) this.outcomes.set(this.undecidedError, isCommitted)
+    this.undecidedError = null
     const consumers = this.undecided
     this.undecided = []
     if (isCommitted) for (const consumer of consumers) consumer.committed()
@@ -206,6 +226,7 @@ export class Transactions<K, V> {
       if (await id.end()) return
     } catch (error) {
       if (!id.state.isUndecided) throw error
+      this.undecidedError = error as Error
       // The error must not be retriable, because running the function again could write everything twice.
       throw Object.defineProperties(error as Error, { maybeCommitted: { value: true }, retriable: { value: false } })
     }

@@ -1,0 +1,78 @@
+import { expect, test } from 'vitest'
+import { createTestCluster } from '../../../../node/testing/src/index.ts'
+import { ClientError, createClient, NonRetriableError, text } from '../../src/index.ts'
+import { runSnippet } from './snippets.ts'
+
+const topics = { orders: {}, payments: {}, dead: {} }
+const payment = { topic: 'payments', value: 'a' }
+
+test('the error of sendAll has maybeWritten unless it is safe to repeat the whole call', async () => {
+  await using cluster = await createTestCluster({ topics })
+  const producer = cluster.client.producer({ deliveryTimeoutMs: 4_000 })
+  const invalid = { topic: 'payments', value: 7 as never }
+  await expect(producer.sendAll([invalid])).rejects.toMatchObject({ maybeWritten: false })
+  await expect(producer.sendAll([payment, invalid])).rejects.toMatchObject({ maybeWritten: true })
+  cluster.loseResponse('Produce', { times: Infinity })
+  await expect(producer.sendAll([payment])).rejects.toMatchObject({ maybeWritten: true })
+})
+
+test.concurrent.for(['committed', 'aborted', 'fenced'])('an unknown outcome is resolved: %s', async (outcome) => {
+  await using cluster = await createTestCluster({ topics })
+  await using client = createClient({ ...cluster.connection, retryTimeoutMs: 5_000 })
+  const producer = client.producer({ transactionalId: 'billing', transactionTimeoutMs: 5_000 })
+  const always = { times: Infinity }
+  const fault =
+    outcome === 'aborted' ? cluster.reject('EndTxn', 'NOT_COORDINATOR', always) : cluster.loseResponse('EndTxn', always)
+  const error: unknown = await producer.transaction((tx) => tx.send(payment)).catch((thrown: unknown) => thrown)
+  expect(error instanceof ClientError && error.maybeCommitted).toBe(true)
+  await expect(client.producer({ transactionalId: 'other' }).wasCommitted(error)).rejects.toBe(error)
+  await expect(producer.wasCommitted(error, { signal: AbortSignal.timeout(10) })).rejects.toBe(error)
+  if (outcome === 'aborted') await cluster.advance('1m')
+  if (outcome === 'fenced') await client.producer({ transactionalId: 'billing' }).transaction(() => undefined)
+  fault.release()
+  if (outcome === 'fenced') return expect(producer.wasCommitted(error)).rejects.toBe(error)
+  expect(await producer.wasCommitted(error)).toBe(outcome === 'committed')
+  await producer.transaction((tx) => tx.send({ topic: 'orders', value: 'next' }))
+  expect(await producer.wasCommitted(new Error('wrapped', { cause: error }))).toBe(outcome === 'committed')
+  expect(await cluster.records('payments')).toHaveLength(outcome === 'committed' ? 1 : 0)
+})
+
+test.each(['hold', 'loseResponse'] as const)('the example in the manual resumes after a crash: %s', async (how) => {
+  await using cluster = await createTestCluster({ topics })
+  const { client } = cluster
+  const start = (producer = client.producer({ transactionalId: 'import' })): Promise<unknown> =>
+    runSnippet('develop/transactions', 'Resume after a crash', { scope: { client, producer, lines: ['a', 'b'] }, texts: {} })
+  const fault = cluster[how]('EndTxn')
+  const first = client.producer({ transactionalId: 'import' })
+  const crashed = start(first).catch(() => undefined)
+  await fault.arrived()
+  await Promise.all([first.close({ timeoutMs: 0 }), crashed])
+  fault.release()
+  await start()
+  expect((await cluster.records('payments', { count: 2 })).map(({ value }) => value)).toEqual(['a', 'b'])
+})
+
+test.concurrent.for(['consumer', 'queue'])('a %s waits for a deleted output topic', async (kind) => {
+  await using cluster = await createTestCluster({ topics, properties: { 'auto.create.topics.enable': 'false' } })
+  const { client } = cluster
+  const producer = client.producer()
+  await producer.send(payment)
+  await client.admin.deleteTopic('payments')
+  const options = { group: 'billing', topics: ['orders'], value: text, from: 'earliest' } as const
+  const orders = kind === 'queue' ? client.queue(options) : client.consumer(options)
+  let failures = 0
+  const running = orders.run({ concurrency: 1, retry: { attempts: 1 }, deadLetter: 'dead' }, async ({ value }) => {
+    const record = { topic: value === 'blamed' ? 'nowhere' : 'payments', value, partition: value === 'invalid' ? 9 : 0 }
+    await producer.sendAll([record]).catch((cause: unknown) => {
+      failures++
+      throw value === 'blamed' ? new NonRetriableError('unknown topic', { cause }) : cause
+    })
+  })
+  await cluster.send('orders', [{ value: 'valid' }])
+  await expect.poll(() => failures, { timeout: 60_000 }).toBeGreaterThan(1)
+  await client.admin.createTopic({ name: 'payments', partitions: 1 })
+  await cluster.send('orders', [{ value: 'invalid' }, { value: 'blamed' }])
+  expect(await cluster.records('payments', { count: 1 })).toMatchObject([{ value: 'valid' }])
+  expect(await cluster.records('dead', { count: 2 })).toMatchObject([{ value: 'invalid' }, { value: 'blamed' }])
+  await Promise.all([orders.close(), running])
+})
