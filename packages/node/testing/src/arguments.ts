@@ -136,7 +136,8 @@ export const CLUSTER = {
     api,
     code: {
       expected: 'the name or number of a Kafka error code, such as "NOT_ENOUGH_REPLICAS"',
-      fits: (value) => Object.entries(ErrorCode).some(([name, code]) => code !== 0 && (value === name || value === code)),
+      fits: (value) =>
+        Object.entries(ErrorCode).some(([name, code]) => code !== 0 && (value === name || value === code)),
     },
     options: failureOptions,
   }),

@@ -28,7 +28,15 @@ import { buildNodeConfig, rackSettings, TIERED_STORAGE } from './node-settings.t
 import { type ReservedPorts, reservePorts } from './ports.ts'
 import { caCertificate } from './secured-listener.ts'
 import { type Duration, durationMs, steadyNow, TestClock } from './test-clock.ts'
-import type { Delays, Endpoint, FailureOptions, HoldOptions, RequestHold, TestCluster, TestClusterOptions } from './test-cluster.ts'
+import type {
+  Delays,
+  Endpoint,
+  FailureOptions,
+  HoldOptions,
+  RequestHold,
+  TestCluster,
+  TestClusterOptions,
+} from './test-cluster.ts'
 import { createTopics, sendAll, type TestRecord } from './test-topics.ts'
 
 /** How long clients may take to close. This is short because the nodes are about to be killed anyway. */

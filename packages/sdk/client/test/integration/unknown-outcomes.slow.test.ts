@@ -30,8 +30,9 @@ test.concurrent.for(['committed', 'aborted', 'fenced'])('an unknown outcome is r
   if (outcome === 'aborted') await cluster.advance('1m')
   if (outcome === 'fenced') await client.producer({ transactionalId: 'billing' }).transaction(() => undefined)
   fault.release()
-  if (outcome === 'fenced') return expect(producer.wasCommitted(error)).rejects.toBe(error)
-  expect(await producer.wasCommitted(error)).toBe(outcome === 'committed')
+  const answer = await producer.wasCommitted(error).catch((thrown: unknown) => thrown)
+  expect(answer).toBe(outcome === 'fenced' ? error : outcome === 'committed')
+  if (outcome === 'fenced') return
   await producer.transaction((tx) => tx.send({ topic: 'orders', value: 'next' }))
   expect(await producer.wasCommitted(new Error('wrapped', { cause: error }))).toBe(outcome === 'committed')
   expect(await cluster.records('payments')).toHaveLength(outcome === 'committed' ? 1 : 0)
@@ -41,7 +42,10 @@ test.each(['hold', 'loseResponse'] as const)('the example in the manual resumes 
   await using cluster = await createTestCluster({ topics })
   const { client } = cluster
   const start = (producer = client.producer({ transactionalId: 'import' })): Promise<unknown> =>
-    runSnippet('develop/transactions', 'Resume after a crash', { scope: { client, producer, lines: ['a', 'b'] }, texts: {} })
+    runSnippet('develop/transactions', 'Resume after a crash', {
+      scope: { client, producer, lines: ['a', 'b'] },
+      texts: {},
+    })
   const fault = cluster[how]('EndTxn')
   const first = client.producer({ transactionalId: 'import' })
   const crashed = start(first).catch(() => undefined)

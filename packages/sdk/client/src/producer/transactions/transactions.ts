@@ -98,7 +98,10 @@ export class Transactions<K, V> {
     for (let tries = 0; this.undecidedError === error; tries++)
       try {
         // Every transaction, even an empty one, begins by finding out how the previous one ended.
-        await unlessAborted(this.run(() => undefined, {}), signal)
+        await unlessAborted(
+          this.run(() => undefined, {}),
+          signal,
+        )
       } catch (cause) {
         if (!isRetriable(cause)) break
         await sleep(world, backoff({ ...RETRY, world }, tries), signal)
