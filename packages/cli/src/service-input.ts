@@ -42,8 +42,9 @@ function readFile(path: string, options: InputOptions): readonly TestRecord[] {
   const lines = readLines(path)
   const filled = lines.filter((line) => line.trim() !== '')
   if (filled.length === 0) throw new UsageError(`${path} has no records.`, 'Put one record on each line.')
-  const isDetected =
-    (options.inputFormat ?? options.keyField ?? options.keySeparator) === undefined && filled.every(looksLikeRecord)
+  const isGuessed = (options.inputFormat ?? options.keyField ?? options.keySeparator) === undefined
+  if (isGuessed) checkUniform(path, lines)
+  const isDetected = isGuessed && filled.some(looksLikeRecord)
   if (isDetected)
     note(`${path} is read as records with a key and a value. If its lines are the values, use --input-format values.`)
   return lines.flatMap((line, at) => {
@@ -59,6 +60,26 @@ function readFile(path: string, options: InputOptions): readonly TestRecord[] {
   })
 }
 
+/** Throws for a file that is nearly JSON, or nearly records, because its lines would be sent as other values. */
+function checkUniform(path: string, lines: readonly string[]): void {
+  const refuse = (isWrong: (line: string) => boolean, problem: string): void => {
+    const at = lines.findIndex((line) => line.trim() !== '' && isWrong(line))
+    if (at >= 0)
+      throw new UsageError(
+        `${path}, line ${at + 1}: ${problem}.`,
+        'Correct the file: it needs one JSON array, or one value on each line, as from jq -c. To send the lines as they are, use --input-format values.',
+      )
+  }
+  // Text such as "[INFO] started" is not taken for JSON.
+  if (lines.some((line) => /^\s*(\{|\[\s*($|[[{"]|-?[\d.]+\s*,))/.test(line)))
+    refuse((line) => parseExactJson(line) === undefined, 'neither this line nor the whole file is valid JSON')
+  if (lines.some(looksLikeRecord))
+    refuse(
+      (line) => !hasRecordFields(parseExactJson(line)),
+      'it is not a record with a key and a value, as other lines are',
+    )
+}
+
 /** Reads one record per line, or one per element if the file is a JSON array. */
 function readLines(path: string): readonly string[] {
   try {
@@ -72,12 +93,11 @@ function readLines(path: string): readonly string[] {
 
 function looksLikeRecord(line: string): boolean {
   const json = parseExactJson(line)
-  return (
-    isJsonObject(json) &&
-    'value' in json &&
-    ('key' in json || 'headers' in json) &&
-    Object.keys(json).every((name) => RECORD_FIELDS.has(name))
-  )
+  return hasRecordFields(json) && ('key' in json || 'headers' in json)
+}
+
+function hasRecordFields(json: unknown): json is object {
+  return isJsonObject(json) && 'value' in json && Object.keys(json).every((name) => RECORD_FIELDS.has(name))
 }
 
 function parseValue(line: string, { keySeparator, keyField }: InputOptions): TestRecord {

@@ -8,13 +8,14 @@ export function addChaosService(chaos: Command): void {
     .description(
       'check whether your own service loses, doubles or reorders records when it fails; exit code 1 unless it passes',
     )
-    .usage('--input <topic=file> [options] -- <command...>')
+    .usage('(--input <topic=file> | --drive <command>) [options] -- <command...>')
     .argument('<command...>', 'command that runs the service; it gets the address of the broker in KAFKA_BROKERS')
-    .requiredOption(
+    .option(
       '--input <topic=file>',
       'topic that the service consumes, and a file with one record per line; may be repeated',
       collect,
     )
+    .option('--drive <command>', "shell command that sends request number MILLRACE_STEP to the service's own API")
     .option('--output <topic,...>', 'topics that the service writes; may be repeated', collect)
     .option('--effects <command>', 'shell command that prints the effects outside Kafka, one per line')
     .option('--reset <command>', 'shell command that clears the effects and stored state before each run')

@@ -40,3 +40,18 @@ it('names the line that it cannot read', () => {
   expect(() => read('{"id":1}\n\n{}', { keyField: 'id' })).toThrow('line 3: it is not JSON with the field id')
   expect(() => read('\n')).toThrow('has no records')
 })
+
+it.each([
+  ['{"key":"a","value":1}\n{"key":"b","value":2,}', 2],
+  ['{"key":"a","value":1}\n{"key":"b","vaule":2}', 2],
+  ['[\n{"id":1},\n]', 1],
+  ['{\n  "id": 1\n}\n{\n  "id": 2\n}', 1],
+  ["{'id': 1}", 1],
+])('refuses %j, unless its lines are said to be values', (text, line) => {
+  expect(() => read(text)).toThrow(`line ${line}: `)
+  expect(read(text, { inputFormat: 'values' })).toEqual(text.split('\n').map((value) => ({ value })))
+})
+
+it('reads text in brackets as text', () => {
+  expect(read('[INFO] a\n[2026-01-01] b')).toHaveLength(2)
+})

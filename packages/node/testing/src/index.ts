@@ -8,7 +8,7 @@ export { type KillableWorld, killableWorld } from '@millrace/runtime'
 export type { ImitatedService } from './imitation/services.ts'
 export { freePorts } from './ports.ts'
 export { checkService } from './service/check-service.ts'
-export type { ServiceCheckOptions } from './service/options.ts'
+export type { DriveStep, ServiceCheckOptions } from './service/options.ts'
 export {
   formatServiceReport,
   type ServiceDifference,

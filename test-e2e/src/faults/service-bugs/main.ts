@@ -64,10 +64,9 @@ async function isJudgedCorrectly(
     ...(client === 'java' ? { guarantee: 'exactly-once' } : { effects: charges }),
     ...(values.quick && foundBy !== undefined && { scenarios: [foundBy] }),
   })
-  const applicable = report.runs.filter((run) => client === 'java' || run.name !== 'kill-before-transaction-end')
   const failed = report.runs.filter(({ outcome }) => outcome === 'failed').map((run) => run.name)
   const isCorrect =
-    foundBy === undefined ? applicable.every(({ outcome }) => outcome === 'passed') : failed.includes(foundBy)
+    foundBy === undefined ? report.runs.every(({ outcome }) => outcome === 'passed') : failed.includes(foundBy)
   say(`${name}: ${report.verdict} ${failed.join(', ')}`)
   if (values.verbose || !isCorrect) say(formatServiceReport(report))
   return isCorrect

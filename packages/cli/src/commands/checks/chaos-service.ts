@@ -14,7 +14,8 @@ interface ServiceCommandOptions
   extends
     InputOptions,
     Pick<ServiceCheckOptions, 'guarantee' | 'ignore' | 'apply' | 'partitions' | 'registry' | 'port'> {
-  readonly input: readonly string[]
+  readonly input?: readonly string[]
+  readonly drive?: string
   readonly table?: readonly string[]
   readonly output?: readonly string[]
   readonly scenario?: readonly string[]
@@ -77,13 +78,14 @@ async function runUntilSignal(options: ServiceCheckOptions): Promise<ServiceRepo
 }
 
 function toCheckOptions(command: readonly string[], options: ServiceCommandOptions): ServiceCheckOptions {
-  const { input, table = [], output = [], scenario, timeout, settle } = options
-  const { guarantee, effects, reset, apply, partitions, registry, port } = options
+  const { input = [], table = [], output = [], scenario, timeout, settle } = options
+  const { guarantee, drive, effects, reset, apply, partitions, registry, port } = options
   const splitList = (items: readonly string[]): string[] =>
     items.flatMap((item) => item.split(',').map((name) => name.trim()))
   const [first = ''] = command
   const optional = {
     guarantee,
+    drive,
     effects,
     reset,
     apply,

@@ -1,12 +1,13 @@
-import { MillraceError, partitionName } from '@millrace/base'
+import { MillraceError, partitionName, pluralize } from '@millrace/base'
 import { steadyNow, TestClock } from '../test-clock.ts'
+import { deadLetters, excuseDeadLetters } from './dead-letters.ts'
 import { Stall } from './deployment.ts'
 import { describeEvents, explainFailure, explainInstability } from './findings.ts'
 import { type CheckSettings, readOptions, type ServiceCheckOptions } from './options.ts'
 import type { ServiceReport, ServiceRunResult } from './report.ts'
 import { normalizer } from './results.ts'
 import { NotExercised, type Recording, type RunContext, type RunPlan, runService } from './run.ts'
-import { type PlannedScenario, planScenarios, triggerOf } from './scenarios.ts'
+import { checkScenarioNames, planScenarios, type Scenario } from './scenarios.ts'
 import { compare, conclude, type Expectation, suggestIgnore } from './verdict.ts'
 
 /**
@@ -36,8 +37,12 @@ export async function checkService(options: ServiceCheckOptions): Promise<Servic
   return new ServiceCheck(readOptions(options)).run()
 }
 
-async function commitNextPhase({ feed, deployment }: RunContext): Promise<void> {
+async function commitNextPhase({ feed, deployment, settings, traffic }: RunContext): Promise<void> {
   await feed.writeNext()
+  await deployment.until(feed.pendingCommits)
+  if (settings.drive === undefined) return
+  // A service may answer requests before it has connected to the broker, so no commit shows that its work is done.
+  await deployment.within(5 * settings.settleMs, () => traffic.hasSettled(0))
   await deployment.until(feed.pendingCommits)
 }
 
@@ -55,8 +60,8 @@ class ServiceCheck {
   }
 
   async run(): Promise<ServiceReport> {
-    const { guarantee, ignore, outputs, scenarios: names } = this.settings
-    const scenarios = planScenarios(names, outputs)
+    const { guarantee, ignore, scenarios: names } = this.settings
+    checkScenarioNames(names)
     const first = await this.runFirst()
     const unordered = { results: first.results, guarantee, ignore, orderedTopics: [] }
     const second = await this.runControl('no-faults-2', unordered)
@@ -65,7 +70,7 @@ class ServiceCheck {
       (topic) => compare({ ...unordered, orderedTopics: [topic] }, second.results).length === 0,
     )
     const results: ServiceRunResult[] = []
-    for (const scenario of scenarios)
+    for (const scenario of planScenarios(this.settings, first))
       results.push(await this.runScenario(scenario, first, { ...unordered, orderedTopics }))
     // Before blaming unexpected results on a fault, run a third time without faults. The output may contain a slowly
     // changing value, such as the current minute, that happened to be equal in the first two runs.
@@ -73,7 +78,8 @@ class ServiceCheck {
       const { unstable } = await this.runControl('no-faults-3', unordered)
       if (unstable !== null) return { ...unstable, runs: this.runs.filter((run) => !results.includes(run)) }
     }
-    const conclusion = conclude(results, { needsAll: names !== undefined || this.hasStalled })
+    const wasKilled = results.some(({ name, outcome }) => name.startsWith('kill-') && outcome !== 'not exercised')
+    const conclusion = conclude(results, { needsAll: names !== undefined || this.hasStalled || !wasKilled })
     return { ...conclusion, guarantee, runs: this.runs, suggestedIgnore: [], notes: this.notes(first, orderedTopics) }
   }
 
@@ -88,11 +94,12 @@ class ServiceCheck {
       this.commitWindowMs = Math.min(1.2 * (steadyNow() - startMs) + this.settings.settleMs, MAX_COMMIT_WINDOW_MS)
     }
     const recording = await this.record(name, { warmUp })
-    if (recording.results.length === 0 && this.settings.effects === undefined) {
+    const empty = this.settings.outputs.filter((output) => !recording.results.some(({ topic }) => topic === output))
+    if (empty.length > 0) {
       const written = [...writtenTopics(recording)].join(', ') || 'no topic'
       throw new MillraceError(
         'REQUEST_REFUSED',
-        `The service committed its input, but ${this.settings.outputs.join(', ')} got no committed record. It wrote to ${written}.`,
+        `The service committed its input, but ${empty.join(', ')} got no committed record. It wrote to ${written}.`,
         {
           fix: 'Check the input and --output. Clear stored state with --reset, and raise --settle if the output comes late.',
         },
@@ -138,29 +145,20 @@ class ServiceCheck {
     }
   }
 
-  private async runScenario(
-    scenario: PlannedScenario,
-    first: Recording,
-    expectation: Expectation,
-  ): Promise<ServiceRunResult> {
-    const { name, description, at, topics } = scenario
-    const trigger = triggerOf(scenario)
-    if (!first.events.some((event) => trigger({ ...event, records: event.results }))) {
-      const reason =
-        at === 'output'
-          ? `The service writes nothing to ${topics.join(', ') || 'an output topic'}.`
-          : 'The service uses no transactions.'
-      return this.report({ name, description, outcome: 'not exercised', reason })
-    }
+  private async runScenario(scenario: Scenario, first: Recording, expectation: Expectation): Promise<ServiceRunResult> {
+    const { name, description, trigger, obstacle } = scenario
+    if (obstacle !== null) return this.report({ name, description, outcome: 'not exercised', reason: obstacle })
     const fault = (context: RunContext): Promise<void> =>
-      scenario.inject(context, { trigger, commitWindowMs: this.commitWindowMs })
+      scenario.inject(context, { trigger, commitWindowMs: this.commitWindowMs, workMs: first.workMs })
     const recording = await this.record(name, { warmUp: commitNextPhase, fault }, expectation)
     const { interruption, results } = recording
-    const reason = interruption?.message ?? null
+    const letters = deadLetters(first, recording)
+    const reason =
+      interruption?.message ?? (letters === 0 ? null : `The service wrote ${pluralize(letters, 'dead letter')}.`)
     this.hasStalled ||= interruption?.cause instanceof Stall
     if (interruption instanceof NotExercised)
       return this.report({ name, description, outcome: 'not exercised', reason }, recording)
-    const differences = compare(expectation, results)
+    const differences = excuseDeadLetters(compare(expectation, results), first, letters)
     // If the results are correct, the scenario passes even if the service stalled. After a failed commit, a service may
     // legitimately wait for its next record before it commits again.
     if (differences.length === 0) return this.report({ name, description, outcome: 'passed', reason }, recording)
@@ -211,7 +209,7 @@ class ServiceCheck {
 
   /**
    * Returns the output topics whose per-key order can be checked. Kafka preserves that order only if all records of a
-   * key come from one input partition. Share groups preserve no order at all.
+   * key come from one input partition. Share groups preserve no order at all. The driver is a single source.
    */
   private topicsWithInputOrder({ input, results, events }: Recording): readonly string[] {
     if (events.some(({ text }) => text.startsWith('ShareFetch'))) return []
@@ -224,7 +222,7 @@ class ServiceCheck {
     const hasOneSource = (result: Recording['results'][number]): boolean => {
       const key = JSON.stringify(result.fields['key'])
       // The `ignore` option must not remove part of the key, or different keys could compare as equal.
-      return this.normalize(result).key?.length === key.length && sources.get(key) === 1
+      return this.normalize(result).key?.length === key.length && (input.length === 0 || sources.get(key) === 1)
     }
     return this.settings.outputs.filter((topic) =>
       results.every((result) => result.topic !== topic || hasOneSource(result)),
@@ -232,14 +230,13 @@ class ServiceCheck {
   }
 
   private notes(first: Recording, orderedTopics: readonly string[]): readonly string[] {
-    const { outputs, effects, scenarios } = this.settings
+    const { outputs, effects } = this.settings
     const unnamed = [...writtenTopics(first)].filter((topic) => !outputs.includes(topic))
     const unordered = outputs.filter((topic) => !orderedTopics.includes(topic))
     return [
       unnamed.length > 0 && `The service also writes to ${unnamed.join(', ')}, which was not compared; see --output.`,
       unordered.length > 0 &&
         `The order in ${unordered.join(', ')} was not checked, because its keys do not follow the order of the input.`,
-      outputs.length > 0 && !scenarios && 'Failed sends were not checked; see --scenario reject-output.',
       effects === undefined && 'Effects outside Kafka were not compared; see --effects.',
     ].filter((note) => note !== false)
   }

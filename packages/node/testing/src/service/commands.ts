@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { durationText, MillraceError, parseExactJson } from '@millrace/base'
 import { steadyNow } from '../test-clock.ts'
-import type { CheckSettings } from './options.ts'
+import type { CheckSettings, DriveStep } from './options.ts'
 import { ProcessGroup, type ProcessOptions } from './process-group.ts'
 import type { Result } from './results.ts'
 
@@ -39,6 +39,7 @@ export class Commands {
   private readonly processes: ProcessGroup[] = []
   private readonly variables: Readonly<Record<string, string>>
   private output = ''
+  private closed = false
 
   constructor(settings: CheckSettings, { broker, registry }: { readonly broker: string; readonly registry: string }) {
     this.settings = settings
@@ -47,6 +48,10 @@ export class Commands {
       MILLRACE_RUN_DIR: this.directory,
       ...(registry !== '' && { SCHEMA_REGISTRY_URL: registry }),
     }
+  }
+
+  get isClosed(): boolean {
+    return this.closed
   }
 
   /** The tail of the instances' output. */
@@ -88,7 +93,16 @@ export class Commands {
     return all.map((effect) => ({ topic: null, fields: { effect } }))
   }
 
+  /** Runs one step of the driver, and gives it up when it is no longer wanted. */
+  async drive({ step, instance }: Omit<DriveStep, 'runDirectory'>, isWanted: () => boolean): Promise<void> {
+    const { drive } = this.settings
+    const variables = { MILLRACE_STEP: String(step), MILLRACE_INSTANCE: String(instance) }
+    if (typeof drive === 'string') await this.run('--drive', drive, { variables, isWanted })
+    else await this.call('drive', (runDirectory) => drive?.({ step, instance, runDirectory }), isWanted)
+  }
+
   async close(): Promise<void> {
+    this.closed = true
     for (const group of this.processes) group.kill()
     await waitFor(() => this.processes.every(({ ending }) => ending !== null), KILL_TIMEOUT_MS)
     rmSync(this.directory, { recursive: true, force: true, maxRetries: 3 })
@@ -109,31 +123,40 @@ export class Commands {
     return group
   }
 
-  private async call<T>(option: string, hook: (directory: string) => T): Promise<Awaited<T>> {
+  private async call<T>(
+    option: string,
+    hook: (directory: string) => T,
+    isWanted = (): boolean => true,
+  ): Promise<Awaited<T>> {
     const { timeoutMs, signal } = this.settings
     const result = Promise.resolve(hook(this.directory))
     let isSettled = false
     void Promise.allSettled([result]).then(() => (isSettled = true))
-    if (await waitFor(() => isSettled, timeoutMs, signal)) return result
+    await waitFor(() => isSettled || this.closed || !isWanted(), timeoutMs, signal)
+    if (isSettled) return result
     throw new MillraceError('TIMED_OUT', `The function ${option} did not finish within ${durationText(timeoutMs)}.`)
   }
 
-  private async run(option: string, command: string): Promise<string> {
+  private async run(
+    option: string,
+    command: string,
+    { variables = {}, isWanted = (): boolean => true } = {},
+  ): Promise<string> {
     const { timeoutMs, signal } = this.settings
     const printed = { stdout: '', stderr: '' }
     let problem: string | undefined
-    const group = this.spawn(command, {}, (text, stream) => {
+    const group = this.spawn(command, variables, (text, stream) => {
       if ((printed[stream] += text).length <= MAX_OUTPUT_CHARACTERS) return
       problem = 'printed more than 64 MiB'
       group.kill()
     })
-    if (!(await waitFor(() => group.ending !== null, timeoutMs, signal)))
+    if (!(await waitFor(() => group.ending !== null || !isWanted(), timeoutMs, signal)))
       problem = `did not finish within ${durationText(timeoutMs)}`
     group.kill()
     if (problem === undefined && group.hasSucceeded) return printed.stdout
     throw new MillraceError(
       'IO_FAILED',
-      `The command of ${option} ${problem ?? group.ending}.${excerpt(printed.stderr)}`,
+      `The command of ${option} ${problem ?? group.ending ?? 'was stopped'}.${excerpt(printed.stderr)}`,
       {
         fix: `Check that it works on its own: ${command}`,
       },

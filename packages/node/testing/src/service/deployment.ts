@@ -55,6 +55,21 @@ export class Deployment {
     this.deps = deps
   }
 
+  /** The running instance that was started or resumed last. */
+  get newestInstance(): number | undefined {
+    return [...this.active.keys()].at(-1)
+  }
+
+  /** Whether an instance has exited by itself after the fault. */
+  get hasRestarted(): boolean {
+    return (this.restartsLeft ?? MAX_RESTARTS) < MAX_RESTARTS
+  }
+
+  /** Whether another instance runs in place of this one. */
+  isReplaced(instance: number): boolean {
+    return this.active.size > 0 && !this.active.has(instance)
+  }
+
   start(instance: number): void {
     const { traffic, commands } = this.deps
     traffic.forgetFetches()

@@ -1,11 +1,13 @@
 import { partitionName, pluralize } from '@millrace/base'
 import { groupProgress, progressText } from '../group-progress.ts'
 import type { DeploymentDeps, Pending } from './deployment.ts'
+import type { Driver } from './driver.ts'
 import { invalid } from './options.ts'
 import { type InputRecord, type ServiceTopics, splitPhases } from './topics.ts'
 
 interface FeedDeps extends Omit<DeploymentDeps, 'commands'> {
   readonly topics: ServiceTopics
+  readonly driver: Driver | null
 }
 
 /** Writes the input in phases, and tracks the service's progress from its fetches and commits. */
@@ -13,13 +15,15 @@ export class Feed {
   /** The partitions that have input. */
   readonly partitions: readonly string[]
   private readonly deps: FeedDeps
+  private readonly input: readonly InputRecord[]
   private readonly phases: (readonly InputRecord[])[]
 
   constructor(deps: FeedDeps, input: readonly InputRecord[]) {
     this.deps = deps
+    this.input = input
     this.partitions = [...new Set(input.map(partitionName))]
     this.phases = [...splitPhases(input)]
-    if (this.phases.some((phase) => phase.length === 0))
+    if (deps.driver === null && this.phases.some((phase) => phase.length === 0))
       throw invalid(
         `The input has ${pluralize(input.length, 'record')}, and no partition gets the three that are needed before, during and after a fault.`,
         'Give more records. A dozen, three for each of four keys, work well.',
@@ -35,8 +39,14 @@ export class Feed {
     return this.phases.every((phase) => phase.some((record) => partitionName(record) === partition))
   }
 
-  writeNext(): Promise<void> {
-    return this.write(this.phases.shift() ?? [])
+  /** Writes this many phases at once. */
+  writeNext(count = 1): Promise<void> {
+    const phases = this.phases.splice(0, count)
+    return this.write(phases.flat(), phases.length)
+  }
+
+  writeAborted(): Promise<void> {
+    return this.deps.topics.writeAborted(this.input)
   }
 
   /**
@@ -44,8 +54,9 @@ export class Feed {
    * order.
    */
   async writeByPartition(): Promise<void> {
+    await this.write([], this.phases.length)
     for (const records of [...Map.groupBy(this.phases.splice(0).flat(), partitionName).values()].reverse())
-      await this.write(records)
+      await this.write(records, 0)
   }
 
   /** Describes the missing fetches, or returns null once the service fetches from every input partition. */
@@ -69,7 +80,8 @@ export class Feed {
    * input written so far, as well as all records in its intermediate topics.
    */
   readonly pendingCommits = async (): Promise<Pending | null> => {
-    const { cluster, traffic, settings } = this.deps
+    const { cluster, traffic, settings, driver } = this.deps
+    if (driver?.pending) return driver.pending
     const seenEvents = traffic.events.length
     const isTable = (topic: string): boolean =>
       settings.topics[topic]?.records !== undefined && !Object.hasOwn(settings.inputs, topic)
@@ -94,10 +106,15 @@ export class Feed {
     }
   }
 
-  private async write(records: readonly InputRecord[]): Promise<void> {
-    if (records.length === 0) return
-    const text = `${pluralize(records.length, 'input record')} for ${[...new Set(records.map(partitionName))].sort().join(', ')}`
-    this.deps.traffic.note(null, { kind: 'input', text })
-    await this.deps.topics.write(records)
+  /** Writes these records, and lets the driver begin this many phases. */
+  private async write(records: readonly InputRecord[], phases: number): Promise<void> {
+    const { traffic, topics, driver } = this.deps
+    const partitions = [...new Set(records.map(partitionName))].sort().join(', ')
+    const texts = [
+      ...(records.length > 0 ? [`${pluralize(records.length, 'input record')} for ${partitions}`] : []),
+      ...(driver !== null && phases > 0 ? [driver.add(phases)] : []),
+    ]
+    if (texts.length > 0) traffic.note(null, { kind: 'input', text: texts.join(', and ') })
+    await topics.write(records)
   }
 }

@@ -30,8 +30,16 @@ const ADVICE = {
     fix: "Store the record's ID under a unique constraint, atomically with the effect, or pass it as an idempotency key.",
   },
   repeatedOutput: {
-    cause: 'The output and the offsets of its input are not committed in one transaction.',
-    fix: "Send the offsets to the producer's transaction, and disable all other commits. Or check for at-least-once.",
+    cause: 'The output is not in one transaction with the offsets of its input, or with the progress of an outbox.',
+    fix: "Send the offsets to the producer's transaction, and disable all other commits. For an outbox, use client.outbox. Or check for at-least-once.",
+  },
+  repeatedRequest: {
+    cause: 'The service applies a repeated request twice, or it sends output again that it had not yet marked as sent.',
+    fix: 'Store an ID of each request under a unique constraint, and publish through an exactly-once outbox.',
+  },
+  uncommittedInput: {
+    cause: 'The consumer reads the records of aborted transactions.',
+    fix: 'Set isolation.level=read_committed.',
   },
   retry: {
     cause: 'A request that had succeeded was sent again, by a producer without idempotence or by the service itself.',
@@ -62,9 +70,10 @@ const ADVICE = {
 
 function advise(scenario: string, differences: readonly ServiceDifference[], events: readonly RecordedEvent[]): Advice {
   const has = (kind: ServiceDifference['kind']): boolean => differences.some((difference) => difference.kind === kind)
+  if (scenario === 'abort-input') return ADVICE.uncommittedInput
   if (has('unexpected')) return scenario === 'move-partition' ? ADVICE.staleState : ADVICE.wrongState
   if (has('lost')) {
-    if (/^(lose|reject)-/.test(scenario)) return ADVICE.ignoredError
+    if (/^(lose|reject|retry)-/.test(scenario)) return ADVICE.ignoredError
     const start = events.findIndex(({ text }) => text === 'starts')
     const hasCommitted = events
       .slice(0, start)
@@ -73,8 +82,9 @@ function advise(scenario: string, differences: readonly ServiceDifference[], eve
     return scenario === 'sigterm' ? ADVICE.shutdown : ADVICE.earlyCommit
   }
   if (!has('doubled')) return ADVICE.reordered
+  if (events.some(({ text, problem }) => text.endsWith('--drive') && problem !== null)) return ADVICE.repeatedRequest
   if (differences.some(({ topic }) => topic === null)) return ADVICE.repeatedEffect
-  if (scenario === 'lose-output-response') return ADVICE.retry
+  if (scenario.startsWith('lose-output-response')) return ADVICE.retry
   return scenario === 'pause-until-replaced' ? ADVICE.zombie : ADVICE.repeatedOutput
 }
 

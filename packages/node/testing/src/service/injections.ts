@@ -1,12 +1,14 @@
 // Each scenario begins with one running instance, which has committed the first part of the input. It also ends with
-// one running instance. Faults are triggered by requests, never by timing, so a scenario can be reproduced from its
-// name alone.
-import { nearestName, partitionName } from '@millrace/base'
+// one running instance. Faults are triggered by requests, so a scenario can be reproduced from its name alone.
+import { setTimeout as sleep } from 'node:timers/promises'
+import { isDeepStrictEqual } from 'node:util'
+import { ErrorCode, partitionName } from '@millrace/base'
 import type { GroupMember } from '@millrace/client'
+import type { Hold } from '../faults/holds.ts'
 import { Stall } from './deployment.ts'
-import { invalid } from './options.ts'
+import type { RawRecord } from './requests.ts'
 import { NotExercised, type RunContext } from './run.ts'
-import type { Trigger } from './traffic.ts'
+import type { Strike, Trigger } from './traffic.ts'
 
 export interface Fault {
   readonly trigger: Trigger
@@ -15,132 +17,20 @@ export interface Fault {
    * interval, so that a service that commits without waiting for its output has time to do so.
    */
   readonly commitWindowMs: number
+  /** How long the service took from a fetch to its next request, without faults. */
+  readonly workMs: number
 }
 
-export interface Scenario {
-  readonly name: string
-  readonly description: string
-  /**
-   * The kind of request that triggers the fault. `work` means the first request that is either output or an offset
-   * commit. `final-commit` means the end of a transaction, or a non-transactional offset commit.
-   */
-  readonly at: 'output' | 'commit' | 'transaction-end' | 'final-commit' | 'work'
-  readonly inject: (context: RunContext, fault: Fault) => Promise<void>
-  /** Whether the scenario runs once per output topic, because a service may await only some of its sends. */
-  readonly isPerTopic?: boolean
-  /** Whether the scenario runs only if the user requests it. */
-  readonly isOptional?: boolean
-}
+export type Injection = (context: RunContext, fault: Fault) => Promise<void>
 
-const SCENARIOS: readonly Scenario[] = [
-  {
-    name: 'kill-before-output',
-    description: 'The service is killed before its output reaches the broker.',
-    at: 'output',
-    inject: killBefore,
-    isPerTopic: true,
-  },
-  {
-    name: 'kill-before-commit',
-    description: 'The service is killed before its commit or acknowledgement reaches the broker.',
-    at: 'commit',
-    inject: killImmediatelyBefore,
-  },
-  {
-    name: 'kill-before-transaction-end',
-    description: 'The service is killed before the end of its transaction reaches the broker.',
-    at: 'transaction-end',
-    inject: killImmediatelyBefore,
-  },
-  {
-    name: 'kill-after-commit',
-    description: 'The service is killed as soon as the broker has applied its commit.',
-    at: 'final-commit',
-    inject: killAfter,
-  },
-  {
-    name: 'lose-output-response',
-    description: 'The broker writes the output, but the connection closes before the response.',
-    at: 'output',
-    inject: strike('lose-response'),
-  },
-  {
-    name: 'lose-commit-response',
-    description: 'The broker applies the commit, but the connection closes before the response.',
-    at: 'final-commit',
-    inject: strike('lose-response'),
-  },
-  {
-    name: 'move-partition',
-    description: 'A second instance takes a partition, works on it, and gives it back.',
-    at: 'work',
-    inject: movePartition,
-  },
-  {
-    name: 'pause-until-replaced',
-    description: 'The service is paused in the middle of its work, and resumes after a second instance has done it.',
-    at: 'work',
-    inject: pauseUntilReplaced,
-  },
-  {
-    name: 'sigterm',
-    description: 'The service gets SIGTERM while one of its requests is in flight.',
-    at: 'work',
-    inject: terminate,
-  },
-  // This scenario is optional because a correct service may send the rejected record to a dead letter topic. The check
-  // would report that record as lost.
-  {
-    name: 'reject-output',
-    description: 'The broker rejects the output once, with an error that clients do not retry.',
-    at: 'output',
-    inject: strike('reject'),
-    isOptional: true,
-  },
-]
+const RETRIABLE = ErrorCode.NOT_ENOUGH_REPLICAS
+/** The latest kill after a fetch. A longer time until the next request is probably a commit interval, and not work. */
+const MAX_KILL_DELAY_MS = 40
 
-/** A scenario, with the topics whose output can trigger it. */
-export interface PlannedScenario extends Scenario {
-  readonly topics: readonly string[]
-}
-
-/** Returns the scenarios with these names, or the default ones. Throws for an unknown name. */
-export function planScenarios(
-  names: readonly string[] | undefined,
-  outputs: readonly string[],
-): readonly PlannedScenario[] {
-  const all = SCENARIOS.flatMap((scenario): readonly PlannedScenario[] =>
-    scenario.isPerTopic === true && outputs.length > 1
-      ? outputs.map((topic) => ({ ...scenario, name: `${scenario.name}:${topic}`, topics: [topic] }))
-      : [{ ...scenario, topics: outputs }],
-  )
-  if (names === undefined) return all.filter(({ isOptional }) => isOptional !== true)
-  const isNamed = ({ name }: Scenario, given: string): boolean => `${name}:`.startsWith(`${given}:`)
-  const unknown = names.find((given) => !all.some((scenario) => isNamed(scenario, given)))
-  if (unknown === undefined) return all.filter((scenario) => names.some((given) => isNamed(scenario, given)))
-  const known = all.map(({ name }) => name)
-  const nearest = nearestName(unknown, known)
-  throw invalid(
-    `There is no scenario "${unknown}".`,
-    `${nearest === null ? '' : `Did you mean ${nearest}? `}The scenarios are ${known.join(', ')}.`,
-  )
-}
-
-export function triggerOf({ at, topics }: PlannedScenario): Trigger {
-  return ({ kind, text, records = [] }) => {
-    const isOutput = records.some(({ topic }) => topics.includes(topic ?? ''))
-    if (at === 'output') return isOutput
-    if (at === 'work') return isOutput || kind === 'commit'
-    if (at === 'final-commit')
-      return kind === 'transaction-end' || (kind === 'commit' && !text.startsWith('TxnOffsetCommit'))
-    return kind === at
-  }
-}
-
-/** Writes more input until the triggering request arrives. */
-async function provoke({ feed, deployment, settings }: RunContext, hasCome: () => boolean): Promise<void> {
+/** Writes more input, this many phases at a time, until the triggering request arrives. */
+async function provoke({ feed, deployment, settings }: RunContext, hasCome: () => boolean, phases = 1): Promise<void> {
   while (feed.hasMore) {
-    await feed.writeNext()
+    await feed.writeNext(phases)
     await asPrecondition(deployment.until(() => (hasCome() ? null : feed.pendingCommits())))
     if (await deployment.within(2 * settings.settleMs, hasCome)) return
   }
@@ -165,7 +55,7 @@ async function restart({ deployment, feed }: RunContext): Promise<void> {
   await deployment.until(feed.pendingFetches)
 }
 
-async function killBefore(context: RunContext, { trigger, commitWindowMs }: Fault): Promise<void> {
+export async function killBefore(context: RunContext, { trigger, commitWindowMs }: Fault): Promise<void> {
   const { traffic, deployment, feed } = context
   const hold = traffic.hold(trigger)
   await provoke(context, hold.hasArrived)
@@ -176,32 +66,103 @@ async function killBefore(context: RunContext, { trigger, commitWindowMs }: Faul
   await restart(context)
 }
 
-function killImmediatelyBefore(context: RunContext, { trigger }: Fault): Promise<void> {
-  return killBefore(context, { trigger, commitWindowMs: 0 })
+export function killImmediatelyBefore(context: RunContext, fault: Fault): Promise<void> {
+  return killBefore(context, { ...fault, commitWindowMs: 0 })
 }
 
-async function killAfter(context: RunContext, { trigger }: Fault): Promise<void> {
+export async function killAfter(context: RunContext, { trigger }: Fault): Promise<void> {
   const { traffic, deployment } = context
   let untilExit: (() => Promise<void>) | undefined
-  traffic.strikeOnce({ trigger, effect: 'lose-response', onStruck: () => (untilExit = deployment.end(1, 'SIGKILL')) })
+  traffic.arm({ trigger, onStruck: () => (untilExit = deployment.end(1, 'SIGKILL')) })
   await provoke(context, () => untilExit !== undefined)
   await untilExit?.()
   await restart(context)
 }
 
-function strike(effect: 'lose-response' | 'reject'): Scenario['inject'] {
+/** Kills the service between two steps that no request separates, such as two writes to its database. */
+export async function killDuringWork(context: RunContext, { workMs }: Fault): Promise<void> {
+  const { traffic, deployment } = context
+  let killed: Promise<() => Promise<void>> | undefined
+  traffic.onRead = () => {
+    killed ??= sleep(Math.min(0.4 * workMs, MAX_KILL_DELAY_MS)).then(() => deployment.end(1, 'SIGKILL'))
+  }
+  await provoke(context, () => killed !== undefined)
+  await (
+    await killed
+  )?.()
+  await restart(context)
+}
+
+/** Arms a fault after which the service may exit. Returns a function that counts the requests that it has hit. */
+function arm({ traffic, deployment }: RunContext, strike: Omit<Strike, 'onStruck'>): () => number {
+  let count = 0
+  const onStruck = (): void => {
+    count++
+    deployment.allowRestarts()
+  }
+  traffic.arm({ ...strike, onStruck })
+  return () => count
+}
+
+export async function loseResponse(context: RunContext, { trigger }: Fault): Promise<void> {
+  const hits = arm(context, { trigger })
+  await provoke(context, () => hits() > 0)
+}
+
+/** Rejects the output up to this many times. The fault ends early if the service exits or waits. */
+export function reject(times: number): Injection {
   return async (context, { trigger }) => {
-    let hasStruck = false
-    const onStruck = (): void => {
-      hasStruck = true
-      context.deployment.allowRestarts()
-    }
-    context.traffic.strikeOnce({ trigger, effect, onStruck })
-    await provoke(context, () => hasStruck)
+    const { deployment, settings, traffic } = context
+    const hits = arm(context, { trigger, error: ErrorCode.TOPIC_AUTHORIZATION_FAILED, times })
+    await provoke(context, () => hits() > 0)
+    await deployment.within(3 * settings.settleMs, () => hits() === times || deployment.hasRestarted)
+    traffic.disarm()
   }
 }
 
-async function terminate(context: RunContext, { trigger }: Fault): Promise<void> {
+/** Fails one request only after the service has had time to send later ones, which then overtake its retry. */
+export async function retryLate(context: RunContext, { trigger }: Fault): Promise<void> {
+  const { traffic, deployment, feed, settings } = context
+  const hold: Hold = traffic.hold((request) => !hold.hasArrived() && trigger(request))
+  await provoke(context, hold.hasArrived)
+  deployment.allowRestarts()
+  await feed.writeNext()
+  await deployment.within(settings.settleMs, () => false)
+  arm(context, { trigger, error: RETRIABLE })
+  hold.release()
+}
+
+export async function retryInBurst(context: RunContext, { trigger }: Fault): Promise<void> {
+  const hits = arm(context, { trigger, error: RETRIABLE })
+  await provoke(context, () => hits() > 0, Infinity)
+}
+
+/** Lets all output pass except one record, so that the service can commit later records before that one. */
+export async function killDuringRetry(context: RunContext, { trigger, commitWindowMs }: Fault): Promise<void> {
+  const { traffic, deployment, feed } = context
+  let victim: RawRecord | undefined
+  const hasVictim: Trigger = (request) => {
+    const { records = [] } = request
+    if (trigger(request)) victim ??= records[0]
+    return records.some(({ topic, value }) => topic === victim?.topic && isDeepStrictEqual(value, victim.value))
+  }
+  const hits = arm(context, { trigger: hasVictim, error: RETRIABLE, times: Infinity })
+  await provoke(context, () => hits() > 0, Infinity)
+  await deployment.within(commitWindowMs, async () => deployment.hasRestarted || (await feed.pendingCommits()) === null)
+  await deployment.end(1, 'SIGKILL')()
+  traffic.disarm()
+  await restart(context)
+}
+
+/** The aborted records come last, so that the others have the same offsets as without faults. */
+export async function abortInput({ feed, deployment, traffic }: RunContext): Promise<void> {
+  await feed.writeNext(Infinity)
+  await asPrecondition(deployment.until(feed.pendingCommits))
+  traffic.note(null, { kind: 'fault', text: 'the input again, in an aborted transaction' })
+  await feed.writeAborted()
+}
+
+export async function terminate(context: RunContext, { trigger }: Fault): Promise<void> {
   const { traffic, deployment, settings } = context
   const hold = traffic.hold(trigger)
   await provoke(context, hold.hasArrived)
@@ -236,12 +197,12 @@ async function rebalanced(
 }
 
 async function initialMembers(context: RunContext): Promise<readonly GroupMember[]> {
-  if ((await context.deployment.groups()).length === 0)
+  if (context.feed.partitions.length > 0 && (await context.deployment.groups()).length === 0)
     throw new NotExercised('The service assigns its partitions itself.')
   return asPrecondition(rebalanced(context, () => true))
 }
 
-async function movePartition(context: RunContext): Promise<void> {
+export async function movePartition(context: RunContext): Promise<void> {
   const { deployment, feed, traffic } = context
   const before = await initialMembers(context)
   deployment.start(2)
@@ -251,9 +212,9 @@ async function movePartition(context: RunContext): Promise<void> {
   )
   const added = members.filter(({ memberId }) => before.every((member) => member.memberId !== memberId))
   const moved = added.flatMap(({ assignment }) => assignment.map(partitionName))
-  if (!moved.some((partition) => feed.continuesIn(partition)))
+  if (feed.partitions.length > 0 && !moved.some((partition) => feed.continuesIn(partition)))
     throw new NotExercised('The second instance got no partition with three records. Give more keys or partitions.')
-  traffic.note(2, { kind: 'fault', text: `takes ${moved.join(', ')}` })
+  traffic.note(2, { kind: 'fault', text: `takes ${moved.join(', ') || 'the requests'}` })
   await feed.writeNext()
   await asPrecondition(deployment.until(feed.pendingCommits), TWO_INSTANCES)
   deployment.allowRestarts()
@@ -262,7 +223,7 @@ async function movePartition(context: RunContext): Promise<void> {
   await rebalanced(context, (count) => count <= before.length)
 }
 
-async function pauseUntilReplaced(context: RunContext, { trigger }: Fault): Promise<void> {
+export async function pauseUntilReplaced(context: RunContext, { trigger }: Fault): Promise<void> {
   const { deployment, feed, traffic } = context
   await initialMembers(context)
   let isPaused = false
@@ -272,12 +233,17 @@ async function pauseUntilReplaced(context: RunContext, { trigger }: Fault): Prom
   await provoke(context, hold.hasArrived)
   const resume = await deployment.pause()
   isPaused = true
+  const pausedAt = traffic.events.length
   deployment.start(2)
   await asPrecondition(
     rebalanced(context, () => true),
     TWO_INSTANCES,
   )
+  // Without an input topic, only new requests show that the second instance is working.
+  if (feed.partitions.length === 0) await feed.writeNext()
   await asPrecondition(deployment.until(feed.pendingCommits), TWO_INSTANCES)
+  // An outbox writes its output after the commit.
+  await deployment.within(2 * context.settings.settleMs, () => traffic.hasSettled(pausedAt))
   await deployment.end(2, 'SIGTERM', 'process')()
   await deployment.expireSessions()
   deployment.allowRestarts()

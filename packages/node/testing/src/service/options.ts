@@ -3,6 +3,15 @@ import { check, records, TOPIC } from '../arguments.ts'
 import type { TestRecord, TestTopic } from '../test-topics.ts'
 import type { ServiceReport, ServiceRunResult } from './report.ts'
 
+/** One request that `drive` sends. */
+export interface DriveStep {
+  /** The number of the request, from 1 to 12. */
+  readonly step: number
+  /** The instance to send it to: 1 or 2. */
+  readonly instance: number
+  readonly runDirectory: string
+}
+
 /** A service, its input, and the results to compare. */
 export interface ServiceCheckOptions {
   /**
@@ -13,6 +22,11 @@ export interface ServiceCheckOptions {
   readonly command: string | readonly string[]
   /** The records that the service consumes, by topic. A dozen records, three for each of four keys, work well. */
   readonly inputs: Readonly<Record<string, readonly TestRecord[]>>
+  /**
+   * Sends one request to the service's own API: either a shell command, which gets `MILLRACE_STEP` and
+   * `MILLRACE_INSTANCE`, or a function. A step that fails is repeated. With this option, `inputs` may be empty.
+   */
+  readonly drive?: string | ((step: DriveStep) => unknown)
   /** The topics that the service writes. Their committed records are compared. Default: none. */
   readonly outputs?: readonly string[]
   /**
@@ -34,7 +48,7 @@ export interface ServiceCheckOptions {
   readonly ignore?: readonly string[]
   /**
    * The scenarios to run. If you list them, the check passes only if each one manages to inject its fault. Default: all
-   * except `reject-output`.
+   * that apply to the service.
    */
   readonly scenarios?: readonly string[]
   /**
@@ -87,6 +101,7 @@ const OPTIONS = objectOf<ServiceCheckOptions>('an object with options', {
   guarantee: optional(oneOf('at-least-once', 'exactly-once')),
   effects: hook,
   reset: hook,
+  drive: hook,
   ignore: texts,
   scenarios: texts,
   apply: optional(text),
@@ -124,6 +139,8 @@ export function readOptions(options: ServiceCheckOptions): CheckSettings {
     throw invalid('Checking a service needs signals that Windows does not have.', 'Run the check in WSL.')
   if (outputs.length === 0 && options.effects === undefined)
     throw invalid('There is nothing to compare.', 'Name the results of the service with --output or --effects.')
+  if (Object.keys(options.inputs).length === 0 && options.drive === undefined)
+    throw invalid('The service gets no input.', 'Give it records with --input, or requests with --drive.')
   const both = outputs.find((topic) => Object.hasOwn(options.inputs, topic))
   if (both !== undefined) throw invalid(`Topic ${both} is both an input and an output.`, 'Name it only as an input.')
   return { ...options, outputs, guarantee, ignore, topics, partitions, timeoutMs, settleMs }

@@ -1,13 +1,14 @@
 // Extracts a service's fetches, output and commits from its Kafka requests and responses.
 import { ErrorCode, errorName, type Uuid } from '@millrace/base'
-import type {
-  EndTxnRequest,
-  FetchRequest,
-  FetchResponse,
-  OffsetCommitRequest,
-  ProduceRequest,
-  ShareFetchRequest,
-  ShareFetchResponse,
+import {
+  APIS,
+  type EndTxnRequest,
+  type FetchRequest,
+  type FetchResponse,
+  type OffsetCommitRequest,
+  type ProduceRequest,
+  type ShareFetchRequest,
+  type ShareFetchResponse,
 } from '@millrace/protocol'
 import {
   baseOffset,
@@ -25,6 +26,8 @@ import type { ServiceEvent } from './report.ts'
 export type RawRecord = Pick<BatchRecord, 'key' | 'value' | 'headers'> & { readonly topic: string }
 
 export interface RequestSummary extends Pick<ServiceEvent, 'kind' | 'text'> {
+  /** What the request changes, such as `output:invoices`. Scenarios inject their faults at these points. */
+  readonly points?: readonly string[]
   /** The records of a Produce request. */
   readonly records?: readonly RawRecord[]
   /** The offsets of an OffsetCommit request, as `orders-0 at 7`. */
@@ -34,8 +37,23 @@ export interface RequestSummary extends Pick<ServiceEvent, 'kind' | 'text'> {
 /** Resolves a topic's name, since newer API versions carry only its ID. */
 export type TopicName = (topic: { readonly name?: string; readonly topic?: string; readonly topicId: Uuid }) => string
 
-/** The APIs that carry output, a commit or the end of a transaction. */
-export const WORK_APIS = ['Produce', 'OffsetCommit', 'TxnOffsetCommit', 'EndTxn', 'ShareAcknowledge', 'ShareFetch']
+/** The APIs that change something besides output and commits, each with the name of its point: `create-topics`. */
+export const OTHER_CHANGES: ReadonlyMap<string, string> = new Map(
+  APIS.filter(({ name }) => /Add|Alter|Create|Delete|Init/.test(name)).map(({ name }) => [
+    name,
+    name.replaceAll(/\B[A-Z]/g, '-$&').toLowerCase(),
+  ]),
+)
+/** The APIs whose requests can be points. */
+export const WORK_APIS = [
+  'Produce',
+  'OffsetCommit',
+  'TxnOffsetCommit',
+  'EndTxn',
+  'ShareAcknowledge',
+  'ShareFetch',
+  ...OTHER_CHANGES.keys(),
+]
 
 const MAX_BATCH_BYTES = 100 * 1024 * 1024
 /** The acknowledgement types that finish a record: accept and reject. */
@@ -43,6 +61,7 @@ const FINISHING = new Set([1, 3])
 
 /** Summarizes a request for the trace, or returns null for a request that is not traced. */
 export function summarize(api: string, request: unknown, nameOf: TopicName): RequestSummary | null {
+  const { groupId } = request as { readonly groupId?: string }
   switch (api) {
     case 'Produce': {
       const { topicData, acks } = request as ProduceRequest
@@ -53,6 +72,7 @@ export function summarize(api: string, request: unknown, nameOf: TopicName): Req
         kind: 'output',
         text: `Produce ${topicData.map(nameOf).join(', ')}${acks === 0 ? ' (acks=0)' : ''}`,
         records,
+        points: topicData.map((topic) => `output:${nameOf(topic)}`),
       }
     }
     case 'OffsetCommit':
@@ -62,7 +82,13 @@ export function summarize(api: string, request: unknown, nameOf: TopicName): Req
           .filter(({ committedOffset }) => committedOffset > 0)
           .map(({ partitionIndex, committedOffset }) => `${nameOf(topic)}-${partitionIndex} at ${committedOffset}`),
       )
-      return { kind: 'commit', text: `${api} ${offsets.join(', ')}`, ...(api === 'OffsetCommit' && { offsets }) }
+      const points = [`commit:${groupId}${api === 'OffsetCommit' ? '' : ':transactional'}`]
+      return {
+        kind: 'commit',
+        text: `${api} ${offsets.join(', ')}`,
+        points,
+        ...(api === 'OffsetCommit' && { offsets }),
+      }
     }
     case 'ShareFetch':
     case 'ShareAcknowledge': {
@@ -73,11 +99,13 @@ export function summarize(api: string, request: unknown, nameOf: TopicName): Req
             .map((batch) => rangeText(`${nameOf(topic)}-${partitionIndex}`, batch)),
         ),
       )
-      return ranges.length === 0 ? null : { kind: 'commit', text: `${api} acknowledges ${ranges.join(', ')}` }
+      return ranges.length === 0
+        ? null
+        : { kind: 'commit', text: `${api} acknowledges ${ranges.join(', ')}`, points: [`commit:${groupId}`] }
     }
     case 'EndTxn':
       return (request as EndTxnRequest).committed
-        ? { kind: 'transaction-end', text: 'EndTxn commit' }
+        ? { kind: 'transaction-end', text: 'EndTxn commit', points: ['transaction-end'] }
         : { kind: 'group', text: 'EndTxn abort' }
     case 'SyncGroup':
     case 'LeaveGroup':
@@ -87,8 +115,10 @@ export function summarize(api: string, request: unknown, nameOf: TopicName): Req
       const { memberEpoch } = request as { readonly memberEpoch: number }
       return memberEpoch > 0 ? null : { kind: 'group', text: `${api} ${memberEpoch === 0 ? 'joins' : 'leaves'}` }
     }
-    default:
-      return null
+    default: {
+      const point = OTHER_CHANGES.get(api)
+      return point === undefined ? null : { kind: 'group', text: api, points: [point] }
+    }
   }
 }
 
@@ -154,23 +184,4 @@ export function firstError(response: unknown): string | null {
     if (error !== null) return error
   }
   return null
-}
-
-/** Returns the fields of a response that rejects every partition of a Produce request with a non-retriable error. */
-export function produceRejection({ topicData }: ProduceRequest): object {
-  const rejected = {
-    errorCode: ErrorCode.TOPIC_AUTHORIZATION_FAILED,
-    errorMessage: 'The scenario reject-output has rejected this request.',
-    baseOffset: -1,
-    logAppendTimeMs: -1,
-    logStartOffset: -1,
-    recordErrors: [],
-    currentLeader: { leaderId: -1, leaderEpoch: -1 },
-  }
-  const responses = topicData.map(({ name, topicId, partitionData }) => ({
-    name,
-    topicId,
-    partitionResponses: partitionData.map(({ index }) => ({ index, ...rejected })),
-  }))
-  return { responses }
 }

@@ -6,14 +6,15 @@ import { startCluster } from '../in-process-cluster.ts'
 import { isFree, reservePorts } from '../ports.ts'
 import { steadyNow } from '../test-clock.ts'
 import type { TestCluster, TestClusterOptions } from '../test-cluster.ts'
-import { Commands, waitFor } from './commands.ts'
+import { Commands } from './commands.ts'
 import { Deployment, type DeploymentDeps, Stall } from './deployment.ts'
+import { Driver } from './driver.ts'
 import { Feed } from './feed.ts'
 import type { CheckSettings } from './options.ts'
 import type { ServiceEvent } from './report.ts'
 import type { Result } from './results.ts'
 import { type InputRecord, ServiceTopics } from './topics.ts'
-import { Traffic } from './traffic.ts'
+import { type TracedEvent, Traffic } from './traffic.ts'
 
 /** The context passed to a run's script. */
 export interface RunContext extends DeploymentDeps {
@@ -48,6 +49,10 @@ export interface Recording {
   /** Why the run ended early, if it did. */
   readonly interruption: Stall | NotExercised | null
   readonly events: readonly RecordedEvent[]
+  /** What the service's requests have changed, such as `output:invoices`. */
+  readonly points: readonly string[]
+  /** The time from a fetch of new input to the next request that changed something. */
+  readonly workMs: number
   readonly durationMs: number
   readonly log: string
 }
@@ -68,6 +73,9 @@ const PROPERTIES = {
   'connections.max.idle.ms': '-1',
   'log.retention.ms': '-1',
 }
+/** How many periods of `settleMs` must pass without a change before a missing result counts as lost. */
+const MISSING_RESULT_PERIODS = 5
+const CONNECT_MS = 10_000
 
 export async function runService(settings: CheckSettings, plan: RunPlan): Promise<Recording> {
   const { port } = settings
@@ -107,8 +115,9 @@ async function record(deps: DeploymentDeps, plan: RunPlan): Promise<Recording> {
   const { settings, cluster, traffic, commands } = deps
   const topics = new ServiceTopics(cluster, settings)
   const input = await topics.prepare(plan.timestamp)
-  const feed = new Feed({ settings, cluster, traffic, topics }, input)
   const deployment = new Deployment(deps)
+  const driver = settings.drive === undefined ? null : new Driver(deps, deployment)
+  const feed = new Feed({ settings, cluster, traffic, topics, driver }, input)
   const context = { settings, cluster, traffic, commands, topics, feed, deployment }
   // Query a group's offsets so that the offsets topic is created now. Otherwise the service's client would find no
   // coordinator at first, and back off for up to a second.
@@ -135,7 +144,16 @@ async function record(deps: DeploymentDeps, plan: RunPlan): Promise<Recording> {
       problem,
       results: await Promise.all(records.map((raw) => topics.decode(raw))),
     })
-  return { input, results, initialEffects, interruption, events, durationMs: traffic.elapsedMs, log: commands.log }
+  return {
+    input,
+    results,
+    initialEffects,
+    interruption,
+    events,
+    ...observe(traffic.events),
+    durationMs: traffic.elapsedMs,
+    log: commands.log,
+  }
 }
 
 async function finish(context: RunContext, { fault, isComplete }: RunPlan): Promise<Recording['interruption']> {
@@ -152,24 +170,40 @@ async function finish(context: RunContext, { fault, isComplete }: RunPlan): Prom
 }
 
 /**
- * Waits until the service has committed its input and written its results. Some services commit before they write. If
- * results are missing after the commit, this gives up only when nothing has changed for two `settleMs` periods.
+ * Waits until the service has committed its input and its results have stopped changing. Complete results are not
+ * enough if a duplicate may follow, as from an outbox. Missing results get more time, since a retry may bring them.
  */
 async function settle(context: RunContext, isComplete: RunPlan['isComplete']): Promise<void> {
-  const { settings, topics, commands, deployment, feed } = context
-  const quietPeriods = isComplete === undefined ? 1 : 2
-  const deadlineMs = steadyNow() + settings.timeoutMs + quietPeriods * settings.settleMs
+  const { settings, topics, commands, deployment, feed, traffic } = context
+  const { settleMs, timeoutMs, guarantee, effects } = settings
+  const countsDuplicates = isComplete === undefined || guarantee === 'exactly-once' || effects !== undefined
+  const deadlineMs = steadyNow() + timeoutMs + MISSING_RESULT_PERIODS * settleMs
   let previous: readonly string[] | null = null
   for (let quiet = 0; ;) {
     await deployment.until(feed.pendingFetches)
     await deployment.until(feed.pendingCommits)
+    // A service without an input topic may still be starting. It may also connect only when it has output.
+    if (previous === null) await deployment.within(Math.min(timeoutMs, CONNECT_MS), () => traffic.openConnections > 0)
     // Ignore errors in reading the effects, because the service may keep its database locked while it runs. A lasting
     // error is reported by the final read, after the service has stopped.
     const results = [...(await topics.read()), ...(await commands.effects().catch(() => []))]
     const current = results.map((result) => JSON.stringify(result)).sort()
     quiet = isDeepStrictEqual(current, previous) ? quiet + 1 : 0
-    if (isComplete?.(results) === true || quiet === quietPeriods || steadyNow() > deadlineMs) return
+    const periods = isComplete?.(results) === false ? MISSING_RESULT_PERIODS : Number(countsDuplicates)
+    if (quiet >= periods || steadyNow() > deadlineMs) return
     previous = current
-    await waitFor(() => false, settings.settleMs, settings.signal)
+    await deployment.within(settleMs, () => false)
+  }
+}
+
+/** Finds out where faults can be injected. They come after the first part of the input, so startup does not count. */
+function observe(events: readonly TracedEvent[]): Pick<Recording, 'points' | 'workMs'> {
+  const second = events.filter(({ kind }) => kind === 'input')[1]
+  const later = events.slice(events.findIndex((event) => event === second))
+  const working = later.slice(later.findIndex(({ kind }) => kind === 'read'))
+  const request = working.find(({ points }) => points !== undefined)
+  return {
+    points: [...new Set(later.flatMap(({ points = [] }) => points))],
+    workMs: request === undefined ? 0 : request.atMs - (working[0] as TracedEvent).atMs,
   }
 }

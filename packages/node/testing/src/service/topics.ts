@@ -1,6 +1,6 @@
 import { isUtf8 } from 'node:buffer'
 import { errorMessage, parseExactJson, partitionName } from '@millrace/base'
-import { type Format, partitionOfKey } from '@millrace/client'
+import { type Format, partitionOfKey, type ProducerRecord } from '@millrace/client'
 import type { TestCluster } from '../test-cluster.ts'
 import { encode, type TestRecord } from '../test-topics.ts'
 import { type CheckSettings, invalid } from './options.ts'
@@ -71,6 +71,19 @@ export class ServiceTopics {
         topic,
         some.map(({ keyText: _keyText, ...record }) => record),
       )
+  }
+
+  async writeAborted(records: readonly InputRecord[]): Promise<void> {
+    await using producer = this.cluster.client.producer({ transactionalId: 'millrace-service-check' })
+    const abort = new Error('the scenario aborts this transaction')
+    try {
+      await producer.transaction(async (transaction) => {
+        await transaction.sendAll(records.map(({ keyText: _keyText, ...record }) => record as ProducerRecord))
+        throw abort
+      })
+    } catch (error) {
+      if (error !== abort) throw error
+    }
   }
 
   /** Reads the committed records of the output topics. */

@@ -1,8 +1,8 @@
 // Each instance of the service has its own listener, so the port identifies a request's sender. A request first passes
 // `RequestHolds`, which may delay or drop it, and then the gateway that traces it. The trace therefore shows exactly
 // what the broker receives.
-import type { ByteStreams, Logger } from '@millrace/base'
-import type { FetchRequest, FetchResponse, ProduceRequest } from '@millrace/protocol'
+import { type ByteStreams, type ErrorCode, errorName, type Logger } from '@millrace/base'
+import type { FetchRequest, FetchResponse } from '@millrace/protocol'
 import type { ExtraListeners } from '../cluster-node.ts'
 import { type Hold, RequestHolds } from '../faults/holds.ts'
 import { type Interception, type Interceptor, withGateway } from '../imitation/gateway.ts'
@@ -12,7 +12,6 @@ import {
   deliveredRanges,
   fetchPositions,
   firstError,
-  produceRejection,
   type RequestSummary,
   summarize,
   type TopicName,
@@ -20,18 +19,19 @@ import {
 } from './requests.ts'
 
 /** Decides whether a request triggers a fault. */
-export type Trigger = (
-  request: Pick<RequestSummary, 'kind' | 'text'> & { readonly records?: readonly { readonly topic: string | null }[] },
-) => boolean
+export type Trigger = (request: RequestSummary) => boolean
 
 export interface TracedEvent extends ServiceEvent, RequestSummary {
   problem: string | null
 }
 
 /** A fault to inject into the next matching request. */
-interface Strike {
+export interface Strike {
   readonly trigger: Trigger
-  readonly effect: 'lose-response' | 'reject'
+  /** The error with which the request is rejected. Without one, it is applied and its response is lost. */
+  readonly error?: ErrorCode
+  /** How many requests are hit. Default 1. */
+  readonly times?: number
   /** Called when the fault is injected, before the service can notice it. */
   readonly onStruck: () => void
 }
@@ -47,6 +47,7 @@ const MAX_FETCH_WAIT_MS = 250
  * coordinator again and again, and a correct service appears stuck.
  */
 const RECOVERY_FETCH_WAIT_MS = 20
+const QUIET_MS = 200
 const MAX_EVENTS = 100_000
 
 /** Traces the requests of a service, and injects faults into them. */
@@ -59,6 +60,8 @@ export class Traffic implements ExtraListeners {
    * protocols, in which the broker sets the session timeout.
    */
   readonly timeouts = { sessionMs: 45_000, transactionMs: 0 }
+  /** Called when a fetch returns records. */
+  onRead: (() => void) | null = null
   private readonly fetched = new Set<string>()
   private readonly holds: readonly RequestHolds[]
   private readonly committed = new Set<string>()
@@ -110,8 +113,18 @@ export class Traffic implements ExtraListeners {
     })
   }
 
-  strikeOnce(strike: Strike): void {
+  arm(strike: Strike): void {
     this.strike = strike
+  }
+
+  disarm(): void {
+    this.strike = null
+  }
+
+  /** Whether the service has written output since the event with this index, and has been quiet for a moment. */
+  hasSettled(since: number): boolean {
+    const hasWritten = this.events.slice(since).some(({ kind, problem }) => kind === 'output' && problem === null)
+    return hasWritten && this.elapsedMs - (this.events.at(-1)?.atMs ?? 0) >= QUIET_MS
   }
 
   intercept(inner: ByteStreams, log: Logger): ByteStreams {
@@ -149,7 +162,9 @@ export class Traffic implements ExtraListeners {
           if (work.onResponse?.(response) === 'close') return 'close'
           if (api === 'ShareFetch' && firstError(response) === null) markFetched()
           const ranges = deliveredRanges(response as FetchResponse, positions, this.nameOf)
-          if (ranges.length > 0) this.note(instance, { kind: 'read', text: `${api} returns ${ranges.join(', ')}` })
+          if (ranges.length === 0) return 'pass'
+          this.onRead?.()
+          this.note(instance, { kind: 'read', text: `${api} returns ${ranges.join(', ')}` })
           return 'pass'
         },
       }
@@ -161,12 +176,9 @@ export class Traffic implements ExtraListeners {
     if (summary === null) return {}
     const event = this.note(instance, summary)
     const strike = this.strike?.trigger(summary) === true ? this.strike : null
-    if (strike?.effect === 'reject') {
-      this.fire(strike, event, 'rejected with TOPIC_AUTHORIZATION_FAILED')
-      return {
-        request: { ...(request as ProduceRequest), topicData: [] },
-        response: produceRejection(request as ProduceRequest),
-      }
+    if (strike?.error !== undefined) {
+      this.fire(strike, event, `rejected with ${errorName(strike.error)}`)
+      return { error: strike.error }
     }
     return {
       onResponse: (response) => {
@@ -182,7 +194,8 @@ export class Traffic implements ExtraListeners {
   }
 
   private fire(strike: Strike, event: TracedEvent, problem: string): void {
-    this.strike = null
+    const { times = 1 } = strike
+    this.strike = times > 1 ? { ...strike, times: times - 1 } : null
     event.problem = problem
     strike.onStruck()
   }

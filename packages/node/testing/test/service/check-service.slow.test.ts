@@ -78,6 +78,20 @@ it('finds a swallowed error', async () => {
   expect(outcomes(await check('swallowed', { scenarios: ['reject-output'] }))).toEqual(['reject-output failed'])
 })
 
+it.each<[string, string, RegExp, Partial<ServiceCheckOptions>?]>([
+  ['gives-up', 'reject-output-repeatedly', /lost record/],
+  ['dead-letters', 'reject-output', /passed: The service wrote 1 dead letter/, { topics: { 'failed-orders': {} } }],
+  ['in-background', 'retry-output', /reordered record/],
+  ['concurrent', 'retry-output-in-burst', /reordered record/],
+  ['commits-highest', 'kill-during-retry', /lost record/],
+  ['uncommitted', 'abort-input', /doubled record[^]*read_committed/, { guarantee: 'exactly-once' }],
+  ['', 'abort-input', /abort-input +passed\n/, { guarantee: 'exactly-once' }],
+  ['two-writes', 'kill-during-work', /lost effect/, { effects: 'ls "$MILLRACE_RUN_DIR"' }],
+])('judges the batch service "%s" in %s', async (bug, scenario, expected, options) => {
+  const command = [process.execPath, join(SERVICE, '../batch-service.cjs'), bug]
+  expect(formatServiceReport(await check(bug, { command, scenarios: [scenario], ...options }))).toMatch(expected)
+})
+
 it('finds a service that cannot start after a crash, and reports no record as lost', async () => {
   const { finding } = (await check('lock', { scenarios: ['kill-before-commit'] })).runs.at(-1) ?? {}
   expect(finding?.summary).toMatch(/exited with code 1, also after 5 restarts[^]*locked/)
@@ -96,8 +110,8 @@ it('does not pass a scenario that it could not exercise', async () => {
 
 it('does not pass a service that stalls before a default scenario', { timeout: 600_000 }, async () => {
   const report = await check('single')
-  expect(report.summary).toBe('The check is inconclusive: 6 scenarios passed; 3 were not exercised.')
-  expect(report.notes.join()).toContain('--scenario reject-output')
+  expect(report.summary).toBe('The check is inconclusive: 14 scenarios passed; 2 were not exercised.')
+  expect(outcomes(report)).toEqual(expect.arrayContaining(['reject-output passed', 'kill-after-output:audit passed']))
 })
 
 it.each<[Partial<ServiceCheckOptions>, RegExp]>([
@@ -107,6 +121,9 @@ it.each<[Partial<ServiceCheckOptions>, RegExp]>([
   [{ command: 'sleep 600', timeoutMs: 100 }, /did not connect to 127/],
   [{ reset: 'echo denied >&2; false' }, /--reset exited with code 1[^]*denied/],
   [{ outputs: ['invoice'] }, /invoice got no committed record. It wrote to invoices/],
+  [{ outputs: ['invoices', 'mails'], effects: 'date +%N' }, /but mails got no committed record/],
+  [{ inputs: {} }, /gets no input/],
+  [{ inputs: {}, drive: 'echo refused >&2; false', timeoutMs: 2_000 }, /did not accept step 1 of --drive/],
   [{ effects: 'echo old' }, /effects are the same/],
   [{ outputs: [] }, /nothing to compare/],
   [{ inputs: { orders: orders.slice(0, 2) } }, /The input has 2 records/],

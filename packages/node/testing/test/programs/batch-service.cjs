@@ -1,0 +1,35 @@
+// A test service that copies batches of `orders` to `invoices`. The command-line argument selects how it does that.
+const { mkdirSync } = require('node:fs')
+const { setTimeout: sleep } = require('node:timers/promises')
+const { Kafka, logLevel } = require('kafkajs')
+
+const mode = process.argv[2]
+const kafka = new Kafka({ brokers: [process.env.KAFKA_BROKERS], logLevel: logLevel.NOTHING })
+const producer = kafka.producer()
+const consumer = kafka.consumer({ groupId: 'billing', readUncommitted: mode === 'uncommitted' })
+consumer.on(consumer.events.CRASH, () => process.exit(1))
+
+const send = ({ key, value }, topic = 'invoices') => producer.send({ topic, messages: [{ key, value }] })
+const store = (name) => mkdirSync(`${process.env.MILLRACE_RUN_DIR}/${name}`, { recursive: true })
+
+const HANDLERS = {
+  'gives-up': (message) => send(message).catch(() => send(message).catch(() => undefined)),
+  'dead-letters': (message) => send(message).catch(() => send(message, 'failed-orders')),
+  'in-background': (message) => void send(message),
+  'commits-highest': async (message, { topic, partition }) => {
+    await send(message)
+    await consumer.commitOffsets([{ topic, partition, offset: String(Number(message.offset) + 1) }])
+  },
+  'two-writes': async (message) => {
+    if (store(`seen-${message.value}`)) await sleep(300).then(() => store(`charged-${message.value}`))
+    await send(message)
+  },
+}
+
+async function eachBatch({ batch }) {
+  const handle = (message) => (HANDLERS[mode] ? HANDLERS[mode](message, batch) : send(message))
+  if (mode === 'concurrent' || mode === 'commits-highest') await Promise.all(batch.messages.map(handle))
+  else for (const message of batch.messages) await handle(message)
+}
+
+void Promise.all([producer.connect(), consumer.subscribe({ topic: 'orders' })]).then(() => consumer.run({ eachBatch }))
