@@ -169,6 +169,7 @@ const APPLICATION_KINDS: readonly ApplicationKind[] = [
   'producer',
   'consumer',
   'queue',
+  'outbox',
   'send-back',
   'scheduler',
   'streams',
@@ -216,7 +217,7 @@ export function addAcl(program: Command): void {
       )
       .option('--dead-letter-topic <name>', 'with --for: the dead letter topic')
       .option('--retry-topic <name>', 'with --for: the topic of delayed retries, __retry.GROUP')
-      .option('--name <name>', 'with --for: the name of the streams application or connector')
+      .option('--name <name>', 'with --for: the name of the streams application, connector or outbox')
   forResource(acl.command('list'))
     .description('list all ACLs, those of a user, or those that apply to a resource')
     .action(async (options) => (await load()).listAcls(options))

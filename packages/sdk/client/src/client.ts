@@ -15,6 +15,8 @@ import type { WorkGroupOptions } from './group/work-group-options.ts'
 import { WorkGroup } from './group/work-group.ts'
 import { HealthMonitor, type HealthSource } from './health/monitor.ts'
 import { abortSignal, callback, check, validOrDefaults, withDefaults } from './options.ts'
+import type { OutboxOptions } from './outbox/options.ts'
+import { Outbox } from './outbox/outbox.ts'
 import { type CreateSocket, PROCESS, withCustomSockets } from './process-world.ts'
 import type { ProducerOptions } from './producer/options.ts'
 import { Producer } from './producer/producer.ts'
@@ -196,6 +198,22 @@ export class Client implements AsyncDisposable {
     const queue: Queue<K, V> = new Queue(this.cluster, options, () => this.consumers.delete(queue))
     this.consumers.add(queue)
     return queue
+  }
+
+  /**
+   * Creates a transactional outbox, which publishes records exactly once if a PostgreSQL transaction commits.
+   *
+   * @throws `MillraceError` CONFIG_INVALID for invalid options.
+   * @example
+   * const outbox = client.outbox({ name: 'billing-outbox', database: pool, value: json<Invoice>() })
+   * await pool.query(outbox.schema)
+   * await outbox.run()
+   */
+  outbox<K = Data, V = Data>(options: OutboxOptions<K, V>): Outbox<K, V> {
+    const whenClosed = (): void => void this.consumers.delete(outbox)
+    const outbox: Outbox<K, V> = new Outbox({ client: this, cluster: this.cluster, whenClosed }, options)
+    this.consumers.add(outbox)
+    return outbox
   }
 
   /**

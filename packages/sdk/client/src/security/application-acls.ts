@@ -11,6 +11,7 @@ export type ApplicationKind =
   | 'producer'
   | 'consumer'
   | 'queue'
+  | 'outbox'
   | 'send-back'
   | 'scheduler'
   | 'streams'
@@ -32,7 +33,7 @@ export interface Application {
   /** The user that the application authenticates as. A full principal, such as `Group:ops`, is also accepted. */
   readonly user: string
   readonly kind: ApplicationKind
-  /** The topics that the application reads. For `producer` and `send-back`, the topics that it writes. */
+  /** The topics that the application reads. For `producer`, `outbox` and `send-back`, the topics that it writes. */
   readonly topics?: readonly string[]
   /** The topics that a streams application reads with `app.table`. */
   readonly tables?: readonly string[]
@@ -46,7 +47,7 @@ export interface Application {
   readonly deadLetterTopic?: string
   /** The retry topic, if the application uses `retry.delays`. Get its name from `retryTopic(group)`. */
   readonly retryTopic?: string
-  /** The name of a streams application or a connector. */
+  /** The name of a streams application, a connector or an outbox. */
   readonly name?: string
 }
 
@@ -118,6 +119,15 @@ export const APPLICATION_ACLS: Readonly<Record<ApplicationKind, Row>> = {
       OUTPUTS,
       DEAD_LETTERS,
       ...RETRIES,
+    ],
+  },
+  outbox: {
+    description: 'an outbox relay',
+    required: ['name', 'topics'],
+    grants: [
+      ['topic', '{topics}', ['write'], 'Records'],
+      ['topic', '{name}', ['create', 'read', 'write', 'describe-configs'], 'Progress, and whether it expires'],
+      ['transactional-id', '{name}', ['write'], 'Transactions'],
     ],
   },
   'send-back': {

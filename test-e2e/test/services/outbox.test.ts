@@ -1,0 +1,167 @@
+import { setTimeout as sleep } from 'node:timers/promises'
+import { createClient, json, type Outbox, type OutboxDatabase } from '@millrace/client'
+import { createTestCluster, formatServiceReport, type TestCluster } from '@millrace/testing'
+import * as fc from 'fast-check'
+import { Pool, type PoolClient } from 'pg'
+import { afterAll, beforeAll, beforeEach, describe, expect, inject, it } from 'vitest'
+import { type DatabaseServer, startDatabase } from '../../../examples/shop/src/run/database.ts'
+import { checkWallet } from '../../src/faults/outbox/check.ts'
+import { HAS_DATABASE } from '../shop/run.ts'
+
+const POLL = { timeout: 60_000 }
+const name = 'billing-outbox'
+const topics = { events: { partitions: 2 } }
+const QUIET = { debug: () => undefined, info: () => undefined, warn: () => undefined, error: () => undefined }
+let server: DatabaseServer
+let pool: Pool
+
+const drained = (): Promise<void> => expect.poll(async () => (await pool.query('TABLE outbox')).rowCount, POLL).toBe(0)
+const published = async (cluster: TestCluster, count: number): Promise<unknown> =>
+  (await cluster.records('events', { count })).map(({ value }) => value)
+
+/** Writers with one open transaction for each key, so that rows commit out of order. */
+class Writers {
+  readonly committed: { readonly key: string; readonly value: string }[] = []
+  private readonly open = new Map<string, { readonly connection: PoolClient; readonly values: string[] }>()
+  private count = 0
+
+  async add(outbox: Outbox, key: string): Promise<void> {
+    const writer = this.open.get(key) ?? { connection: await pool.connect(), values: [] as string[] }
+    if (writer.values.length === 0) await writer.connection.query('BEGIN')
+    this.open.set(key, writer)
+    writer.values.push(String(++this.count))
+    await outbox.add(writer.connection, { topic: 'events', key, value: String(this.count) })
+  }
+
+  async end(key: string, how: 'COMMIT' | 'ROLLBACK'): Promise<void> {
+    const { connection, values = [] } = this.open.get(key) ?? {}
+    this.open.delete(key)
+    await connection?.query(how)
+    connection?.release()
+    if (how === 'COMMIT') this.committed.push(...values.map((value) => ({ key, value })))
+  }
+}
+
+/** A database whose statements fail before or after they run, or run late. */
+function faulty(faults: string[]): OutboxDatabase {
+  return {
+    async query(text, values) {
+      const fault = text.startsWith('WITH') ? undefined : faults.pop()
+      if (fault === 'late') await sleep(100)
+      if (fault === 'fail') throw new Error('the statement was lost')
+      const result = await pool.query(text, values)
+      if (fault === 'stale') await sleep(100)
+      if (fault === 'lose') throw new Error('the result was lost')
+      return result
+    },
+  }
+}
+
+const KEYS = ['a', 'b', 'c']
+const STEP = fc.record({
+  key: fc.constantFrom(...KEYS),
+  end: fc.constantFrom('COMMIT', 'COMMIT', 'ROLLBACK', null, null),
+  fault: fc.constantFrom('crash', 'expire', 'expire', 'reject', 'lose', null, null, null, null, null),
+  api: fc.constantFrom('Produce', 'EndTxn', 'InitProducerId'),
+})
+const DATABASE_FAULT = fc.constantFrom('late', 'stale', 'fail', 'lose', ...Array<string>(12).fill('none'))
+
+describe.skipIf(!HAS_DATABASE)('the outbox', () => {
+  beforeAll(async () => {
+    server = await startDatabase()
+    pool = new Pool({ connectionString: server.url })
+  })
+  beforeEach(() => pool.query('DROP SCHEMA public CASCADE; CREATE SCHEMA public'))
+  afterAll(() => pool.end().then(() => server.close()))
+
+  const seeds = Array.from({ length: 3 * inject('depth') }, (_, seed) => seed)
+  it.each(seeds)('publishes each committed row once and in order, under random faults (seed %i)', async (seed) => {
+    await using cluster = await createTestCluster({ topics })
+    await using client = createClient({ ...cluster.connection, logger: QUIET })
+    const database = faulty(fc.sample(DATABASE_FAULT, { seed, numRuns: 150, unbiased: true }))
+    const create = (): Outbox => client.outbox({ name, database, batchRows: 3, pollMs: 20, leaseMs: 300 })
+    const relays = [create(), create(), create()]
+    await Promise.all(relays.map(({ schema }) => pool.query(schema)))
+    const writers = new Writers()
+    for (const { key, end, fault, api } of fc.sample(STEP, { seed, numRuns: 120, unbiased: true })) {
+      for (const relay of relays) void relay.run()
+      await writers.add(relays[0] as Outbox, key)
+      if (end !== null) await writers.end(key, end)
+      await sleep(30)
+      if (fault === 'crash') await relays.splice(KEYS.indexOf(key), 1, create())[0]?.close({ timeoutMs: 0 })
+      if (fault === 'expire') await pool.query('UPDATE outbox_relay SET expires_at = now()')
+      if (fault === 'reject') cluster.reject(api, 'UNKNOWN_SERVER_ERROR')
+      if (fault === 'lose') cluster.loseResponse(api)
+    }
+    for (const key of KEYS) await writers.end(key, 'COMMIT')
+    await drained()
+    await client.close()
+    const records = await cluster.records('events', { count: writers.committed.length })
+    const byKey = (all: readonly { key: unknown; value: unknown }[]): unknown =>
+      KEYS.map((key) => all.filter((record) => record.key === key).map(({ value }) => value))
+    expect(byKey(records)).toEqual(byKey(writers.committed))
+  })
+
+  it('works with its ACLs alone, and publishes a new row that has the number of an old one', async () => {
+    await using cluster = await createTestCluster({ topics, secured: true })
+    const login = await cluster.addApplication({ user: 'billing', kind: 'outbox', name, topics: ['events'] })
+    await using client = createClient(login.connection)
+    for (const value of [{ id: 1 }, null]) {
+      await using outbox = client.outbox({ name, database: pool, table: 'public.outbox', value: json() })
+      await pool.query(`${outbox.schema}; TRUNCATE outbox RESTART IDENTITY`)
+      await outbox.add(pool, { topic: 'events', key: 'ä\\', value, headers: { type: 'paid' } })
+      void outbox.run()
+      await drained()
+    }
+    const headers = [{ key: 'event-id' }, { key: 'type' }]
+    expect(await cluster.records('events', { count: 2 })).toMatchObject([
+      { key: 'ä\\', value: '{"id":1}', headers },
+      { value: null },
+    ])
+  })
+
+  it('names a row that cannot be published, and continues when it is repaired', async () => {
+    await using cluster = await createTestCluster({ topics: { events: { configs: { 'cleanup.policy': 'compact' } } } })
+    const outbox = cluster.client.outbox({ name, database: pool })
+    await pool.query(outbox.schema)
+    await expect(outbox.add(pool, { topic: 'events', value: 'x'.repeat(1_000_001) })).rejects.toThrow('record_size')
+    await expect(outbox.add(pool, { topic: 'events', value: '', partition: 1 } as never)).rejects.toThrow('partition')
+    await pool.query(
+      `INSERT INTO outbox (topic, key, value, headers) VALUES ('events', 'a', '1', '{"n":1}'), ('events', NULL, '2', NULL)`,
+    )
+    void outbox.run()
+    await expect.poll(() => outbox.health().reason, POLL).toContain('Row 3 cannot be published')
+    expect(outbox.health()).toMatchObject({ ready: false, live: true })
+    await pool.query("UPDATE outbox SET key = 'a'")
+    await expect.poll(() => outbox.health().ready, POLL).toBe(true)
+    expect(await published(cluster, 2)).toEqual(['1', '2'])
+  })
+
+  it('does not publish a row again that it cannot delete', async () => {
+    await using cluster = await createTestCluster({ topics })
+    const outbox = cluster.client.outbox({ name, database: pool })
+    await pool.query(`${outbox.schema}; CREATE RULE keep AS ON DELETE TO outbox DO INSTEAD NOTHING`)
+    await outbox.add(pool, { topic: 'events', value: '1' })
+    void outbox.run()
+    await expect.poll(() => outbox.health().reason, POLL).toContain('still in the table')
+    await pool.query('DROP RULE keep ON outbox')
+    await drained()
+    expect(await published(cluster, 1)).toEqual(['1'])
+  })
+
+  it('refuses the name of an ordinary topic, and a second name for its table', async () => {
+    await using cluster = await createTestCluster({ topics })
+    const outbox = cluster.client.outbox({ name: 'events', database: pool })
+    await pool.query(outbox.schema)
+    await expect(outbox.run()).rejects.toThrow('not compacted')
+    expect(outbox.health().live).toBe(false)
+    await expect(cluster.client.outbox({ name, database: pool }).run()).rejects.toThrow('belongs to the outbox events')
+  })
+
+  it('lets the example pass the scenarios that a naive outbox fails', async () => {
+    const example = await checkWallet('example', server.url, { scenarios: ['kill-after-output', 'kill-after-commit'] })
+    expect(formatServiceReport(example)).toContain('The service passed 3 scenarios.')
+    const naive = await checkWallet('naive', server.url, { scenarios: ['kill-after-output'] })
+    expect(formatServiceReport(naive)).toContain('doubled record')
+  })
+})
