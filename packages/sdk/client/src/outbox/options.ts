@@ -24,7 +24,7 @@ export interface OutboxOptions<K = Data, V = Data> extends RecordFormats<K, V> {
   readonly name: string
   /** The pool that the relay uses. It runs single statements, and never holds a connection or a lock between them. */
   readonly database: OutboxDatabase
-  /** The table, optionally with its schema. The lease is in a second table, with the suffix `_relay`. Default `outbox`. */
+  /** The table, optionally with its schema. The table of the lease adds the suffix `_relay`. Default `outbox`. */
   readonly table?: string
   /** How often an idle relay looks for rows. Default 100 ms. */
   readonly pollMs?: number
