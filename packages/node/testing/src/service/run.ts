@@ -176,8 +176,10 @@ async function finish(context: RunContext, { fault, isComplete }: RunPlan): Prom
 async function settle(context: RunContext, isComplete: RunPlan['isComplete']): Promise<void> {
   const { settings, topics, commands, deployment, feed, traffic } = context
   const { settleMs, timeoutMs, guarantee, effects } = settings
-  const countsDuplicates = isComplete === undefined || guarantee === 'exactly-once' || effects !== undefined
-  const deadlineMs = steadyNow() + timeoutMs + MISSING_RESULT_PERIODS * settleMs
+  const countsDuplicates = guarantee === 'exactly-once' || effects !== undefined
+  // The first run cannot know whether results are missing. It relies on the commits, which a driver's input lacks.
+  const missingPeriods = isComplete === undefined && settings.drive === undefined ? 1 : MISSING_RESULT_PERIODS
+  const deadlineMs = steadyNow() + timeoutMs + missingPeriods * settleMs
   let previous: readonly string[] | null = null
   for (let quiet = 0; ;) {
     await deployment.until(feed.pendingFetches)
@@ -189,7 +191,7 @@ async function settle(context: RunContext, isComplete: RunPlan['isComplete']): P
     const results = [...(await topics.read()), ...(await commands.effects().catch(() => []))]
     const current = results.map((result) => JSON.stringify(result)).sort()
     quiet = isDeepStrictEqual(current, previous) ? quiet + 1 : 0
-    const periods = isComplete?.(results) === false ? MISSING_RESULT_PERIODS : Number(countsDuplicates)
+    const periods = isComplete?.(results) === true ? Number(countsDuplicates) : missingPeriods
     if (quiet >= periods || steadyNow() > deadlineMs) return
     previous = current
     await deployment.within(settleMs, () => false)
