@@ -1,0 +1,205 @@
+// Laws that hold for every application. They compare runs with each other, or a step's results with its input, so they
+// need no model that predicts the results of untidy input. Each law yields its violations.
+import { json, text } from '@millrace/client'
+import { drawProgram } from './operators.ts'
+import type { Flow, Program, Value } from './program.ts'
+import { type Arrival, DAY_MS, drawInput, KEYS, LONG, type Result, Run, START } from './run.ts'
+
+type Law = (program: Program) => AsyncGenerator<string>
+
+const UNTIDY = { disorderMs: 15_000 }
+const CACHED = { cacheBytes: 1 << 24 }
+
+function* differences(what: string, a: readonly string[], b: readonly string[]): Generator<string> {
+  const [left, right] = [a.toSorted(), b.toSorted()]
+  const at = [...left, undefined].findIndex((line, index) => line !== right[index])
+  if (at >= 0) yield `${what}: ${a.length} and ${b.length} results, first difference ${left[at]} and ${right[at]}`
+}
+
+function* compare(flows: readonly Flow[], a: Run, b: Run, ignoredKey?: string): Generator<string> {
+  const lines = (run: Run, name: string): string[] =>
+    run
+      .read(`out-${name}`)
+      .filter(({ key }) => key !== ignoredKey)
+      .map(({ key, value, timestamp }) => `[${timestamp - START} ${key} ${value?.id} ${value?.x}]`)
+  for (const { name } of flows) yield* differences(name, lines(a, name), lines(b, name))
+}
+
+function exactFlows({ flows }: Program): Flow[] {
+  return flows.filter(({ isRacy }) => !isRacy)
+}
+
+/** Follows some records with a changed copy, which arrives at the same time and so moves no watermark. */
+function withCopies({ random }: Program, input: readonly Arrival[], change: (value: Value) => Partial<Arrival>) {
+  return input.flatMap((arrival) =>
+    arrival.value !== null && random.chance(0.3) ? [arrival, { ...arrival, ...change(arrival.value as Value) }] : arrival,
+  )
+}
+
+function idsIn(results: readonly Result[]): Set<string | undefined> {
+  return new Set(results.flatMap(({ value }) => [value?.id, ...(value?.of ?? [])]))
+}
+
+/** Finds the records that have a partner in a stream-stream join, although neither is late and no pair has them. */
+function* lostMatches(run: Run, { name, inputs, within }: Flow): Generator<string> {
+  if (within === undefined) return
+  const late = idsIn(run.read(`late-${name}`))
+  const matched = new Set(run.read(`out-${name}`).flatMap(({ value }) => value?.of ?? []))
+  const [lefts = [], rights = []] = inputs.map((input) =>
+    run.read(`out-${input.name}`).filter(({ key, value }) => key !== null && !late.has(value?.id)),
+  )
+  for (const left of lefts)
+    for (const right of rights) {
+      const [ms, ids] = [right.timestamp - left.timestamp, [left, right].map(({ value }) => value?.id ?? '')]
+      if (left.key === right.key && ms >= -within.before && ms <= within.after && !ids.some((id) => matched.has(id)))
+        yield `${name}: ${ids.join(' and ')} are neither joined nor late`
+    }
+}
+
+function refersTo(buffers: ReadonlySet<ArrayBufferLike>, root: unknown): boolean {
+  const reached = new Set([root])
+  for (const value of reached)
+    if (ArrayBuffer.isView(value)) {
+      if (buffers.has(value.buffer)) return true
+    } else if (typeof value === 'object' && value !== null)
+      for (const part of value instanceof Map ? value.values() : Object.values(value)) reached.add(part)
+  return false
+}
+
+export const LAWS: Readonly<Record<string, Law>> = {
+  async *'partitioning does not change the result'(program) {
+    const input = drawInput(program)
+    const spread = await new Run(program, { partitions: 3 }).finish(input)
+    yield* compare(exactFlows(program), await new Run(program).finish(input), spread)
+  },
+
+  async *'every input is accounted for'(program) {
+    const run = await new Run(program, { partitions: program.random.pick([1, 1, 3]) }).finish(drawInput(program, UNTIDY))
+    for (const error of run.errors) yield `a valid record fails: ${error.message}`
+    for (const flow of program.flows) {
+      const { name, keeps = [] } = flow
+      const found = idsIn([...run.read(`out-${name}`), ...run.read(`late-${name}`)])
+      const missing = keeps.flatMap((input) => run.read(`out-${input.name}`)).filter(({ value }) => !found.has(value?.id))
+      const { late: _, ...skips } = run.worker.counters(name)
+      const counted = Object.values(skips).reduce((sum, count) => sum + count, 0)
+      if (missing.length > counted) yield `${name}: ${missing.length - counted} records vanish, as ${missing[0]?.text}`
+      yield* lostMatches(run, flow)
+    }
+  },
+
+  async *'an undecodable record harms only itself'(program) {
+    const input = drawInput(program, UNTIDY)
+    const dirty = withCopies(program, input, () => ({ value: program.random.pick(['', '{"id":', '\0']) }))
+    const run = await new Run(program).finish(dirty)
+    if (run.errors.length !== dirty.length - input.length) yield `${run.errors.length} errors are reported`
+    yield* compare(program.flows, await new Run(program).finish(input), run)
+  },
+
+  async *'a throwing function harms no other key'(program) {
+    const input = drawInput(program)
+    const dirty = withCopies(program, input, (value) => ({
+      key: 'bad',
+      value: { ...value, ref: 'bad', bad: program.random.pick(program.flows).name },
+    }))
+    yield* compare(exactFlows(program), await new Run(program).finish(input), await new Run(program).finish(dirty), 'bad')
+  },
+
+  async *'a row that has failed leaves no trace once it is replaced'(program) {
+    const tables = program.tables.filter(({ hasHistory }) => !hasHistory)
+    if (tables.length === 0) return
+    const input = drawInput(program)
+    const dirty = input.flatMap((arrival) => {
+      const value = { id: 'bad', ref: program.random.pick(KEYS), x: 1, bad: program.random.pick(tables).name }
+      return program.random.chance(0.5) ? [{ ...arrival, value }, arrival] : arrival
+    })
+    const [clean, run] = [await new Run(program).send(input), await new Run(program).send(dirty)]
+    // The headers of a join's row are those of its last change, which a replaced row can also cause.
+    if (program.lines.includes('(reads headers)') && tables.some(({ inputs }) => inputs.length > 1)) return
+    for (const { name } of tables) yield* differences(name, clean.rows(`out-${name}`), run.rows(`out-${name}`))
+  },
+
+  async *'an absurd time harms no other key'(program) {
+    const input = drawInput(program)
+    const timestamp = program.random.pick([START + 400 * DAY_MS, 1000 * START])
+    const dirty = withCopies(program, input, (value) => ({ key: 'bad', value: { ...value, ref: 'bad' }, timestamp }))
+    yield* compare(exactFlows(program), await new Run(program).finish(input), await new Run(program).finish(dirty), 'bad')
+  },
+
+  async *'an absurd time does not pass to the results of other records'(program) {
+    const input = drawInput(program)
+    const timestamp = START + program.random.pick([0.2, 400, 1e6]) * DAY_MS
+    const run = await new Run(program).send(withCopies(program, input.slice(0, 20), () => ({ timestamp })))
+    const flows = exactFlows(program).filter(({ isTimed }) => !isTimed)
+    const count = ({ name }: Flow): number => run.read(`out-${name}`).filter((row) => row.timestamp >= timestamp).length
+    const before = flows.map(count)
+    await run.send(input.slice(20))
+    for (const [at, flow] of flows.entries()) if (count(flow) !== before[at]) yield `${flow.name}: the time sticks`
+  },
+
+  async *'an evicted cache changes nothing'(program) {
+    const input = drawInput(program, UNTIDY)
+    yield* compare(program.flows, await new Run(program, CACHED).finish(input), await new Run(program).finish(input))
+  },
+
+  async *'a restart changes nothing'(program) {
+    const input = drawInput(program, { length: 25 })
+    const restarted = await new Run(program, { restarts: true }).finish(input)
+    yield* compare(exactFlows(program), await new Run(program, CACHED).finish(input), restarted)
+  },
+
+  async *'a lookup finds what the table has emitted'(program) {
+    const tables = program.tables.filter(({ isRacy }) => !isRacy)
+    if (tables.length === 0) return
+    const input = drawInput(program, UNTIDY)
+    const { now } = input.at(-1) as Arrival
+    const probes = tables.flatMap(({ name, data }) => {
+      const topic = { name: `probe-${name}`, key: data.origin.key, isTable: false }
+      const stream = program.app.stream(topic.name, { key: topic.key })
+      stream.join(topic.name, data, {}, (_, row) => row).to(`found-${name}`, json(), { key: text })
+      return KEYS.map((key) => ({ topic, key, value: '?', now, timestamp: now, header: 0 }))
+    })
+    const run = await new Run(program).send([...input, ...probes])
+    for (const { name } of tables) yield* differences(name, run.rows(`out-${name}`), run.rows(`found-${name}`))
+  },
+
+  async *'what passes through unchanged keeps its bytes'(program) {
+    const run = await new Run(program).finish(drawInput(program, UNTIDY))
+    // A value with the field `raw` has changed its format.
+    const isRounded = ({ text: json }: Result): boolean => /"long"(?!.*"raw")/.test(json) && !json.includes(LONG)
+    for (const { name } of program.flows)
+      if ([...run.read(`out-${name}`), ...run.read(`late-${name}`)].some(isRounded)) yield `${name}: a number is rounded`
+  },
+
+  async *'state follows what is live'(program) {
+    const { random, topics, app } = program
+    const keys = Array.from({ length: random.chance(0.1) ? random.int(30, 150) : 3 }, (_, at) => `k${at}`)
+    const run = new Run(program, CACHED)
+    const stores = app.topology().parts.flatMap((part) => part.stores.map(({ name }) => name))
+    const sizes: number[][] = []
+    // Every round updates the same keys, after the short windows of the last round have closed.
+    for (let round = 0; round < 12; round++) {
+      const now = START + round * 120_000
+      const update = (key: string) => ({ key, value: { id: key, ref: key, x: 1 }, now, timestamp: now, header: 1 })
+      await run.send(topics.flatMap((topic) => keys.map((key) => ({ topic, ...update(key) }))))
+      sizes.push(stores.map((store) => run.worker.entries(store).reduce((sum, [, { value }]) => sum + value.length, 0)))
+    }
+    for (const [at, store] of stores.entries()) {
+      const [a = 0, b = 0, c = 0] = [3, 7, 11].map((round) => sizes[round]?.[at])
+      if (a > 0 && b > 1.6 * a && c > 1.35 * b) yield `${store} grows with ${keys.length} keys: ${a}, ${b}, ${c} bytes`
+    }
+  },
+
+  async *'memory follows what is live'(program) {
+    const run = await new Run(program, CACHED).send(drawInput(program, UNTIDY))
+    for (const { task } of run.worker['tasks'])
+      for (const [name, store] of task['stores'])
+        if (refersTo(run.batches, store)) yield `${name} keeps a fetched batch in memory`
+  },
+}
+
+/** Returns the first violation of a law by the program of a seed, with that program, or null. */
+export async function findViolation(law: string, seed: number): Promise<string | null> {
+  const program = drawProgram(seed)
+  for await (const violation of (LAWS[law] as Law)(program)) return `${violation}${program.lines.join(' ')}`
+  return null
+}
