@@ -39,10 +39,12 @@ export function predict<V, P>(
   checkOptions('stream.predict', PREDICT, options)
   const call: AsyncCalls['call'] = async (rows) => {
     const values = rows.map((row) => row.value as V)
-    const predictions = await model(values)
-    if (predictions.length !== values.length)
-      throw new TypeError(`the model returned ${predictions.length} results for ${values.length} values`)
-    return predictions.map((prediction, index) => merge(values[index] as V, prediction))
+    const result = model(values)
+    // Copy the predictions at once. A model may reuse its buffer, and the `map` of a typed array yields only numbers.
+    const predictions = Array.from('then' in result ? await result : result)
+    if (predictions.length !== rows.length)
+      throw new TypeError(`the model returned ${predictions.length} results for ${rows.length} values`)
+    return predictions.map((prediction, index) => merge(rows[index]?.value as V, prediction))
   }
   return asyncStep(call, options, options)
 }
