@@ -62,7 +62,7 @@ export class AggregateOperator {
     if ((key === null || !hasOld) && isIncomplete(row, context)) return
     totals.expire(key, row.timestamp)
     const { value: before, timestamp: time } = totals.entry(key)
-    const timestamp = Math.max(row.timestamp, time)
+    const timestamp = context.resultTime(row.timestamp, time)
     const left = !hasOld || before === undefined ? before : this.without(before, row, removed)
     let after = left
     try {

@@ -81,7 +81,7 @@ export function fixedWindows(step: WindowStep, bounds: WindowBounds): OperatorFa
         isLate = false
         try {
           const after = combined.add(before, row.value)
-          const timestamp = Math.max(time, row.timestamp)
+          const timestamp = context.resultTime(row.timestamp, time)
           if (before === undefined) setTimer(end, row.key)
           states.set(at, after, timestamp)
           if (step.emit === 'onChange') emitResult(at, after, { timestamp, headers: row.headers })

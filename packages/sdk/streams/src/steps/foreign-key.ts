@@ -178,7 +178,7 @@ export function respond(store: string, right: Side): OperatorFactory {
     }
     const current = (key: unknown, time: number): Row => {
       const { value = null, timestamp } = lookup(key)
-      return new Row(key, value, { timestamp: Math.max(timestamp, time), headers: NO_HEADERS })
+      return new Row(key, value, { timestamp: context.resultTime(time, timestamp), headers: NO_HEADERS })
     }
     const subscribers = new Subscribers(context, store, (of, time) => sender(of, current(keys.decode(of), time)))
     const rows = new EmittedRows(context, {
@@ -238,7 +238,7 @@ export function resolve({ name: store, keyOf, kind, merge, left: { table }, righ
       if (refersTo.of !== of) return
       // Use the left row's timestamp if it is later than the response's. Otherwise the new result could have an older
       // timestamp than the result that it replaces, and a downstream `asOf` join would see the two in the wrong order.
-      const source = { timestamp: Math.max(row.timestamp, timestamp), headers: row.headers }
+      const source = { timestamp: context.resultTime(row.timestamp, timestamp), headers: row.headers }
       change(new Row(row.key, null, source), () => {
         if (value !== null) return merge(left, values.decode(value))
         return kind === 'left' ? merge(left, null) : null

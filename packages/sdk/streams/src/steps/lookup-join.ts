@@ -62,7 +62,7 @@ export function tableJoin({ left, right, kind, merge }: TablePair, store: string
       emitComputed(emit, {
         row,
         wasEmitted: () => wasEmitted,
-        timestamp: now.timestamp,
+        timestamp: context.resultTime(row.timestamp, now.timestamp),
         oldTimestamp: before.timestamp,
         compute: () => joinValues(now.left, now.right, { kind, merge }),
         computeOld: () => joinValues(before.left, before.right, { kind, merge }),

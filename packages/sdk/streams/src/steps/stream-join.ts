@@ -120,7 +120,7 @@ export class StreamJoinOperator {
   private emitPair(row: Row, side: SideName, match: Item<unknown> | null): void {
     const other = match === null ? null : match.value
     const { merge } = this.join
-    const timestamp = Math.max(row.timestamp, match?.time ?? row.timestamp)
+    const timestamp = this.context.resultTime(row.timestamp, match?.time ?? row.timestamp)
     try {
       const value = side === 'left' ? merge(row.value, other) : merge(other, row.value)
       this.emit(new Row(row.key, value, { timestamp, headers: row.headers, value: row.value, bytes: row.bytes }))

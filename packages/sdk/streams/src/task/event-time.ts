@@ -28,6 +28,17 @@ export function isPlausible(time: number, realTime: number): boolean {
   return time <= realTime + DAY_MS
 }
 
+/** The default of `message.timestamp.after.max.ms`. */
+const MAX_AHEAD_MS = 3_600_000
+
+/**
+ * Returns the timestamp of a result that combines a record with stored data. It is the later of their times, unless the
+ * stored one is so far in the future that topics reject it. One wrong date would otherwise fail all results of its key.
+ */
+export function resultTime(own: number, stored: number, realTime: number): number {
+  return stored > own && stored <= realTime + MAX_AHEAD_MS ? stored : own
+}
+
 /**
  * Restores a stored watermark. An implausible one is discarded, because it came from a wrong clock and would make every
  * record late.

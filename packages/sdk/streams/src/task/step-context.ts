@@ -65,6 +65,8 @@ export interface StepContext {
   nextTimer(): number
   /** Whether an event time is plausible (not far in the future), by the same rule that watermarks use. */
   isPlausible(time: number): boolean
+  /** Returns the timestamp of a result that combines a record with stored data. See `resultTime`. */
+  resultTime(own: number, stored: number): number
   /** Returns the input record being processed, to be stored with a buffered row. Returns null while timers fire. */
   input(): ConsumedRecord | null
   /**

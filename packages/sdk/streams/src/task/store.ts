@@ -25,6 +25,7 @@ export interface Store<K, V> {
 
 export interface StoreEntry<V> {
   readonly value: V | undefined
+  /** The event time of the value. It is -Infinity for a missing key, even if the cache still knows its deletion. */
   readonly timestamp: number
 }
 
@@ -115,6 +116,8 @@ interface Entry<K, V> extends StoreEntry<V> {
   readonly key: K
   value: V | undefined
   timestamp: number
+  /** The timestamp of the last change, for its changelog record. */
+  changedAt: number
   isDirty: boolean
   /** Whether the database has the key, or will have it once the current commit is written. */
   isStored: boolean
@@ -297,7 +300,7 @@ export class TaskStore<K, V> implements Store<K, V> {
   }
 
   private take(entry: Entry<K, V>): StoreChange {
-    const change = this.encode(entry.key, entry.value, entry.timestamp)
+    const change = this.encode(entry.key, entry.value, entry.changedAt)
     const bytes = entryBytes(change)
     this.recent.bytes += bytes - entry.bytes
     entry.bytes = bytes
@@ -320,7 +323,8 @@ export class TaskStore<K, V> implements Store<K, V> {
     if (this.checks) this.check(entry, value)
     if (this.freezes) freeze(value)
     entry.value = value
-    entry.timestamp = timestamp
+    entry.timestamp = value === undefined ? -Infinity : timestamp
+    entry.changedAt = timestamp
     if (entry.isDirty) return
     entry.isDirty = true
     this.dirty.push(entry)
@@ -354,7 +358,8 @@ export class TaskStore<K, V> implements Store<K, V> {
     if (this.freezes) freeze(value)
     const bytes = ENTRY_BYTES + encoded.length + (stored?.value.length ?? 0)
     const isStored = stored !== undefined
-    return { key, value, timestamp: stored?.timestamp ?? -Infinity, isDirty: false, isStored, bytes, checked: null }
+    const timestamp = stored?.timestamp ?? -Infinity
+    return { key, value, timestamp, changedAt: timestamp, isDirty: false, isStored, bytes, checked: null }
   }
 }
 

@@ -3,7 +3,7 @@ import type { Receive, SinkNode, StepNode } from '../graph/node.ts'
 import { changelogTopic } from '../graph/topology.ts'
 import type { Row } from '../row.ts'
 import { Changes } from './changes.ts'
-import { type Clock, finite, isPlausible, type Marker, type StepWatermark } from './event-time.ts'
+import { type Clock, finite, isPlausible, type Marker, resultTime, type StepWatermark } from './event-time.ts'
 import { FanOut } from './fan-out.ts'
 import { followedBy, Jobs } from './jobs.ts'
 import { KeyScan } from './key-scan.ts'
@@ -316,6 +316,7 @@ export class Task {
       safeWatermark: () => timers.safeWatermark,
       nextTimer: () => timers.next('event'),
       isPlausible: (time) => isPlausible(time, this.clock.realTime),
+      resultTime: (own, stored) => resultTime(own, stored, this.clock.realTime),
       wallClock: () => this.wallClock,
       gracePeriods: gracePeriods ?? [node.lateMs ?? 0],
       input: () => errors.input,
