@@ -23,10 +23,7 @@ export interface StreamJoin extends Join {
 /** The match status of a stored record, kept in its `mark`. */
 const WAITING = 0
 const DONE = 1
-/**
- * Marks a record that was emitted as unmatched because its join window closed while the inputs were idle. Such a record
- * must not be matched afterwards.
- */
+/** Marks a record that was emitted as unmatched. Such a record must not be matched afterwards. */
 const ALONE = 2
 
 type SideName = 'left' | 'right'
@@ -54,6 +51,8 @@ export class StreamJoinOperator {
    * lists.
    */
   private readonly spanMs: number
+  /** How long a record is kept: until the join window of its last possible partner has closed. */
+  private readonly keptMs: number
 
   constructor(context: StepContext, join: StreamJoin) {
     const { stores, beforeMs, afterMs, kind } = join
@@ -63,14 +62,15 @@ export class StreamJoinOperator {
     })
     this.context = context
     this.join = join
-    this.spanMs = Math.max(1000, beforeMs + afterMs)
+    this.keptMs = beforeMs + afterMs
+    this.spanMs = Math.max(1000, this.keptMs)
     this.sides = {
       left: { ...side('left', stores[0]), beforeMs, afterMs, isOuter: kind !== 'inner' },
       right: { ...side('right', stores[1]), beforeMs: afterMs, afterMs: beforeMs, isOuter: kind === 'outer' },
     }
     this.setTimer = closingTimers(context, {
       ...join,
-      onEnd: (end, key, isPast) => this.emitUnmatched(end, key, isPast ? DONE : ALONE),
+      onEnd: (end, key) => this.emitUnmatched(end, key),
       onPast: (end, key) => this.clear(end, key),
     })
     this.emit = context.output()
@@ -84,33 +84,39 @@ export class StreamJoinOperator {
     // A record without a key never has a match.
     if (key === null && value !== null && isOuter) return this.emitPair(row, side, null)
     if (isIncomplete(row, this.context)) return
-    const isLate = time + afterMs < this.context.watermark()
+    const watermark = this.context.watermark()
+    const isClosed = time + afterMs < watermark
     const matches = this.visitMatches(row, side, time - beforeMs, time + afterMs)
-    const hasMatch = matches.length > 0
+    const hasMatch = matches !== null && matches.length > 0
+    // A record that has missed its partners, or may have, is late rather than unmatched.
+    const isLate = matches === null || (isClosed && !hasMatch)
     if (hasMatch) this.context.emitEach(row, matches, emitMatch)
-    // A late record without a match goes to the `late` output instead of being emitted as unmatched, because it may
-    // have had matches that have since expired.
-    if (isLate) return hasMatch ? undefined : forwardLate(this.context, this.late, row)
+    if (isLate) forwardLate(this.context, this.late, row)
+    if ((isLate && isClosed) || time + this.keptMs < watermark) return
     const start = this.startOf(time)
-    if (records.add(key, start, { time, value, mark: hasMatch ? DONE : WAITING }))
-      this.setTimer(this.expiry(start, side), key)
-    if (isOuter && !hasMatch) this.setTimer(time + afterMs + 1, key)
+    const mark = hasMatch || isLate ? DONE : WAITING
+    if (records.add(key, start, { time, value, mark })) this.setTimer(start + this.spanMs + this.keptMs, key)
+    if (isOuter && mark === WAITING) this.setTimer(time + afterMs + 1, key)
   }
 
-  private visitMatches(row: Row, side: SideName, from: number, to: number): Item<unknown>[] {
+  /** Returns a row's matches, or null if it has partners, but all of them have been given up as unmatched. */
+  private visitMatches(row: Row, side: SideName, from: number, to: number): Item<unknown>[] | null {
     const other = this.sides[side === 'left' ? 'right' : 'left']
-    // Ignore the other side's records whose join window has closed, even if they are still stored. They may already
-    // have been emitted as unmatched.
-    const oldest = Math.max(from, this.context.watermark() - other.afterMs)
+    const watermark = this.context.watermark()
+    // A row whose own join window has closed meets only the records whose windows are still open.
+    const oldest = to < watermark ? Math.max(from, watermark - other.afterMs) : from
     const matches: Item<unknown>[] = []
+    let hasMissed = false
     const visit = (item: Item<unknown>): Item<unknown> | void => {
-      if (item.time < oldest || item.time > to || item.mark === ALONE) return undefined
+      if (item.time < oldest || item.time > to) return undefined
+      const isWaiting = other.isOuter && item.mark === WAITING
+      if (item.mark === ALONE || (isWaiting && item.time + other.afterMs < watermark)) return void (hasMissed = true)
       matches.push(item)
-      return other.isOuter && item.mark === WAITING ? { ...item, mark: DONE } : undefined
+      return isWaiting ? { ...item, mark: DONE } : undefined
     }
     for (let start = this.startOf(from); start <= to; start += this.spanMs) other.records.visit(row.key, start, visit)
     if (matches.length > 1) matches.sort((a, b) => a.time - b.time)
-    return matches
+    return hasMissed && matches.length === 0 ? null : matches
   }
 
   /**
@@ -129,7 +135,7 @@ export class StreamJoinOperator {
     }
   }
 
-  private emitUnmatched(end: number, key: unknown, mark: number): void {
+  private emitUnmatched(end: number, key: unknown): void {
     for (const name of ['left', 'right'] as const) {
       const { records, afterMs, isOuter } = this.sides[name]
       const time = end - afterMs - 1
@@ -137,7 +143,7 @@ export class StreamJoinOperator {
       records.visit(key, this.startOf(time), (item) => {
         if (item.time > time || item.mark !== WAITING) return undefined
         this.emitPair(new Row(key, item.value, { timestamp: item.time, headers: NO_HEADERS }), name, null)
-        return { ...item, mark }
+        return { ...item, mark: ALONE }
       })
     }
   }
@@ -145,14 +151,13 @@ export class StreamJoinOperator {
   /** Deletes the lists whose records can no longer match. */
   private clear(end: number, key: unknown): void {
     for (const { records, afterMs } of Object.values(this.sides)) {
-      const start = end - afterMs - this.spanMs
+      const start = end - this.keptMs - this.spanMs
       if (this.startOf(start) === start) records.clear(key, start, start)
+      // Earlier releases set a list's timer for the end of its join windows, which is too early.
+      const early = end - afterMs - this.spanMs
+      if (early > start && this.startOf(early) === early && records.has(key, early))
+        this.setTimer(early + this.spanMs + this.keptMs, key)
     }
-  }
-
-  /** Returns when a list expires: the time after which only late records could match its items. */
-  private expiry(start: number, side: SideName): number {
-    return start + this.spanMs + this.sides[side].afterMs
   }
 
   private startOf(time: number): number {

@@ -32,6 +32,10 @@ export class Lists<K, T> {
     this.store = store
   }
 
+  has(key: K, start: number): boolean {
+    return this.store.get({ key, start, part: 0 }) !== undefined
+  }
+
   /** Appends an item, and returns whether it is the first in its list. */
   add(key: K, start: number, item: Item<T>): boolean {
     const head = this.store.get({ key, start, part: 0 })
