@@ -109,8 +109,10 @@ export function expiringStore<K, V>(
       const own = context.isPlausible(time) ? time : context.wallClock()
       // Keep the later of the two timestamps, so that an out-of-order record does not make its key expire sooner.
       const timestamp = before !== undefined && context.isPlausible(last) ? Math.max(own, last) : own
-      const timer = before === undefined ? undefined : timerTimes.get(key)
-      if (timer === undefined || timer > timestamp + ttlMs + 1) setTimer(key, timestamp)
+      const timer = timerTimes.get(key) ?? Infinity
+      // A deleted key keeps its timer, which serves the next value too, unless it is already due.
+      const isSpent = before === undefined && timer <= Math.max(timestamp, context.watermark())
+      if (isSpent || timer > timestamp + ttlMs + 1) setTimer(key, timestamp)
       entries.set(key, value, timestamp)
     },
   }

@@ -69,9 +69,9 @@ export class HeldRows {
     this.context.load(this.context.scan<PartKey>(this.store).each(found))
   }
 
-  /** Whether any rows are buffered for this key. */
-  has(key: unknown): boolean {
-    return this.keys.size > 0 && this.keys.has(this.context.keyId(key))
+  /** Whether any rows are buffered for this key until this time. */
+  has(key: unknown, time: number): boolean {
+    return this.keys.size > 0 && this.lists.has(key, time)
   }
 
   /** Whether a row must wait because its key has buffered rows with the same or an earlier timestamp. */

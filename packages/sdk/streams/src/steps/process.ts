@@ -65,8 +65,15 @@ export interface ProcessStep {
   readonly onTimer: (name: string, context: ProcessContext) => Iterable<unknown> | void
 }
 
+interface Timer {
+  readonly at: number
+  readonly clock: ProgramClock
+  /** The part of the queue's list that has this timer. Default: 0. */
+  readonly part?: number
+}
+
 /** The timers of a key by name. */
-export type TimerTimes = Readonly<Record<string, { readonly at: number; readonly clock: ProgramClock }>>
+export type TimerTimes = Readonly<Record<string, Timer>>
 
 /**
  * Limits how many timers of one key may fire at the same timestamp. Timers that keep setting each other would block the
@@ -135,12 +142,9 @@ export class ProcessOperator implements ProcessContext {
         const at = Math.ceil(time)
         const { [name]: before, ...others } = this.times.get(this.key) ?? {}
         if (before?.at === at && before.clock === clock) return
-        this.queues[clock].set(at, this.key)
-        this.times.set(this.key, { ...others, [name]: { at, clock } }, this.timestamp)
-        // Remove the old timer from the queue. Otherwise each rescheduling would leave a stale entry in the store.
-        const isShared = Object.values(others).some((other) => other.at === before?.at && other.clock === before.clock)
-        if (before !== undefined && !isShared && !this.held.has(this.key))
-          this.queues[before.clock].forget(before.at, this.key)
+        const timer = findSimultaneous(others, { at, clock }) ?? this.enqueue(at, clock)
+        this.times.set(this.key, { ...others, [name]: timer }, this.timestamp)
+        if (before !== undefined) this.dequeue(before, others)
       },
       clear: (name) => this.forget(name),
     }
@@ -220,7 +224,7 @@ export class ProcessOperator implements ProcessContext {
    * still contain timers that were rescheduled or cleared.
    */
   private fireTimers(clock: ProgramClock, time: number, key: unknown): void {
-    const isDue = ([, timer]: [string, TimerTimes[string]]): boolean => timer.clock === clock && timer.at === time
+    const isDue = ([, timer]: [string, Timer]): boolean => timer.clock === clock && timer.at === time
     // Loop, because a timer's callback can set another timer for the same time.
     for (let count = 1; ; count++) {
       const due = Object.entries(this.times.get(key) ?? {}).find(isDue)
@@ -241,10 +245,22 @@ export class ProcessOperator implements ProcessContext {
     }
   }
 
+  private enqueue(at: number, clock: ProgramClock): Timer {
+    const part = this.queues[clock].setCancellable(at, this.key)
+    return part === 0 ? { at, clock } : { at, clock, part }
+  }
+
+  /** Removes a timer from its queue, unless another timer or a buffered row of the key needs the same entry. */
+  private dequeue(timer: Timer, others: TimerTimes): void {
+    if (findSimultaneous(others, timer) === undefined && !this.held.has(this.key, timer.at))
+      this.queues[timer.clock].forget(timer.at, this.key, timer.part ?? 0)
+  }
+
   private forget(name: string): void {
     const times = this.times.get(this.key) ?? {}
-    if (times[name] === undefined) return
-    const { [name]: _, ...others } = times
+    const { [name]: timer, ...others } = times
+    if (timer === undefined) return
+    this.dequeue(timer, others)
     if (Object.keys(others).length === 0) this.times.delete(this.key, this.timestamp)
     else this.times.set(this.key, others, this.timestamp)
   }
@@ -259,4 +275,8 @@ export class ProcessOperator implements ProcessContext {
       delete: () => store.delete(this.key, this.timestamp),
     }
   }
+}
+
+function findSimultaneous(timers: TimerTimes, { at, clock }: Timer): Timer | undefined {
+  return Object.values(timers).find((other) => other.at === at && other.clock === clock)
 }

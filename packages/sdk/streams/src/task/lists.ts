@@ -55,14 +55,20 @@ export class Lists<K, T> {
     return false
   }
 
-  /** Removes matching items. Lists with more than one part are left alone, because searching them would be too slow. */
-  remove(key: K, start: number, isGone: (item: Item<T>) => boolean): void {
-    const at = { key, start, part: 0 }
-    const { value: head, timestamp } = this.store.entry(at)
-    if (head === undefined || head.last > 0) return
-    const items = head.items.filter((item) => !isGone(item))
-    if (items.length === 0) this.store.delete(at, timestamp)
-    else if (items.length < head.items.length) this.store.set(at, { items, last: 0 }, timestamp)
+  /** Removes the matching items from one part of a list, and deletes what becomes empty. */
+  remove(at: PartKey<K>, isGone: (item: Item<T>) => boolean): void {
+    const { value: chunk, timestamp } = this.store.entry(at)
+    const items = chunk?.items.filter((item) => !isGone(item)) ?? []
+    if (chunk === undefined || items.length === chunk.items.length) return
+    if (items.length > 0 || at.part === 0) this.store.set(at, { items, last: chunk.last }, timestamp)
+    else this.store.delete(at, timestamp)
+    if (items.length > 0) return
+    const first = { ...at, part: 0 }
+    const head = this.store.get(first) ?? { items, last: 0 }
+    let { last } = head
+    while (last > 0 && this.store.get({ ...at, part: last }) === undefined) last--
+    if (last === 0 && head.items.length === 0) this.store.delete(first, timestamp)
+    else if (last < head.last) this.store.set(first, { items: head.items, last }, timestamp)
   }
 
   /** Calls `visit` with each item in insertion order. If `visit` returns an item, it replaces the visited one. */

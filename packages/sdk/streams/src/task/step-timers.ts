@@ -80,7 +80,8 @@ export class StepTimers {
     this.queues[clock].push(queue)
     return {
       set: (time, key, mark) => queue.set(time + shiftMs, key, mark),
-      forget: (time, key) => queue.forget(time + shiftMs, key),
+      setCancellable: (time, key) => queue.setCancellable(time + shiftMs, key),
+      forget: (time, key, part) => queue.forget(time + shiftMs, key, part),
     }
   }
 

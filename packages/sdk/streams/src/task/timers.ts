@@ -27,8 +27,10 @@ export type OnTimer = (time: number, key: unknown, mark: number) => void
 export interface Timers {
   /** Sets a timer. `mark` is an integer below 256 (default 0) that is passed back to the step when the timer fires. */
   set(time: number, key: unknown, mark?: number): void
-  /** Cancels a timer on a best-effort basis. It may still fire. */
-  forget(time: number, key: unknown): void
+  /** Sets a timer that can be cancelled, and returns the part of its list in which it is stored. */
+  setCancellable(time: number, key: unknown): number
+  /** Cancels a timer. It may still fire if it is due within a second. */
+  forget(time: number, key: unknown, part: number): void
 }
 
 /** The store for the timers of a step whose keys have this format. */
@@ -117,11 +119,17 @@ export class TimerQueue implements Timers {
     else this.buckets.add(start)
   }
 
-  forget(time: number, key: unknown): void {
+  setCancellable(time: number, key: unknown): number {
+    this.set(time, key)
+    return this.lastPart(Math.floor(time / BUCKET_MS) * BUCKET_MS)
+  }
+
+  forget(time: number, key: unknown, part: number): void {
     const start = Math.floor(time / BUCKET_MS) * BUCKET_MS
     if (this.open.has(start)) return
     const id = this.keyId(key)
-    this.lists.remove(this.clock, start, (item) => item.time === time && this.keyId(item.value) === id)
+    const isKey = (other: unknown): boolean => (typeof key === 'string' ? other === key : this.keyId(other) === id)
+    this.lists.remove({ key: this.clock, start, part }, (item) => item.time === time && isKey(item.value))
   }
 
   /** Calls `onTimer` for all timers up to `now`, in timestamp order, and once for each time, key and mark. */
