@@ -2,6 +2,7 @@ import { errorMessage } from '@millrace/base'
 import type { Format, FormatContext } from '@millrace/client'
 import { SmallJson } from '../json/small-json.ts'
 import type { KeyCodec } from './keys.ts'
+import { withOwnBytes } from './own-bytes.ts'
 import { asBytes, INTERNAL_BYTES, NO_LIMITS, RefusedError, sizeRefusal, type TopicLimits } from './topic-limits.ts'
 
 /**
@@ -305,9 +306,7 @@ export class TaskStore<K, V> implements Store<K, V> {
     this.recent.bytes += bytes - entry.bytes
     entry.bytes = bytes
     entry.isStored = change.value !== null
-    // If the value is raw bytes, cache a copy. The original is a view into a fetched batch, and would keep that whole
-    // batch in memory.
-    if (change.value !== null && change.value === entry.value) entry.value = Buffer.from(change.value) as V
+    entry.value = withOwnBytes(entry.value, bytes)
     return change
   }
 
@@ -351,8 +350,9 @@ export class TaskStore<K, V> implements Store<K, V> {
     return { store, key, value: bytes, timestamp, order }
   }
 
-  private committed(key: K): Entry<K, V> {
-    const encoded = this.spec.keys.encode(key, this.context.key)
+  private committed(given: K): Entry<K, V> {
+    const encoded = this.spec.keys.encode(given, this.context.key)
+    const key = withOwnBytes(given, encoded.length)
     const stored = this.readCommitted(encoded)
     const value = stored === undefined ? undefined : this.spec.value.decode(stored.value, this.context.value)
     if (this.freezes) freeze(value)
