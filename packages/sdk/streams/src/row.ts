@@ -1,4 +1,5 @@
 import type { RecordHeader } from '@millrace/client'
+import { copyDigits } from './json/long-integers.ts'
 
 /** A record as the functions of an application see it. */
 export interface StreamRecord<K = unknown, V = unknown> {
@@ -63,6 +64,7 @@ export class Row<K = unknown, V = unknown> implements StreamRecord<K, V> {
     if (typeof this.value !== 'object' || this.value === null) return this
     const { timestamp, headers, bytes, before } = this
     const value = deepCopy(this.value, new Map())
+    copyDigits(this.value, value)
     return new Row(this.key, value, { timestamp, headers, value, bytes }, before)
   }
 

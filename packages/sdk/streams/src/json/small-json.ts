@@ -1,4 +1,5 @@
-import { type Format, json, type PlainFormat } from '@millrace/client'
+import { type Format, type FormatContext, json, type PlainFormat } from '@millrace/client'
+import { originalBytes, rememberDigits } from './long-integers.ts'
 import { objectReader, type Read, readScalar } from './reader.ts'
 import { SMALL_BYTES, writeSmall } from './writer.ts'
 
@@ -18,13 +19,22 @@ export class SmallJson implements PlainFormat<unknown> {
   private readonly readers: Read[] = []
   private skippedReads = 0
   private skippedWrites = 0
+  private readonly keepsDigits: boolean
 
-  /** Replaces `json()` with a new `SmallJson`, and returns any other format unchanged. */
-  static for<T>(format: Format<T>): Format<T> {
-    return format === json() ? (new SmallJson() as Format<T>) : format
+  /** With `keepsDigits`, decoded values keep their long integers even if they are stored. */
+  constructor({ keepsDigits = true } = {}) {
+    this.keepsDigits = keepsDigits
   }
 
-  encode(value: unknown): Uint8Array {
+  /** Replaces `json()` with a new `SmallJson`, and returns any other format unchanged. */
+  static for<T>(format: Format<T>, options?: { readonly keepsDigits: boolean }): Format<T> {
+    return format === json() ? (new SmallJson(options) as Format<T>) : format
+  }
+
+  encode(value: unknown, context?: FormatContext): Uint8Array {
+    // Equal keys must have equal bytes, wherever they come from.
+    const original = context?.part === 'value' ? originalBytes(value) : undefined
+    if (original !== undefined) return original
     if (this.skippedWrites > 0 && this.skippedWrites-- > 0) return json().encode(value)
     const bytes = writeSmall(value)
     if (bytes === undefined) this.skippedWrites = BACKOFF
@@ -32,13 +42,19 @@ export class SmallJson implements PlainFormat<unknown> {
   }
 
   decode(bytes: Uint8Array): unknown {
-    if (bytes.length > SMALL_BYTES || (this.skippedReads > 0 && this.skippedReads-- > 0)) return json().decode(bytes)
+    if (bytes.length > SMALL_BYTES || (this.skippedReads > 0 && this.skippedReads-- > 0)) return this.parse(bytes)
     const known = bytes[0] === 0x7b ? this.readObject(bytes) : readScalar(bytes)
     if (known !== undefined) return known
-    const value = json().decode(bytes)
+    const value = this.parse(bytes)
     const read = this.readers.length < MAX_SHAPES && isFlat(value) ? objectReader(Object.keys(value)) : undefined
     if (read === undefined || this.readers.includes(read)) this.skippedReads = BACKOFF
     else this.readers.push(read)
+    return value
+  }
+
+  private parse(bytes: Uint8Array): unknown {
+    const value = json().decode(bytes)
+    if (this.keepsDigits) rememberDigits(value, bytes)
     return value
   }
 

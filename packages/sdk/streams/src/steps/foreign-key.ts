@@ -1,4 +1,5 @@
 import type { OperatorFactory } from '../graph/node.ts'
+import { SmallJson } from '../json/small-json.ts'
 import { NO_HEADERS, OldValue, refusePromise, Row } from '../row.ts'
 import type { StepContext } from '../task/step-context.ts'
 import type { Format, FormatContext } from '@millrace/client'
@@ -63,7 +64,7 @@ export interface TextFormat<T> {
 }
 
 export function asText<T>(given: Format<T>, context: FormatContext): TextFormat<T> {
-  const format = forState(given)
+  const format = SmallJson.for(forState(given))
   return {
     encode: (value) => Buffer.from(format.encode(value, context)).toString('base64'),
     decode: (text) => format.decode(Buffer.from(text, 'base64'), context),

@@ -1,6 +1,7 @@
 import type { ConsumedRecord, Format, RecordHeader } from '@millrace/client'
+import { SmallJson } from '../json/small-json.ts'
 import { Row } from '../row.ts'
-import { encodeAsRead, JSON_FORMAT } from '../task/as-read.ts'
+import { encodeAsRead, isJson } from '../task/as-read.ts'
 import type { PartKey } from '../task/keys.ts'
 import { Lists, listStore } from '../task/lists.ts'
 import { extendedJson, forState } from '../task/state-format.ts'
@@ -22,7 +23,7 @@ interface Held {
  * the buffered rows stay in the store until a newer release runs the task again.
  */
 export function heldStore(name: string, key: Format<unknown>, value: Format<unknown>): StoreSpec {
-  const format = forState(value)
+  const format = SmallJson.for(forState(value))
   const held: Format<Held> = {
     encode: ({ value: given, bytes: read = null, ...row }, context) =>
       extendedJson.encode({ ...row, value: given === null ? null : encodeAsRead(given, format, { read, context }) }),
@@ -30,7 +31,7 @@ export function heldStore(name: string, key: Format<unknown>, value: Format<unkn
       const row = extendedJson.decode(encoded) as Held
       const bytes = row.value as Uint8Array | null
       const value = bytes === null ? null : format.decode(bytes, context)
-      return { ...row, value, bytes: format === JSON_FORMAT ? bytes : null }
+      return { ...row, value, bytes: isJson(format) ? bytes : null }
     },
   }
   return { ...listStore(name, key, held), isAdded: true, writeOrder: 'last' }

@@ -56,7 +56,8 @@ export class Source {
     // waiting for that commit.
     const timeoutMs = node.at === 'arrival' ? ARRIVAL_IDLE_MS + 2 * commitMs : Math.max(idleMs, 2 * commitMs)
     const options = { now, idleMs: timeoutMs, times: times?.[node.name] ?? {} }
-    this.node = { ...node, key: SmallJson.for(node.key), value: SmallJson.for(node.value) }
+    const value = SmallJson.for(node.value, { keepsDigits: subTopology.stores.length > 0 })
+    this.node = { ...node, key: SmallJson.for(node.key), value }
     this.keepMs = node.role === 'repartition' ? -Infinity : maxRetention(node, subTopology)
     this.watermark =
       node.role === 'repartition'
