@@ -78,6 +78,11 @@ export class Row<K = unknown, V = unknown> implements StreamRecord<K, V> {
     return (this.before instanceof OldValue ? this.before.wasEmitted?.() : undefined) ?? this.old !== null
   }
 
+  /** Whether the key's previous row was lost (see `isLost`), so that output topics may still have an older value. */
+  get wasLost(): boolean {
+    return this.old === null && this.hadValue
+  }
+
   /**
    * The key's value before this change. It may be recomputed with the current user functions, so it can differ from
    * what an earlier application version emitted. A step that must retract exactly what it emitted uses `EmittedRows`

@@ -2,7 +2,7 @@ import { type Format, json } from '@millrace/client'
 import { NO_HEADERS, Row } from '../row.ts'
 import { plainKeys } from '../task/keys.ts'
 import type { StepContext } from '../task/step-context.ts'
-import type { Store, StoreSpec } from '../task/store.ts'
+import type { Store, StoreEntry, StoreSpec } from '../task/store.ts'
 import { timerStore } from '../task/timers.ts'
 
 /** A time to live for the entries of a store, in event time. */
@@ -33,7 +33,7 @@ export function expiresAt(context: StepContext, { timers, ttlMs }: Expiry, key: 
 }
 
 /** Called with the key and the value of an entry that has expired. */
-export type OnExpired = (key: unknown, value: unknown, time: number) => void
+export type OnExpired = (key: unknown, entry: StoreEntry<unknown>, time: number) => void
 
 /**
  * How long an entry must be past its TTL before `expire` removes it. This gives the entry's timer a chance to remove it
@@ -74,7 +74,7 @@ export function expiringStore<K, V>(
     const { value, timestamp } = entries.entry(key)
     if (value === undefined || timestamp + ttlMs >= time) return
     entries.delete(key, time)
-    context.changes.during({ store, key, value, timestamp }, () => onExpired?.(key, value, time))
+    context.changes.during({ store, key, value, timestamp }, () => onExpired?.(key, { value, timestamp }, time))
   }
   const timerTimes = context.store<unknown, number>(`${expiry.timers}-times`)
   const setTimer = (key: unknown, timestamp: number): void => {

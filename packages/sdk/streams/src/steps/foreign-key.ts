@@ -22,6 +22,8 @@ import { emitChange, orNothing, type ReadableTable, StoredRecord } from './table
 /** A message with which a left key subscribes to a right key, or unsubscribes. */
 export interface Subscription extends Subscriber {
   readonly isOver: boolean
+  /** See `Row.wasLost`. The response repeats it, because a row without a match then needs a tombstone. */
+  readonly wasLost?: true
   /**
    * The foreign key in Base64. It is set only if the foreign key could not be encoded as the key of the subscription
    * record.
@@ -47,6 +49,7 @@ export function withoutKey(rightKeys: TextFormat<unknown>): (unsent: Row) => Pic
 export interface SubscriptionResponse {
   readonly of: string
   readonly value: string | null
+  readonly wasLost?: true
 }
 
 /**
@@ -129,9 +132,9 @@ export function subscribe({ name, keyOf, kind, merge, left, right }: ForeignKeyJ
     const { partition } = context
     const reference = references(context, keyOf, right.keys)
     const encode = (key: unknown): string => left.keys.encode(key) || EMPTY_KEY
-    const send = (row: Row, [, , to]: Referrer, { from, isOver }: Pick<Subscription, 'from' | 'isOver'>): void => {
+    const send = (row: Row, [, , to]: Referrer, message: Omit<Subscription, 'partition'>): void => {
       if (to !== undefined)
-        emit(new Row(right.keys.decode(to), { from, partition, isOver } satisfies Subscription, row))
+        emit(new Row(right.keys.decode(to), { ...message, partition } satisfies Subscription, row))
     }
     const rows = new EmittedRows<Referrer>(context, {
       table: left.table,
@@ -152,7 +155,8 @@ export function subscribe({ name, keyOf, kind, merge, left, right }: ForeignKeyJ
         if (before !== null)
           for (const from of new Set([before[0], encode(row.key)]))
             if (from !== after?.[0] || before[2] !== after[2]) send(row, before, { from, isOver: true })
-        if (after !== null) send(row, after, { from: after[0], isOver: false })
+        if (after === null) return
+        send(row, after, { from: after[0], isOver: false, ...(before === null && row.wasLost && { wasLost: true }) })
       },
       corrected: (row, [from]) => context.receiver(name)(new Row(left.keys.decode(from), row.value, row), 1),
     })
@@ -166,12 +170,12 @@ export function respond(store: string, right: Side): OperatorFactory {
   return (context) => {
     const lookup = table.read(context)
     const emit = context.output()
-    const sender = (of: string, row: Row): Send => {
+    const sender = (of: string, row: Row, wasLost?: true): Send => {
       let response: SubscriptionResponse | undefined
       return (to) => {
         if (response === undefined) {
           const { value, error } = orNothing(() => (row.value === null ? null : values.encode(row.value)))
-          response = { of, value }
+          response = wasLost ? { of, value, wasLost } : { of, value }
           if (error !== undefined) context.failed(error.cause, row)
         }
         emit(new Row(to, response, row))
@@ -193,15 +197,18 @@ export function respond(store: string, right: Side): OperatorFactory {
     })
     return (row, input) => {
       if (input === 1) return rows.receive(row)
-      const { refused, isOver, ...subscriber } = row.value as Subscription
+      const { refused, isOver, wasLost, ...subscriber } = row.value as Subscription
       const of = keys.encode(context.equalKey(refused === undefined ? row.key : keys.decode(refused)))
-      if (refused !== undefined) return sender(of, new Row(null, null, row))(subscriber)
+      if (refused !== undefined) return sender(of, new Row(null, null, row), wasLost)(subscriber)
       if (isOver) return subscribers.remove(of, subscriber.from, row.timestamp)
       subscribers.add(of, subscriber, row.timestamp)
-      sender(of, current(row.key, row.timestamp))(subscriber)
+      sender(of, current(row.key, row.timestamp), wasLost)(subscriber)
     }
   }
 }
+
+/** The old value of a row for which `wasLost` is true. */
+const LOST = new OldValue<null>(() => null, -Infinity, () => true)
 
 /**
  * Joins the right side's responses (input 0) with the left table (input 1). The results must be stored, because the
@@ -223,15 +230,20 @@ export function resolve({ name: store, keyOf, kind, merge, left: { table }, righ
         return joined
       })
       if (value === null) results.delete(row.key, row.timestamp)
-      const result = new Row(row.key, value, row, new OldValue(() => old ?? null, timestamp))
+      const hadValue = (): boolean => old !== undefined || row.wasLost
+      const result = new Row(row.key, value, row, new OldValue(() => old ?? null, timestamp, hadValue))
       context.changes.during({ store, key: row.key, value: old, timestamp }, () => emitChange(emit, result))
       if (error !== undefined) throw error.cause
     }
     return (row, input) => {
       if (input === 0) context.expireJoined(row.key, row.timestamp)
+      const lost = input === 0 && (row.value as SubscriptionResponse).wasLost ? LOST : null
       const { value: left = null, timestamp } = input === 1 ? row : lookup(row.key)
       // Ignore an error here, because the `subscribe` step has already reported it.
       const refersTo = orNothing(() => reference(left)).value
+      // If the response is outdated, the row that it was meant for must still be deleted.
+      if (lost !== null && refersTo?.of !== (row.value as SubscriptionResponse).of && results.get(row.key) === undefined)
+        change(new Row(row.key, null, row, lost), () => null)
       // A row without a foreign key will receive no response, so update its result now.
       if (refersTo === null) return change(row, () => (left !== null && kind === 'left' ? merge(left, null) : null))
       if (input === 1) return
@@ -240,7 +252,7 @@ export function resolve({ name: store, keyOf, kind, merge, left: { table }, righ
       // Use the left row's timestamp if it is later than the response's. Otherwise the new result could have an older
       // timestamp than the result that it replaces, and a downstream `asOf` join would see the two in the wrong order.
       const source = { timestamp: context.resultTime(row.timestamp, timestamp), headers: row.headers }
-      change(new Row(row.key, null, source), () => {
+      change(new Row(row.key, null, source, lost), () => {
         if (value !== null) return merge(left, values.decode(value))
         return kind === 'left' ? merge(left, null) : null
       })

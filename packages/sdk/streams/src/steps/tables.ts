@@ -27,9 +27,9 @@ export interface ReadableTable {
 
 export type TableFunction = RecordFunction<unknown, unknown, unknown>
 
-/** Emits a change, unless both the old and the new value are null. */
+/** Emits a change, unless it deletes a key that had no value. */
 export function emitChange(emit: (row: Row) => void, change: Row): void {
-  if (change.value !== null || change.old !== null) emit(change)
+  if (change.value !== null || change.hadValue) emit(change)
 }
 
 interface Computed extends Partial<Pick<Row, 'timestamp' | 'oldTimestamp'>> {
@@ -88,7 +88,9 @@ export function storeTable(store: string, expiry: Expiry | null = null): Operato
       const { value: old, timestamp } = values.entry(row.key)
       if (row.value === null) values.delete(row.key, row.timestamp)
       else values.set(row.key, row.value, row.timestamp)
-      const change = new Row(row.key, row.value, row, new OldValue(() => old ?? null, timestamp))
+      // A lost row is a deletion here, because the store could not tell later that its tombstone is outstanding.
+      const source = row.isLost ? { timestamp: row.timestamp, headers: row.headers } : row
+      const change = new Row(row.key, row.value, source, new OldValue(() => old ?? null, timestamp))
       context.changes.during({ store, key: row.key, value: old, timestamp }, () => emitChange(emit, change))
     }
   }
@@ -96,7 +98,10 @@ export function storeTable(store: string, expiry: Expiry | null = null): Operato
 
 /** Notifies the steps downstream of a table that an entry has expired. */
 export function emitDeletion(emit: (row: Row) => void, result = (value: unknown): unknown => value): OnExpired {
-  return (key, value, timestamp) => emit(new Row(key, null, { timestamp, headers: NO_HEADERS }, result(value)))
+  return (key, entry, timestamp) => {
+    const old = new OldValue(() => result(entry.value), entry.timestamp, () => true)
+    emit(new Row(key, null, { timestamp, headers: NO_HEADERS }, old))
+  }
 }
 
 export function readStore<K, V>(store: string, expiry: Expiry | null = null): TableReader<K, V> {
