@@ -18,6 +18,14 @@ export type RecordFunction<K, V, R> = (value: V, record: StreamRecord<K, V>) => 
 
 export const NO_HEADERS: readonly RecordHeader[] = Object.freeze([])
 
+/** What a table stores beside a value. */
+export interface StoredDetails {
+  /** The event time of the value. It is -Infinity for a missing key, even if the cache still knows its deletion. */
+  readonly timestamp: number
+  /** The headers of the value, or undefined if they were not stored. See `StoreSpec.keepsHeaders`. */
+  readonly headers?: readonly RecordHeader[] | undefined
+}
+
 /** What a row inherits from the row that it is derived from. */
 export interface RowSource extends Pick<StreamRecord, 'timestamp' | 'headers'> {
   readonly isLost?: boolean
@@ -71,6 +79,11 @@ export class Row<K = unknown, V = unknown> implements StreamRecord<K, V> {
   /** Event time of the old value. */
   get oldTimestamp(): number {
     return this.before instanceof OldValue ? this.before.timestamp : this.timestamp
+  }
+
+  /** The headers of the old value, if its table has stored them. */
+  get oldHeaders(): readonly RecordHeader[] | undefined {
+    return this.before instanceof OldValue ? this.before.headers : undefined
   }
 
   /** Whether an earlier value of this key may have been emitted downstream. */
@@ -137,15 +150,17 @@ export function refusePromise(value: unknown, what: string): void {
 export class OldValue<V> {
   readonly compute: () => V | null
   readonly timestamp: number
+  readonly headers: readonly RecordHeader[] | undefined
   /**
    * Returns whether the previous value was emitted downstream. If this function is undefined, the value counts as
    * emitted when `compute` returns something other than null.
    */
   readonly wasEmitted: (() => boolean) | undefined
 
-  constructor(compute: () => V | null, timestamp: number, wasEmitted?: () => boolean) {
+  constructor(compute: () => V | null, { timestamp, headers }: StoredDetails, wasEmitted?: () => boolean) {
     this.wasEmitted = wasEmitted
     this.compute = compute
+    this.headers = headers
     this.timestamp = timestamp
   }
 }

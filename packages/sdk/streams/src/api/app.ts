@@ -121,7 +121,7 @@ export class App {
     const inputs = [this.source(topic, 'global', { ...formats, at: 'timestamp' })]
     const stores = [{ ...tableStore(topic, formats), source: topic }]
     const input = this.builder.step({ type: 'globalTable', name: topic, inputs, stores, create: storeTable(topic) })
-    return new GlobalTable({ ...AS_READ, ...formats, input, read: readStore(topic), reads: [topic] })
+    return new GlobalTable({ ...AS_READ, ...formats, input, read: readStore(topic), reads: [topic], rowStore: topic })
   }
 
   /**

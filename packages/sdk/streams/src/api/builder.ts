@@ -29,6 +29,8 @@ export interface TableOrigin<K, V> extends Origin<K, V> {
   readonly read: TableReader<K, V>
   /** The stores that `read` needs. */
   readonly reads: readonly string[]
+  /** The store that has an entry for each row, and can keep its headers. */
+  readonly rowStore: string
 }
 
 export type KeyOption<K> = { readonly key: Format<K> }
@@ -79,6 +81,14 @@ export class Builder {
     const at = this.nodes.findIndex((node) => node.name === name)
     const step = this.nodes[at] as StepNode
     this.nodes[at] = { ...step, stores: [...step.stores, store] }
+  }
+
+  /** Makes a store keep the headers of its values, on behalf of a downstream step. */
+  keepHeaders(name: string): void {
+    const at = this.nodes.findIndex((node) => storesOf(node).some((store) => store.name === name))
+    const step = this.nodes[at] as StepNode
+    const stores = step.stores.map((store) => (store.name === name ? { ...store, keepsHeaders: true } : store))
+    this.nodes[at] = { ...step, stores }
   }
 
   /** Reserves a store's name, and rejects a duplicate. Store names are derived from step names, so they can collide. */

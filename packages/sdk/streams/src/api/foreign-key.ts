@@ -68,7 +68,7 @@ export function joinForeignKey(
     settings: { kind, by: 'foreign key' },
     create: resolve(join),
   })
-  return { ...left, input, value: json(), read: readStore(name), reads: [name] }
+  return { ...left, input, value: json(), read: readStore(name), reads: [name], rowStore: name }
 }
 
 /**

@@ -168,7 +168,7 @@ export function joinTables(
   }
   const create = tableJoin(pair, store.name)
   const input = builder.step({ type: 'join', name, inputs, stores: [store], reads, settings: { kind }, create })
-  return { ...left, input, value: json(), read: readJoined(pair), reads }
+  return { ...left, input, value: json(), read: readJoined(pair, store.name), reads, rowStore: store.name }
 }
 
 export function joinAsOf<K, V, W>(

@@ -63,7 +63,7 @@ export function storedTable<K, V>(
     settings: ttl === undefined ? {} : { ttl },
     create: storeTable(name, expiry),
   })
-  return { ...source, input, read: readStore(name, expiry), reads: [name] }
+  return { ...source, input, read: readStore(name, expiry), reads: [name], rowStore: name }
 }
 
 /** A table with the aggregates of each key. */
@@ -86,7 +86,12 @@ export function aggregatedTable<K, R>(
     create: (context) => new AggregateOperator(context, name, combined, expiry).receive,
   })
   const read = readMapped(readStore<K, States>(name, expiry), (states) => result(states))
-  return { ...source, key, value: json<R>(), input, read, reads: [name] }
+  return { ...source, key, value: json<R>(), input, read, reads: [name], rowStore: name }
+}
+
+/** Whether a function takes the record as a parameter. Its `length` does not count rest and default parameters. */
+function mayReadHeaders(given: (value: never, record: never) => unknown): boolean {
+  return given.length > 1 || /^[^)=]*(\.\.\.|=[^>])|\barguments\b/.test(String(given))
 }
 
 export function mappedTable<K, V, R>(
@@ -94,6 +99,7 @@ export function mappedTable<K, V, R>(
   table: TableOrigin<K, V>,
   change: RecordFunction<K, V, R>,
 ): TableOrigin<K, R> {
+  if (mayReadHeaders(change)) builder.keepHeaders(table.rowStore)
   const input = builder.step({ type: 'map', inputs: [table.input], create: mapTable(change as TableFunction) })
   return { ...table, input, value: json<R>(), read: readMapped(table.read, change) }
 }
@@ -104,6 +110,7 @@ export function filteredTable<K, V>(
   keep: RecordFunction<K, V, boolean>,
 ): TableOrigin<K, V> {
   const select: RecordFunction<K, V, V | null> = (value, record) => (isTrue(keep(value, record)) ? value : null)
+  if (mayReadHeaders(keep)) builder.keepHeaders(table.rowStore)
   const [base = ''] = table.reads
   const store = builder.uniqueName(`${base}-left-out`).replace(' ', '-')
   const filter = { table, store, select, id: digest(String(keep)) } as TableFilter
@@ -124,6 +131,7 @@ export function groupedTable<K, V, G>(
   table: TableOrigin<K, V>,
   { selectKey, options }: { readonly selectKey: RecordFunction<K, V, G>; readonly options: KeyOption<G> | undefined },
 ): AggregateGroups<G> {
+  if (mayReadHeaders(selectKey)) builder.keepHeaders(table.rowStore)
   const groupings: Grouping[] = []
   const step = { table, selectKey, key: options?.key ?? text, value: table.value, groupings } as GroupBy
   const origin = builder.rekey('groupBy', table, groupBy(step), options)

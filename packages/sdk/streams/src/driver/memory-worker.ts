@@ -197,10 +197,10 @@ function range(count: number): number[] {
 function commit(running: RunningTask): void {
   const { changes, times } = running.task.commit()
   running.times = times
-  for (const { store, key, value, timestamp } of changes) {
+  for (const { store, key, value, timestamp, rowHeaders } of changes) {
     const entries = getOrInsert(running.database, store, () => new Map())
     if (value === null) entries.delete(latin1(key))
-    else entries.set(latin1(key), { value, timestamp })
+    else entries.set(latin1(key), { value, timestamp, rowHeaders })
   }
   running.task.written()
 }

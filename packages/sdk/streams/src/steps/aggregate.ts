@@ -61,30 +61,31 @@ export class AggregateOperator {
     // A deletion from a table has no value, but must not be dropped: its old value has to be subtracted.
     if ((key === null || !hasOld) && isIncomplete(row, context)) return
     totals.expire(key, row.timestamp)
-    const { value: before, timestamp: time } = totals.entry(key)
+    const { value: before, timestamp: time, headers } = totals.entry(key)
+    const previous = { store, key, value: before, timestamp: time, headers }
     const timestamp = context.resultTime(row.timestamp, time)
     const left = !hasOld || before === undefined ? before : this.without(before, row, removed)
     let after = left
     try {
       if (value !== null) after = withUncounted(combined.add(left, value, added), readUncounted(left))
       if (after === undefined) return
-      totals.set(key, after, timestamp)
+      totals.set(key, after, timestamp, row.headers)
     } catch (error) {
       if (!combined.removes || value === null) throw error
       context.failed(error, row)
       after = this.withFailed(left, value)
       if (after === undefined || after === before) return
       const tryToStore = (states?: States): boolean =>
-        states !== undefined && orNothing(() => totals.set(key, states, timestamp)).error === undefined
+        states !== undefined && orNothing(() => totals.set(key, states, timestamp, row.headers)).error === undefined
       after = [after, left].find(tryToStore)
       if (after === undefined) return
     }
     const states = after
-    context.changes.during({ store, key, value: before, timestamp: time }, () =>
+    context.changes.during(previous, () =>
       emitComputed(this.emit, {
         row,
         timestamp,
-        oldTimestamp: time,
+        previous,
         compute: () => combined.result(states),
         computeOld: () => (before === undefined ? null : combined.result(before)),
       }),

@@ -118,10 +118,11 @@ export class EmittedRows<E extends Emission> {
     const { lookups } = this.context
     lookups.hasFailed = lookups.needsHeaders = false
     const { value: found, error } = orNothing(() => {
-      const { value = null, timestamp: time } = this.lookup(key)
+      const { value = null, timestamp: time, headers } = this.lookup(key)
       const timestamp = time > -Infinity ? time : this.emitted.entry(key).timestamp
-      const row = new Row(key, value, { timestamp, headers: NO_HEADERS })
-      return { row, after: value === null ? null : this.emitter.project(new StoredRecord(row, lookups), before) }
+      const row = new Row(key, value, { timestamp, headers: headers ?? NO_HEADERS })
+      const record = new StoredRecord({ key, value, timestamp, headers }, lookups)
+      return { row, after: value === null ? null : this.emitter.project(record, before) }
     })
     if (error?.cause instanceof MillraceError && error.cause.code === 'IO_FAILED') throw error.cause
     const { hasFailed, needsHeaders } = this.context.lookups

@@ -67,14 +67,15 @@ export function expiringStore<K, V>(
     delete: (key: K, timestamp: number) => entries.delete(key, timestamp),
     expire: (key: K, time: number) => context.expireJoined(key, time),
   }
-  if (expiry === null) return { ...common, set: (key, value, timestamp) => entries.set(key, value, timestamp) }
+  if (expiry === null) return { ...common, set: (key, value, time, headers) => entries.set(key, value, time, headers) }
   const { ttlMs } = expiry
   const end = (key: K, time: number): void => {
     context.expireJoined(key, time)
-    const { value, timestamp } = entries.entry(key)
+    const { value, timestamp, headers } = entries.entry(key)
     if (value === undefined || timestamp + ttlMs >= time) return
     entries.delete(key, time)
-    context.changes.during({ store, key, value, timestamp }, () => onExpired?.(key, { value, timestamp }, time))
+    const change = { store, key, value, timestamp, headers }
+    context.changes.during(change, () => onExpired?.(key, change, time))
   }
   const timerTimes = context.store<unknown, number>(`${expiry.timers}-times`)
   const setTimer = (key: unknown, timestamp: number): void => {
@@ -104,7 +105,7 @@ export function expiringStore<K, V>(
       context.expireJoined(key, time)
       expire(key, time)
     },
-    set(key, value, time) {
+    set(key, value, time, headers) {
       const { value: before, timestamp: last } = entries.entry(key)
       const own = context.isPlausible(time) ? time : context.wallClock()
       // Keep the later of the two timestamps, so that an out-of-order record does not make its key expire sooner.
@@ -113,7 +114,7 @@ export function expiringStore<K, V>(
       // A deleted key keeps its timer, which serves the next value too, unless it is already due.
       const isSpent = before === undefined && timer <= Math.max(timestamp, context.watermark())
       if (isSpent || timer > timestamp + ttlMs + 1) setTimer(key, timestamp)
-      entries.set(key, value, timestamp)
+      entries.set(key, value, timestamp, headers)
     },
   }
 }

@@ -208,7 +208,7 @@ export function respond(store: string, right: Side): OperatorFactory {
 }
 
 /** The old value of a row for which `wasLost` is true. */
-const LOST = new OldValue<null>(() => null, -Infinity, () => true)
+const LOST = new OldValue<null>(() => null, { timestamp: -Infinity }, () => true)
 
 /**
  * Joins the right side's responses (input 0) with the left table (input 1). The results must be stored, because the
@@ -222,17 +222,18 @@ export function resolve({ name: store, keyOf, kind, merge, left: { table }, righ
     const emit = context.output()
     const reference = references(context, keyOf, keys)
     const change = (row: Row, compute: () => unknown): void => {
-      const { value: old, timestamp } = results.entry(row.key)
+      const { value: old, timestamp, headers } = results.entry(row.key)
+      const previous = { store, key: row.key, value: old, timestamp, headers }
       const { value, error } = orNothing(() => {
         const joined = compute()
         refusePromise(joined, 'the value')
-        if (joined !== null) results.set(row.key, joined, row.timestamp)
+        if (joined !== null) results.set(row.key, joined, row.timestamp, row.headers)
         return joined
       })
       if (value === null) results.delete(row.key, row.timestamp)
       const hadValue = (): boolean => old !== undefined || row.wasLost
-      const result = new Row(row.key, value, row, new OldValue(() => old ?? null, timestamp, hadValue))
-      context.changes.during({ store, key: row.key, value: old, timestamp }, () => emitChange(emit, result))
+      const result = new Row(row.key, value, row, new OldValue(() => old ?? null, previous, hadValue))
+      context.changes.during(previous, () => emitChange(emit, result))
       if (error !== undefined) throw error.cause
     }
     return (row, input) => {

@@ -41,7 +41,7 @@ export function tableJoin({ left, right, kind, merge }: TablePair, store: string
     const emitted = context.store<unknown, 1>(store)
     const emit = (row: Row): void => {
       if (row.value === null && !row.isLost) emitted.delete(row.key, row.timestamp)
-      else if (emitted.get(row.key) === undefined) emitted.set(row.key, 1, row.timestamp)
+      else if (emitted.keepsHeaders || emitted.get(row.key) === undefined) emitted.set(row.key, 1, row.timestamp, row.headers)
       output(row)
     }
     const pair = (key: unknown, since?: number): Joinable => {
@@ -58,12 +58,13 @@ export function tableJoin({ left, right, kind, merge }: TablePair, store: string
       if (since === changes.length && since > 0) return
       lastSeen = { changes, count: changes.length }
       const [now, before] = [pair(row.key), pair(row.key, since)]
-      const wasEmitted = emitted.get(row.key) === undefined ? undefined : true
+      const { value: mark, headers } = emitted.entry(row.key)
+      const wasEmitted = mark === undefined ? undefined : true
       emitComputed(emit, {
         row,
         wasEmitted: () => wasEmitted,
         timestamp: context.resultTime(row.timestamp, now.timestamp),
-        oldTimestamp: before.timestamp,
+        previous: { timestamp: before.timestamp, headers },
         compute: () => joinValues(now.left, now.right, { kind, merge }),
         computeOld: () => joinValues(before.left, before.right, { kind, merge }),
       })
@@ -81,13 +82,15 @@ interface Joinable {
 /**
  * Returns a reader for a table-table join. The joined value is not stored, but computed from both sides on each lookup.
  */
-export function readJoined({ left, right, kind, merge }: TablePair): TableReader<unknown, unknown> {
+export function readJoined({ left, right, kind, merge }: TablePair, store: string): TableReader<unknown, unknown> {
   return (context) => {
     const [readLeft, readRight] = [left(context), right(context)]
+    const emitted = context.store(store)
     return (key, since, at) => {
       const [a, b] = [readLeft(key, since, at), readRight(key, since, at)]
       const value = lookUp(context, () => joinValues(a.value ?? null, b.value ?? null, { kind, merge }))
-      return { value, timestamp: Math.max(a.timestamp, b.timestamp) }
+      const headers = emitted.keepsHeaders ? emitted.entry(key).headers : undefined
+      return { value, timestamp: Math.max(a.timestamp, b.timestamp), headers }
     }
   }
 }

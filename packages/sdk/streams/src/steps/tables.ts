@@ -1,5 +1,5 @@
 import type { OperatorFactory } from '../graph/node.ts'
-import { NO_HEADERS, OldValue, refusePromise, Row, type RecordFunction, type StreamRecord } from '../row.ts'
+import { NO_HEADERS, OldValue, refusePromise, Row, type RecordFunction, type StoredDetails, type StreamRecord } from '../row.ts'
 import type { StepContext } from '../task/step-context.ts'
 import type { StoreEntry } from '../task/store.ts'
 import { expiresAt, type Expiry, expiringStore, type OnExpired } from './expiry.ts'
@@ -32,8 +32,11 @@ export function emitChange(emit: (row: Row) => void, change: Row): void {
   if (change.value !== null || change.hadValue) emit(change)
 }
 
-interface Computed extends Partial<Pick<Row, 'timestamp' | 'oldTimestamp'>> {
+interface Computed {
   readonly row: Row
+  /** The timestamp of the result, and the details of the old value, if they differ from those of the row. */
+  readonly timestamp?: number
+  readonly previous?: StoredDetails
   readonly compute: () => unknown
   readonly computeOld: () => unknown
   /** Returns whether the step has emitted a value for the key, or undefined if `computeOld` should decide. */
@@ -42,7 +45,8 @@ interface Computed extends Partial<Pick<Row, 'timestamp' | 'oldTimestamp'>> {
 
 /** Applies a user function to the old and new value of a change, and emits the result. */
 export function emitComputed(emit: (row: Row) => void, computed: Computed): void {
-  const { row, timestamp = row.timestamp, oldTimestamp = row.oldTimestamp, compute, computeOld } = computed
+  const { row, timestamp = row.timestamp, compute, computeOld } = computed
+  const { previous = { timestamp: row.oldTimestamp, headers: row.oldHeaders } } = computed
   const { value, error } = orNothing(compute)
   const isLost = row.isLost || error !== undefined
   const source = { timestamp, headers: row.headers, isLost, value: row.value, bytes: row.bytes }
@@ -53,7 +57,7 @@ export function emitComputed(emit: (row: Row) => void, computed: Computed): void
     const before = orNothing(computeOld)
     return before.value !== null || before.error !== undefined
   }
-  const old = new OldValue(() => orNothing(computeOld).value, oldTimestamp, hadValue)
+  const old = new OldValue(() => orNothing(computeOld).value, previous, hadValue)
   if (value !== null || hadValue()) emit(new Row(row.key, value, source, old))
   if (error !== undefined) throw error.cause
 }
@@ -85,13 +89,14 @@ export function storeTable(store: string, expiry: Expiry | null = null): Operato
       if (row.key === null) return context.count('withoutKey')
       if (row.value === undefined) throw new TypeError('the value is undefined')
       values.expire(row.key, row.timestamp)
-      const { value: old, timestamp } = values.entry(row.key)
+      const { value: old, timestamp, headers } = values.entry(row.key)
+      const previous = { store, key: row.key, value: old, timestamp, headers }
       if (row.value === null) values.delete(row.key, row.timestamp)
-      else values.set(row.key, row.value, row.timestamp)
+      else values.set(row.key, row.value, row.timestamp, row.headers)
       // A lost row is a deletion here, because the store could not tell later that its tombstone is outstanding.
       const source = row.isLost ? { timestamp: row.timestamp, headers: row.headers } : row
-      const change = new Row(row.key, row.value, source, new OldValue(() => old ?? null, timestamp))
-      context.changes.during({ store, key: row.key, value: old, timestamp }, () => emitChange(emit, change))
+      const change = new Row(row.key, row.value, source, new OldValue(() => old ?? null, previous))
+      context.changes.during(previous, () => emitChange(emit, change))
     }
   }
 }
@@ -99,7 +104,7 @@ export function storeTable(store: string, expiry: Expiry | null = null): Operato
 /** Notifies the steps downstream of a table that an entry has expired. */
 export function emitDeletion(emit: (row: Row) => void, result = (value: unknown): unknown => value): OnExpired {
   return (key, entry, timestamp) => {
-    const old = new OldValue(() => result(entry.value), entry.timestamp, () => true)
+    const old = new OldValue(() => result(entry.value), entry, () => true)
     emit(new Row(key, null, { timestamp, headers: NO_HEADERS }, old))
   }
 }
@@ -119,7 +124,8 @@ export function readStore<K, V>(store: string, expiry: Expiry | null = null): Ta
 /** Applies a table's user function to the new or the old value of a change. */
 export function applyTo(change: TableFunction, row: Row, which: 'value' | 'old'): unknown {
   const [value, timestamp] = which === 'old' ? [row.old, row.oldTimestamp] : [row.value, row.timestamp]
-  return value === null ? null : change(value, new Row(row.key, value, { timestamp, headers: row.headers }))
+  const headers = (which === 'old' ? row.oldHeaders : undefined) ?? row.headers
+  return value === null ? null : change(value, new Row(row.key, value, { timestamp, headers }))
 }
 
 export function mapTable(change: TableFunction): OperatorFactory {
@@ -136,25 +142,27 @@ export function mapTable(change: TableFunction): OperatorFactory {
 }
 
 /**
- * A record rebuilt from a table's state, to be passed to a user function. The state has no headers, so reading
- * `headers` sets the flag `lookups.needsHeaders`, which tells the caller that the result is unreliable.
+ * A record rebuilt from a table's state, to be passed to a user function. If its headers were not stored,
+ * reading them sets the flag `lookups.needsHeaders`, which tells the caller that the result is unreliable.
  */
 export class StoredRecord<K, V> implements StreamRecord<K, V> {
   readonly key: K
   readonly value: V
   readonly timestamp: number
+  readonly #headers: StoredDetails['headers']
   readonly #lookups: StepContext['lookups']
 
-  constructor({ key, value, timestamp }: Omit<StreamRecord<K, V>, 'headers'>, lookups: StepContext['lookups']) {
+  constructor({ key, value, timestamp, headers }: StoredDetails & { readonly key: K; readonly value: V }, lookups: StepContext['lookups']) {
     this.key = key
     this.value = value
     this.timestamp = timestamp
+    this.#headers = headers
     this.#lookups = lookups
   }
 
   get headers(): StreamRecord['headers'] {
-    this.#lookups.needsHeaders = true
-    return NO_HEADERS
+    this.#lookups.needsHeaders ||= this.#headers === undefined
+    return this.#headers ?? NO_HEADERS
   }
 }
 
@@ -172,10 +180,10 @@ export function readMapped<K, V, R>(
   return (context) => {
     const lookup = read(context)
     return (key, since, at) => {
-      const { value, timestamp } = lookup(key, since, at)
+      const { value, timestamp, headers } = lookup(key, since, at)
       if (value === undefined) return { value: undefined, timestamp }
-      const record = new StoredRecord({ key, value, timestamp }, context.lookups)
-      return { value: lookUp(context, () => change(value, record)), timestamp }
+      const record = headers ? { key, value, timestamp, headers } : new StoredRecord({ key, value, timestamp }, context.lookups)
+      return { value: lookUp(context, () => change(value, record)), timestamp, headers }
     }
   }
 }

@@ -43,7 +43,7 @@ export interface StepContext {
   readonly adopting: Set<string>
   /**
    * Flags that are set during this step's table lookups. `hasFailed` means that a user function threw. `needsHeaders`
-   * means that a user function read the record's headers, which the state does not keep.
+   * means that a user function read headers that were not stored.
    */
   readonly lookups: { hasFailed: boolean; needsHeaders: boolean }
   /** Returns the timers for a clock, by default event time. `store` must name one of the step's `timerStore` stores. */

@@ -1,8 +1,10 @@
 import { errorMessage } from '@millrace/base'
-import type { Format, FormatContext } from '@millrace/client'
+import type { Format, FormatContext, RecordHeader } from '@millrace/client'
 import { SmallJson } from '../json/small-json.ts'
+import type { StoredDetails } from '../row.ts'
 import type { KeyCodec } from './keys.ts'
 import { withOwnBytes } from './own-bytes.ts'
+import { extendedJson } from './state-format.ts'
 import { asBytes, INTERNAL_BYTES, NO_LIMITS, RefusedError, sizeRefusal, type TopicLimits } from './topic-limits.ts'
 
 /**
@@ -15,7 +17,9 @@ export interface Store<K, V> {
   /** The value with its timestamp. The object is valid until the next change of the key. */
   entry(key: K): StoreEntry<V>
   /** Stores a value. `timestamp` is the value's event time, and also becomes the timestamp of its changelog record. */
-  set(key: K, value: V, timestamp: number): void
+  set(key: K, value: V, timestamp: number, headers?: readonly RecordHeader[]): void
+  /** Whether `set` stores the headers. */
+  readonly keepsHeaders?: boolean
   delete(key: K, timestamp: number): void
   /**
    * Validates a key's value again, in case the application has mutated it since `set`. If the value can no longer be
@@ -24,10 +28,8 @@ export interface Store<K, V> {
   checkAgain?(key: K): void
 }
 
-export interface StoreEntry<V> {
+export interface StoreEntry<V> extends StoredDetails {
   readonly value: V | undefined
-  /** The event time of the value. It is -Infinity for a missing key, even if the cache still knows its deletion. */
-  readonly timestamp: number
 }
 
 /**
@@ -54,6 +56,8 @@ export interface StoreSpec<K = any, V = any> {
    * default, queries return the stored value.
    */
   readonly shown?: (value: V) => unknown
+  /** Whether the headers of each value are stored, because a function of the table may read them. */
+  readonly keepsHeaders?: boolean
   /** `internal` stores hold a step's lists and timers, and cannot be queried. */
   readonly role: 'table' | 'windows' | 'internal'
   /**
@@ -86,6 +90,7 @@ export interface StoreSpec<K = any, V = any> {
 export interface StoredValue {
   readonly value: Uint8Array
   readonly timestamp: number
+  readonly rowHeaders?: StoreChange['rowHeaders']
 }
 
 export type ReadCommitted = (key: Uint8Array) => StoredValue | undefined
@@ -97,7 +102,12 @@ export interface StoreChange {
   readonly value: Uint8Array | null
   readonly timestamp: number
   readonly order?: 'first' | 'last' | undefined
+  /** The encoded headers of the value. They are null if they are unknown, and undefined if the store keeps none. */
+  readonly rowHeaders?: Uint8Array | null | undefined
 }
+
+/** The header of a changelog record that holds `StoreChange.rowHeaders`. Earlier releases ignore it. */
+export const ROW_HEADERS = 'millrace-headers'
 
 /** Groups changes in the order in which they must be written. */
 export function inOrder(changes: readonly StoreChange[]): StoreChange[][] {
@@ -119,6 +129,7 @@ interface Entry<K, V> extends StoreEntry<V> {
   timestamp: number
   /** The timestamp of the last change, for its changelog record. */
   changedAt: number
+  headers: readonly RecordHeader[] | undefined
   isDirty: boolean
   /** Whether the database has the key, or will have it once the current commit is written. */
   isStored: boolean
@@ -162,6 +173,7 @@ export class UnstorableError extends Error {
  */
 export class TaskStore<K, V> implements Store<K, V> {
   readonly spec: StoreSpec<K, V>
+  readonly keepsHeaders: boolean
   private readonly readCommitted: ReadCommitted
   readonly context: { readonly key: FormatContext; readonly value: FormatContext }
   private readonly capacity: number
@@ -182,6 +194,7 @@ export class TaskStore<K, V> implements Store<K, V> {
   constructor(spec: StoreSpec<K, V>, topic: string, options: StoreOptions) {
     const { read, capacity, freezes = false, limits = () => NO_LIMITS, checks = false } = options
     this.spec = { ...spec, value: SmallJson.for(spec.value) }
+    this.keepsHeaders = spec.keepsHeaders === true
     this.readCommitted = read
     this.capacity = capacity
     this.freezes = freezes
@@ -233,8 +246,8 @@ export class TaskStore<K, V> implements Store<K, V> {
     return entry
   }
 
-  set(key: K, value: V, timestamp: number): void {
-    this.change(this.entry(key), value, timestamp)
+  set(key: K, value: V, timestamp: number, headers?: readonly RecordHeader[]): void {
+    this.change(this.entry(key), value, timestamp, this.keepsHeaders ? headers : undefined)
   }
 
   delete(key: K, timestamp: number): void {
@@ -301,12 +314,13 @@ export class TaskStore<K, V> implements Store<K, V> {
   }
 
   private take(entry: Entry<K, V>): StoreChange {
-    const change = this.encode(entry.key, entry.value, entry.changedAt)
+    const change = this.encode(entry.key, entry.value, entry.changedAt, entry.headers)
     const bytes = entryBytes(change)
     this.recent.bytes += bytes - entry.bytes
     entry.bytes = bytes
     entry.isStored = change.value !== null
     entry.value = withOwnBytes(entry.value, bytes)
+    entry.headers = withOwnBytes(entry.headers, bytes)
     return change
   }
 
@@ -318,20 +332,21 @@ export class TaskStore<K, V> implements Store<K, V> {
     return [{ ...mark, order: 'first' }, ...others, { ...mark, value: null, order: 'last' }]
   }
 
-  private change(entry: Entry<K, V>, value: V | undefined, timestamp: number): void {
-    if (this.checks) this.check(entry, value)
+  private change(entry: Entry<K, V>, value: V | undefined, timestamp: number, headers?: readonly RecordHeader[]): void {
+    if (this.checks) this.check(entry, value, headers)
     if (this.freezes) freeze(value)
     entry.value = value
     entry.timestamp = value === undefined ? -Infinity : timestamp
     entry.changedAt = timestamp
+    entry.headers = headers
     if (entry.isDirty) return
     entry.isDirty = true
     this.dirty.push(entry)
   }
 
-  private check(entry: Entry<K, V>, value: V | undefined): void {
+  private check(entry: Entry<K, V>, value: V | undefined, headers?: readonly RecordHeader[]): void {
     try {
-      entry.checked = this.encode(entry.key, value, entry.timestamp).value
+      entry.checked = this.encode(entry.key, value, entry.timestamp, headers).value
     } catch (error) {
       // Restore the previous value from its bytes, because a user function may have mutated the cached object.
       if (!entry.isDirty) entry.value = this.committed(entry.key).value
@@ -340,14 +355,16 @@ export class TaskStore<K, V> implements Store<K, V> {
     }
   }
 
-  private encode(given: K, value: V | undefined, timestamp: number): StoreChange {
+  private encode(given: K, value: V | undefined, timestamp: number, headers?: readonly RecordHeader[]): StoreChange {
     const { keys, value: format, name: store, writeOrder } = this.spec
     const key = keys.encode(given, this.context.key)
     const bytes = value === undefined ? null : asBytes(format.encode(value, this.context.value))
-    const problem = sizeRefusal(this.limits(), key.length + (bytes?.length ?? 0) + INTERNAL_BYTES)
+    const rowHeaders = headers ? extendedJson.encode(headers) : this.keepsHeaders ? null : undefined
+    const size = key.length + (bytes?.length ?? 0) + (rowHeaders?.length ?? 0)
+    const problem = sizeRefusal(this.limits(), size + INTERNAL_BYTES)
     if (problem !== null) throw new RefusedError(`the value in the state store ${store} ${problem}`)
     const order = writeOrder === 'around' ? (bytes === null ? 'last' : 'first') : writeOrder
-    return { store, key, value: bytes, timestamp, order }
+    return { store, key, value: bytes, timestamp, order, rowHeaders }
   }
 
   private committed(given: K): Entry<K, V> {
@@ -356,10 +373,11 @@ export class TaskStore<K, V> implements Store<K, V> {
     const stored = this.readCommitted(encoded)
     const value = stored === undefined ? undefined : this.spec.value.decode(stored.value, this.context.value)
     if (this.freezes) freeze(value)
-    const bytes = ENTRY_BYTES + encoded.length + (stored?.value.length ?? 0)
+    const bytes = ENTRY_BYTES + encoded.length + (stored?.value.length ?? 0) + (stored?.rowHeaders?.length ?? 0)
+    const headers = stored?.rowHeaders ? (extendedJson.decode(stored.rowHeaders) as RecordHeader[]) : undefined
     const isStored = stored !== undefined
     const timestamp = stored?.timestamp ?? -Infinity
-    return { key, value, timestamp, changedAt: timestamp, isDirty: false, isStored, bytes, checked: null }
+    return { key, value, timestamp, changedAt: timestamp, headers, isDirty: false, isStored, bytes, checked: null }
   }
 }
 
@@ -385,8 +403,8 @@ class Entries<K, V> {
   }
 }
 
-function entryBytes({ key, value }: StoreChange): number {
-  return ENTRY_BYTES + key.length + (value?.length ?? 0)
+function entryBytes({ key, value, rowHeaders }: StoreChange): number {
+  return ENTRY_BYTES + key.length + (value?.length ?? 0) + (rowHeaders?.length ?? 0)
 }
 
 function freeze(value: unknown): void {

@@ -1,7 +1,7 @@
-import { partitionOfKey, type SentRecord } from '@millrace/client'
+import { partitionOfKey, type RecordHeader, type SentRecord } from '@millrace/client'
 import { changelogTopic } from '../../graph/topology.ts'
 import { NO_HEADERS } from '../../row.ts'
-import { inOrder, type StoreChange } from '../../task/store.ts'
+import { inOrder, ROW_HEADERS, type StoreChange } from '../../task/store.ts'
 import type { OutputRecord } from '../../task/task-options.ts'
 import { toTimestamp, withAnyTime } from '../../task/topic-limits.ts'
 import type { TaskScope } from '../input/logs.ts'
@@ -45,9 +45,9 @@ export class CommitRecords {
   /** Returns the changelog records, grouped in the order in which they must be written. */
   ofChanges(changes: readonly StoreChange[], now: number): CommitRecord[][] {
     const { partition } = this
-    const toRecord = ({ store, key, value, timestamp }: StoreChange): CommitRecord => {
+    const toRecord = ({ store, key, value, timestamp, rowHeaders }: StoreChange): CommitRecord => {
       const topic = this.topics.get(store) as string
-      const record = { topic, partition, key, value, headers: NO_HEADERS, timestamp: toTimestamp(timestamp) }
+      const record = { topic, partition, key, value, headers: changelogHeaders(rowHeaders), timestamp: toTimestamp(timestamp) }
       return withAnyTime(record, this.written.limits(topic), now)
     }
     return inOrder(changes).map((group) => group.map(toRecord))
@@ -62,4 +62,8 @@ export class CommitRecords {
     }
     return positions
   }
+}
+
+export function changelogHeaders(rowHeaders: StoreChange['rowHeaders']): readonly RecordHeader[] {
+  return rowHeaders ? [{ key: ROW_HEADERS, value: rowHeaders }] : NO_HEADERS
 }

@@ -3,8 +3,10 @@ import type { Client, ConsumedRecord, Consumer } from '@millrace/client'
 import { isEnvironmentError } from '../../errors.ts'
 import { DELETE_RETENTION_MS } from '../../graph/describe.ts'
 import { changelogTopic, type SubTopology, tableSource } from '../../graph/topology.ts'
+import { encodeAsRead } from '../../task/as-read.ts'
 import { prepareRecord, readRow } from '../../task/source.ts'
-import type { StoreChange, StoreSpec } from '../../task/store.ts'
+import { extendedJson } from '../../task/state-format.ts'
+import { ROW_HEADERS, type StoreChange, type StoreSpec } from '../../task/store.ts'
 import { ownTime } from '../../task/topic-limits.ts'
 import { type StoreStartOffsets, FROM_SOURCE_TOPIC } from '../resume/changelog-start-offsets.ts'
 import { leaderless, type Logs, readLogs, type TaskScope } from '../input/logs.ts'
@@ -183,10 +185,11 @@ async function read(
 
 type ReadChange = (record: ConsumedRecord) => readonly StoreChange[] | Promise<readonly StoreChange[]>
 
-function toChange({ name: store }: StoreSpec): ReadChange {
+function toChange({ name: store, keepsHeaders }: StoreSpec): ReadChange {
   return (record) => {
-    const { key, value } = record
-    return key === null ? [] : [{ store, key, value, timestamp: ownTime(record).timestamp }]
+    const { key, value, headers } = record
+    const rowHeaders = keepsHeaders ? (headers.find((header) => header.key === ROW_HEADERS)?.value ?? null) : undefined
+    return key === null ? [] : [{ store, key, value, timestamp: ownTime(record).timestamp, rowHeaders }]
   }
 }
 
@@ -196,7 +199,7 @@ function toChange({ name: store }: StoreSpec): ReadChange {
  */
 function tableChange(
   subTopology: SubTopology,
-  { name: store, topic = '', keys, value: format }: StoreSpec,
+  { name: store, topic = '', keys, value: format, keepsHeaders }: StoreSpec,
 ): ReadChange {
   const source = tableSource(subTopology, store)
   if (source === undefined) throw new Error(`no source reads the table ${topic}`)
@@ -207,8 +210,9 @@ function tableChange(
       const row = readRow(source, record, 0)
       if (row === null) return []
       const key = keys.encode(row.key, { topic, part: 'key' })
-      const value = row.value === null ? null : format.encode(row.value, { topic, part: 'value' })
-      return [{ store, key, value, timestamp: row.timestamp }]
+      const value = row.value === null ? null : encodeAsRead(row.value, format, { read: row.bytes, context: { topic, part: 'value' } })
+      const rowHeaders = keepsHeaders ? value && extendedJson.encode(row.headers) : undefined
+      return [{ store, key, value, timestamp: row.timestamp, rowHeaders }]
     } catch (error) {
       // Rethrow errors such as an unavailable schema registry. The record itself may be fine, so it must not be
       // skipped.

@@ -1,6 +1,7 @@
 import { changelogTopic } from '../../graph/topology.ts'
 import { type StoreStartOffsets, FROM_SOURCE_TOPIC, startOffsetsById } from '../resume/changelog-start-offsets.ts'
 import type { Logs, TaskScope } from '../input/logs.ts'
+import { changelogHeaders } from '../commit/commit-records.ts'
 import type { Outputs } from '../commit/outputs.ts'
 import { offsetsToCommit, type Progress } from '../resume/progress.ts'
 import type { State } from './state.ts'
@@ -42,6 +43,7 @@ export async function seedTables(context: SeedContext): Promise<StoreStartOffset
         ...entry,
         topic,
         partition,
+        headers: changelogHeaders(store.keepsHeaders ? state.getWithHeaders(store.name, entry.key)?.rowHeaders : null),
         timestamp: Math.max(0, timestamp),
       }))
       const sent =

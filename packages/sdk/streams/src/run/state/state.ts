@@ -38,6 +38,8 @@ const NOTHING: StatePosition = { offsets: {}, changelogs: {}, topicIds: {}, comp
  * byte, so a key that starts with a zero byte cannot collide with them.
  */
 const POSITION = Buffer.from('\0position')
+/** The headers of a store's values are kept under its name with this suffix, where earlier releases do not look. */
+const HEADERS = ' headers'
 const TIMESTAMP_BYTES = 8
 const PAGE_SIZE = 2_000
 const REOPEN_TRIES = 50
@@ -143,6 +145,13 @@ export class State implements AsyncDisposable {
     }
   }
 
+  getWithHeaders(store: string, key: Uint8Array): StoredValue | undefined {
+    const found = this.get(store, key)
+    const headers = found && this.get(store + HEADERS, key)
+    // The timestamps differ if a version that keeps no headers has replaced the value.
+    return found && headers?.timestamp === found.timestamp ? { ...found, rowHeaders: headers.value } : found
+  }
+
   /** Committed keys of a store, in order. */
   async keys(store: string, range: KeyRange): Promise<Uint8Array[]> {
     return (await this.scan(store, range, { values: false })).map(([key]) => key)
@@ -201,6 +210,9 @@ export class State implements AsyncDisposable {
       this.encodeKey(store, key),
       value && encodeValue(value, timestamp),
     ])
+    for (const { store, key, rowHeaders, timestamp } of changes)
+      if (rowHeaders !== undefined)
+        batch.push([this.encodeKey(store + HEADERS, key), rowHeaders && encodeValue(rowHeaders, timestamp)])
     batch.push([POSITION, Buffer.from(JSON.stringify(next))], ...linkWrite(++this.writes))
     try {
       await this.database.write(batch)
@@ -215,7 +227,7 @@ export class State implements AsyncDisposable {
     const { [store]: _, ...changelogs } = this.position.changelogs
     this.position = { ...this.position, changelogs }
     for await (const page of this.pages(store, { limit: PAGE_SIZE })) {
-      const deletions = page.map(({ key, timestamp }) => ({ store, key, value: null, timestamp }))
+      const deletions = page.map(({ key, timestamp }) => ({ store, key, value: null, timestamp, rowHeaders: null }))
       await this.write(deletions, {})
     }
   }

@@ -401,9 +401,10 @@ export class TaskLoop implements Disposable {
   }
 
   private host(): TaskHost {
-    const { state, global } = this.deps
+    const { state, global, subTopology } = this.deps
+    const withHeaders = new Set(subTopology.stores.flatMap(({ name, keepsHeaders }) => (keepsHeaders ? name : [])))
     return {
-      read: (store, key) => state.get(store, key),
+      read: (store, key) => (withHeaders.has(store) ? state.getWithHeaders(store, key) : state.get(store, key)),
       keys: (store, range) => state.keys(store, range),
       global,
       send: (record) => this.send(record),

@@ -69,7 +69,7 @@ export async function* rereadTables(
         // key share that timestamp, the last record wins, as it did when they were first processed.
         const { value, timestamp } = store.entry(row.key)
         if (value !== undefined && timestamp === row.timestamp && !isDeepStrictEqual(value, row.value))
-          store.set(row.key, row.value, timestamp)
+          store.set(row.key, row.value, timestamp, row.headers)
       }
       yield
       isComplete = (records.at(-1)?.offset ?? -1) + 1 >= offset
