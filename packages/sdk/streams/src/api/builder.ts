@@ -1,6 +1,6 @@
 import { MillraceError } from '@millrace/base'
 import { type Format, text } from '@millrace/client'
-import type { Input, Node, Settings, SinkNode, StepNode, OperatorFactory } from '../graph/node.ts'
+import type { Detour, Input, Node, Settings, SinkNode, StepNode, OperatorFactory } from '../graph/node.ts'
 import { repartitionTopic, storesOf } from '../graph/topology.ts'
 import type { TableReader } from '../steps/tables.ts'
 import { bytes, JSON_FORMAT } from '../task/as-read.ts'
@@ -12,8 +12,10 @@ export interface Origin<K, V> {
   readonly input: Input
   readonly key: Format<K>
   readonly value: Format<V>
-  /** Whether rows may be in a different partition from the one that their key maps to. */
+  /** Whether the keys have changed since the rows were partitioned. */
   readonly isRekeyed: boolean
+  /** Whether the rows were partitioned by another key, or in another key format. Never true for a table. */
+  readonly isMisplaced?: boolean
   /**
    * Whether the application chose the key format explicitly. If it did not, a join may adopt the key format of its
    * other input, so that equal keys land in the same partition.
@@ -29,6 +31,8 @@ export interface TableOrigin<K, V> extends Origin<K, V> {
   readonly read: TableReader<K, V>
   /** The stores that `read` needs. */
   readonly reads: readonly string[]
+  /** See `ReadableTable`. */
+  readonly originals?: readonly string[]
   /** The store that has an entry for each row, and can keep its headers. */
   readonly rowStore: string
 }
@@ -154,12 +158,19 @@ export class Builder {
     return { input, key, value: origin.value, isRekeyed: true, hasKeyFormat: options !== undefined }
   }
 
-  /**
-   * Repartitions the rows if their keys may have changed. `name` is the name of the step that needs its input
-   * partitioned by key.
-   */
-  ensurePartitioned<K, V>(origin: Origin<K, V>, name: string): Origin<K, V> {
-    return origin.isRekeyed ? this.repartition(origin, name) : origin
+  /** Repartitions the rows for a step, unless they are in the partitions of their keys. `name` names the topic. */
+  ensurePartitioned<K, V>(origin: Origin<K, V>, name: string, step: string = name): Origin<K, V> {
+    if (origin.isRekeyed) return this.repartition(origin, name)
+    if (origin.isMisplaced !== true) return origin
+    return this.detour({ step, from: origin.input, reads: [], isRequired: false }, () => this.repartition(origin, name))
+  }
+
+  /** Marks the nodes that `build` adds as a detour. */
+  detour<T>(detour: Detour, build: () => T): T {
+    const first = this.nodes.length
+    const result = build()
+    this.nodes.push(...this.nodes.splice(first).map((node) => ({ ...node, detour })))
+    return result
   }
 
   repartition<K, V>(
@@ -195,8 +206,17 @@ export class Builder {
       delayMs: this.delayMs(input),
     })
     this.delays.set(source.node, this.delayMs(input))
-    return { ...origin, input: source, isRekeyed: false }
+    return { ...origin, input: source, isRekeyed: false, isMisplaced: false }
   }
+}
+
+/**
+ * Whether two formats are known to encode a key to the same bytes. Registry formats do, unless they have different
+ * schemas. Custom formats cannot be compared.
+ */
+export function hasSameKeyBytes(a: Format<unknown>, b: Format<unknown>): boolean {
+  if (a.prepareEncode === undefined || b.prepareEncode === undefined) return a === b
+  return a.readerSchema === undefined || b.readerSchema === undefined || a.readerSchema.id === b.readerSchema.id
 }
 
 function formatKind(format: Format<unknown>): string {
@@ -223,6 +243,7 @@ export function withSameKeys<K, A extends Origin<K, unknown>, B extends Origin<K
     return [{ ...left, key: right.key, hasKeyFormat: right.hasKeyFormat, keyTopic }, right]
   if (right.isRekeyed && !right.hasKeyFormat)
     return [left, { ...right, key: left.key, hasKeyFormat: left.hasKeyFormat, keyTopic }]
+  if (!hasSameKeyBytes(left.key, right.key) && !left.isRekeyed && !right.isRekeyed) return [left, right]
   return [
     { ...left, keyTopic },
     { ...right, keyTopic },

@@ -13,6 +13,7 @@ import { listStore, chunkFormat } from '../task/lists.ts'
 import type { StoreSpec } from '../task/store.ts'
 import { timerStore } from '../task/timers.ts'
 import { type Builder, type Origin, type TableOrigin, withSameKeys } from './builder.ts'
+import { partitionByLookup, partitionLike, partitionTableLike } from './partitioning.ts'
 
 /**
  * The join type of a table lookup. `inner` emits a result only for records with a match in the table, and `left` for
@@ -86,7 +87,7 @@ export type StreamJoinCall = JoinCall<StreamJoinOptions<JoinKind>>
 type AsOfCall = JoinCall<AsOfOptions<LookupKind>> & { readonly table: TableOrigin<unknown, unknown> | undefined }
 export type LookupJoinCall = JoinCall<
   TableJoinOptions<LookupKind> & { readonly key?: (value: unknown, record: StreamRecord) => unknown }
->
+> & { readonly isGlobal: boolean }
 
 export function joinStreams<K, V, W>(
   builder: Builder,
@@ -132,12 +133,17 @@ export function joinStreams<K, V, W>(
 export function joinLookup<K, V>(
   builder: Builder,
   [stream, table]: readonly [Origin<K, V>, TableOrigin<unknown, unknown>],
-  { name, options, merge }: LookupJoinCall,
+  { name, options, merge, isGlobal }: LookupJoinCall,
 ): Origin<K, unknown> {
   checkOptions('stream.join', TABLE_JOIN, options)
   const { kind = 'inner', key: selectKey = null } = options
-  const source =
-    selectKey === null ? builder.ensurePartitioned(withSameKeys(stream as Origin<unknown, V>, table)[0], name) : stream
+  const target = { step: name, like: table }
+  let source = stream as Origin<unknown, V>
+  if (selectKey !== null) source = isGlobal ? source : partitionByLookup(builder, source, { ...target, selectKey })
+  else {
+    const [keyed] = withSameKeys(source, table)
+    source = isGlobal ? builder.ensurePartitioned(keyed, name) : partitionLike(builder, keyed, target)
+  }
   const create = lookupJoin(table.read, { kind, merge, selectKey })
   const input = builder.step({
     type: 'lookup',
@@ -152,9 +158,11 @@ export function joinLookup<K, V>(
 
 export function joinTables(
   builder: Builder,
-  [left, right]: readonly [TableOrigin<unknown, unknown>, TableOrigin<unknown, unknown>],
+  [left, other]: readonly [TableOrigin<unknown, unknown>, TableOrigin<unknown, unknown>],
   { name, kind, merge }: { readonly name: string; readonly kind: JoinKind; readonly merge: Merge },
 ): TableOrigin<unknown, unknown> {
+  const right = partitionTableLike(builder, other, { step: name, like: left })
+  const originals = [left, right].flatMap((side) => side.originals ?? [])
   const pair = { left: left.read, right: right.read, kind, merge }
   const reads = [...new Set([...left.reads, ...right.reads])]
   const inputs = [left.input, right.input]
@@ -168,7 +176,7 @@ export function joinTables(
   }
   const create = tableJoin(pair, store.name)
   const input = builder.step({ type: 'join', name, inputs, stores: [store], reads, settings: { kind }, create })
-  return { ...left, input, value: json(), read: readJoined(pair, store.name), reads, rowStore: store.name }
+  return { ...left, input, value: json(), read: readJoined(pair, store.name), reads, originals, rowStore: store.name }
 }
 
 export function joinAsOf<K, V, W>(
@@ -215,7 +223,7 @@ function partitionedSides<K, A extends Origin<K, unknown>, B extends Origin<K, u
 ): [A, B] {
   const [left, right] = withSameKeys<K, A, B>(...sides)
   return [
-    { ...left, ...builder.ensurePartitioned(left, `${name}-left`) },
-    { ...right, ...builder.ensurePartitioned(right, `${name}-right`) },
+    { ...left, ...partitionLike(builder, left, { step: name, name: `${name}-left`, like: right }) },
+    { ...right, ...builder.ensurePartitioned(right, `${name}-right`, name) },
   ]
 }

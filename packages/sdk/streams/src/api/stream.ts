@@ -11,7 +11,7 @@ import { branch, filter, flatMap, keyBy, map, merge, peek } from '../steps/state
 import { changes } from '../steps/tables.ts'
 import { type Aggregates, type AnyAggregates, combine, type ReversibleAggregates } from './aggregates.ts'
 import { type AsyncOptions, type PredictOptions, mapAsync, predict } from './async.ts'
-import { type Builder, type Origin, type TableOrigin, withSameKeys, type KeyOption } from './builder.ts'
+import { type Builder, hasSameKeyBytes, type Origin, type TableOrigin, withSameKeys, type KeyOption } from './builder.ts'
 import { joinForeignKey } from './foreign-key.ts'
 import {
   type AsOfOptions,
@@ -109,7 +109,9 @@ export class Stream<K, V> {
     const [left, right] = withSameKeys<K, Origin<K, V>, Origin<K, W>>(this.origin, other.origin)
     const input = this.builder.step({ type: 'merge', inputs: [left.input, right.input], create: merge() })
     const value = (left.value as Format<unknown>) === right.value ? (left.value as Format<V | W>) : json<V | W>()
-    return new Stream(this.builder, { ...left, input, value, isRekeyed: left.isRekeyed || right.isRekeyed })
+    const isRekeyed = left.isRekeyed || right.isRekeyed
+    const isMisplaced = left.isMisplaced || right.isMisplaced || !hasSameKeyBytes(left.key, right.key)
+    return new Stream(this.builder, { ...left, input, value, isRekeyed, isMisplaced })
   }
 
   /**
@@ -167,11 +169,12 @@ export class Stream<K, V> {
     merge: (left: V, right: Right<W, Kind>) => R,
   ): Stream<K, R>
   /**
-   * Joins each record with a row of a global table. The function `options.key` computes the lookup key from the record.
+   * Joins each record with the row whose key `options.key` computes from the record. Unless the table is global, the
+   * records are repartitioned by that key.
    */
   join<L, W, R, Kind extends LookupKind = 'inner'>(
     name: string,
-    other: GlobalTable<L, W>,
+    other: GlobalTable<L, W> | Table<L, W>,
     options: GlobalJoinOptions<K, V, L, Kind>,
     merge: (left: V, right: Right<W, Kind>) => R,
   ): Stream<K, R>
@@ -184,7 +187,8 @@ export class Stream<K, V> {
     const call = { name, options, merge: merge as Merge }
     if (!(other instanceof Stream)) {
       const table = other.origin as TableOrigin<unknown, unknown>
-      return new Stream(this.builder, joinLookup(this.builder, [this.origin, table], call as LookupJoinCall))
+      const lookup = { ...call, isGlobal: other instanceof GlobalTable } as LookupJoinCall
+      return new Stream(this.builder, joinLookup(this.builder, [this.origin, table], lookup))
     }
     const joined = joinStreams(this.builder, [this.origin, other.origin as Origin<K, unknown>], call as StreamJoinCall)
     return withLate(new Stream(this.builder, joined), { ...joined, value: json() })

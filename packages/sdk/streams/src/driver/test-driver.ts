@@ -5,6 +5,7 @@ import { any, checkOptions, optionNames } from '../arguments.ts'
 import { type Duration, durationMs } from '../duration.ts'
 import type { Node, SourceNode } from '../graph/node.ts'
 import type { StoredEntry } from '../run/state/worker-store.ts'
+import { checkChosenCounts } from '../run/topics.ts'
 import { withSortedKeys } from '../task/sorted-keys.ts'
 import { buildTopology, type Topology, queryableStores, storesOf } from '../graph/topology.ts'
 import { NO_HEADERS, type StreamRecord } from '../row.ts'
@@ -66,6 +67,7 @@ export class TestDriver {
   /** @internal */
   constructor(app: App, { partitions = 1, now = Date.UTC(2026, 0, 1), onError }: TestDriverOptions) {
     this.topology = withSortedKeys(withoutSchemas(app.topology()))
+    checkChosenCounts(this.topology)
     const failed = (error: StepError): void => {
       if (onError === undefined) throw error
       onError(error)

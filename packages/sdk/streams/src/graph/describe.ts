@@ -1,4 +1,4 @@
-import type { Input, Node, Settings } from './node.ts'
+import type { Detour, Input, Node, Settings } from './node.ts'
 import { changelogTopic, inputsOf, type SubTopology, storesOf, type Topology } from './topology.ts'
 
 /** A topology as JSON data, for display and for comparison with the next application version. */
@@ -23,6 +23,11 @@ export interface Description {
   readonly unsortedTopics?: readonly string[]
   /** The kind of the keys in each repartition topic: `text`, `json`, `bytes`, `custom`, or `schema` with an ID. */
   readonly keyFormats?: Readonly<Record<string, string>>
+  /**
+   * The steps that run without the repartitioning that releases before 0.3 lacked. Set only in the description that a
+   * running application stores. If it is absent there, that applies to all steps.
+   */
+  readonly bypassed?: readonly string[]
   readonly parts: readonly SubTopologyDescription[]
   readonly globalTables: readonly string[]
   readonly internalTopics: readonly InternalTopic[]
@@ -53,6 +58,8 @@ export interface NodeDescription {
   readonly stores: readonly string[]
   /** The stores of other steps that this step reads. */
   readonly reads: readonly string[]
+  /** Set if the node only brings another step's input to the right partitions. */
+  readonly detour?: Detour
 }
 
 /** A topic that the application creates. */
@@ -103,7 +110,7 @@ const CHANGELOG = {
 }
 
 export function describe(topology: Topology): Description {
-  const { name, parts, globals, hasSortedKeys, unsortedTopics } = topology
+  const { name, parts, globals, hasSortedKeys, unsortedTopics, bypassed } = topology
   const formats = parts
     .flatMap(({ sinks }) => sinks)
     .flatMap(({ topic, keyFormat }) => (keyFormat === undefined ? [] : [[topic, keyFormat] as const]))
@@ -111,11 +118,12 @@ export function describe(topology: Topology): Description {
     application: name,
     ...(hasSortedKeys === undefined ? {} : { hasSortedKeys }),
     ...(unsortedTopics === undefined ? {} : { unsortedTopics }),
+    ...(bypassed && { bypassed: [...new Set(bypassed.map(({ step }) => step))] }),
     ...(formats.length === 0 ? {} : { keyFormats: Object.fromEntries(formats) }),
     parts: parts.map(({ id, name: named, nodes }) => ({
       id,
       ...(named === undefined ? {} : { name: named }),
-      nodes: nodes.map(describeNode),
+      nodes: nodes.map((node) => ({ ...describeNode(node), ...(node.detour && { detour: node.detour }) })),
     })),
     globalTables: globals.sources.map(({ topic }) => topic),
     internalTopics: parts.flatMap((subTopology) => internalTopics(name, subTopology)),

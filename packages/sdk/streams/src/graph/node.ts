@@ -7,7 +7,20 @@ import type { StepContext } from '../task/step-context.ts'
  * A node of the operator graph. Tables, windows and `process` functions all compile to the same kinds of node. A node
  * is plain data, except for the function that creates a step's operator. Nodes are kept in topological order.
  */
-export type Node = SourceNode | StepNode | SinkNode
+export type Node = (SourceNode | StepNode | SinkNode) & { readonly detour?: Detour }
+
+/**
+ * Marks the nodes that bring a step's input to the right partitions although its keys have not changed. Releases before
+ * 0.3 lacked these nodes, so the steps that they have started continue without them. See `detours.ts`.
+ */
+export interface Detour {
+  readonly step: string
+  /** The step's input without the detour, and the stores of that input if it is a table. */
+  readonly from: Input
+  readonly reads: readonly string[]
+  /** Whether the step is known to miss rows without the detour. */
+  readonly isRequired: boolean
+}
 
 /** Where the rows of a node come from. A node can have side outputs, such as `late`. */
 export interface Input {

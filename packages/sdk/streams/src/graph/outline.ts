@@ -26,7 +26,7 @@ export function buildOutline({ application, parts, globalTables, internalTopics,
     if (topic === undefined) return { ...node, kind: 'step', stores: stores.flatMap(withAdded), create: () => () => {} }
     const { kind, partitions } = internal.get(topic) ?? {}
     const role = kind === 'repartition' ? kind : undefined
-    const common = { name: node.name, topic, ...FORMATS }
+    const common = { name: node.name, topic, ...FORMATS, ...(node.detour && { detour: node.detour }) }
     const [input] = node.inputs
     if (input === undefined) return { ...common, kind: 'source', role: role ?? 'stream', at: 'timestamp' }
     return {

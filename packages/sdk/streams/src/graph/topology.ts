@@ -1,5 +1,5 @@
 import type { StoreSpec } from '../task/store.ts'
-import type { Input, Node, SinkNode, SourceNode, StepNode } from './node.ts'
+import type { Detour, Input, Node, SinkNode, SourceNode, StepNode } from './node.ts'
 
 /**
  * A sub-topology, as in Kafka Streams: a part of the topology that runs as one task per partition of its topics.
@@ -33,6 +33,8 @@ export interface Topology {
    * is chosen.
    */
   readonly unsortedTopics?: readonly string[]
+  /** The detours that were removed, because their steps have run without them. */
+  readonly bypassed?: readonly Detour[]
 }
 
 /**
@@ -178,7 +180,7 @@ export function upstreamOfLookups({ steps }: SubTopology): ReadonlySet<string> {
 }
 
 /** The nodes whose rows or state a node reads. */
-function dependencies(node: Node, nodes: readonly Node[]): string[] {
+export function dependencies(node: Node, nodes: readonly Node[]): string[] {
   const reads = node.kind === 'step' ? node.reads : []
   const owners = reads.flatMap((store) => nodes.filter((other) => storesOf(other).some(({ name }) => name === store)))
   return [...inputsOf(node).map((input) => input.node), ...owners.map(({ name }) => name)]

@@ -1,4 +1,4 @@
-import { type Logger, MillraceError } from '@millrace/base'
+import { argument, type Logger, MillraceError } from '@millrace/base'
 import { refusedSecurity } from '@millrace/client/internal'
 import { any, anyOr, checkOptions, optionNames } from '../arguments.ts'
 import { type Duration, durationMs, positiveMs } from '../duration.ts'
@@ -45,6 +45,11 @@ export interface RunOptions extends StreamsConnection {
    */
   readonly dropState?: readonly string[]
   /**
+   * Whether the worker refuses to do what it otherwise warns about: to run a step whose inputs may not be
+   * co-partitioned, and to re-create a deleted topic. Default: false.
+   */
+  readonly strictGuards?: boolean
+  /**
    * The number of standby replicas per task. A standby is a copy of the task's state on another worker, which lets that
    * worker take over immediately. Each standby costs disk space and CPU time. Default: 0.
    */
@@ -86,12 +91,13 @@ export interface RunOptions extends StreamsConnection {
 }
 
 /** Options of `app.check`. It accepts and ignores the other options of `app.run`. */
-export type CheckOptions = Pick<RunOptions, keyof StreamsConnection | 'dropState'>
+export type CheckOptions = Pick<RunOptions, keyof StreamsConnection | 'dropState' | 'strictGuards'>
 
 type Defaulted = 'stateDir' | 'guarantee' | 'onError' | 'onOutOfRange' | 'dropState' | 'standbys' | 'address' | 'log'
 
 export interface RunSettings extends Required<Pick<RunOptions, Defaulted>> {
   readonly connection: Connection
+  readonly strictGuards: boolean
   readonly clock: { now(): number } | null
   readonly snapshots: { readonly storage: SnapshotStorage; readonly everyMs: number } | null
   readonly deadLetterTopic: string | null
@@ -110,6 +116,7 @@ const RUN = optionNames<RunOptions>(
     onError: anyOr(optionNames<{ readonly deadLetter: string }>({ deadLetter: any })),
     onOutOfRange: any,
     dropState: any,
+    strictGuards: argument.optional(argument.flag),
     standbys: any,
     snapshots: anyOr(optionNames<SnapshotOptions>({ to: any, every: any })),
     address: any,
@@ -142,6 +149,7 @@ export function runSettings(world: World, options: RunOptions, application: stri
     onError: options.onError ?? 'fail',
     onOutOfRange: options.onOutOfRange ?? 'fail',
     dropState,
+    strictGuards: options.strictGuards ?? false,
     standbys: options.standbys ?? 0,
     snapshots: options.snapshots === undefined ? null : snapshotSettings(options.snapshots),
     address: options.address ?? '',

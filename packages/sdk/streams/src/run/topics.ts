@@ -9,6 +9,8 @@ import {
   type TopicMetadata,
 } from '@millrace/client'
 import { ANY_TIME, describe, type Description, LARGE } from '../graph/describe.ts'
+import { findMisaligned } from '../graph/detours.ts'
+import { incompatibleError } from '../graph/incompatibilities.ts'
 import type { RunSettings } from './options.ts'
 import { processedTopic } from './resume/processed-offsets.ts'
 import { changelogTopic, joinedTopics, type SubTopology, type Topology, writersOf, taskId } from '../graph/topology.ts'
@@ -77,14 +79,18 @@ export async function checkTopics(
 export async function prepareTopics(
   client: Client,
   topology: Topology,
-  { deadLetterTopic }: Pick<RunSettings, 'deadLetterTopic'>,
+  settings: Pick<RunSettings, 'deadLetterTopic' | 'strictGuards' | 'log'>,
   stored: Description | undefined,
 ): Promise<Map<string, number>> {
+  const { deadLetterTopic, log } = settings
   const deadLetters = deadLetterTopic === null ? [] : [{ name: deadLetterTopic, configs: { ...ANY_TIME, ...LARGE } }]
   const outputs = [...resultTopics(topology), ...deadLetters]
   const hasState = topology.parts.some(({ stores }) => stores.length > 0)
   const others = [...outputs, ...(hasState ? [processedTopic(topology.name)] : [])].map(({ name }) => name)
   const { existing, counts } = await checkTopics(client, topology, others)
+  const { refusals, warnings } = findMisaligned(topology, counts, settings)
+  if (refusals.length > 0) throw incompatibleError(`The inputs of ${topology.name} are not co-partitioned`, refusals)
+  for (const { why, fix } of warnings) log.warn({}, `${why}. ${fix}`)
   const missing = [...internalTopics(topology, counts), ...outputs].filter(
     ({ name }, at, all) => !existing.has(name) && all.findIndex((other) => other.name === name) === at,
   )
@@ -250,8 +256,15 @@ function missingInput(application: string, topic: string): never {
   })
 }
 
+/** Throws if the application itself gives different partition counts to topics that are joined. */
+export function checkChosenCounts({ parts }: Topology): void {
+  const sinks = parts.flatMap((subTopology) => subTopology.sinks)
+  const counts = new Map(sinks.flatMap(({ topic, partitions }) => (partitions ? [[topic, partitions] as const] : [])))
+  for (const group of joinedTopics(parts)) checkGroup(group.filter((topic) => counts.has(topic)), counts)
+}
+
 function checkGroup(group: readonly string[], counts: PartitionCounts): void {
-  if (new Set(group.map((topic) => counts.get(topic))).size === 1) return
+  if (new Set(group.map((topic) => counts.get(topic))).size <= 1) return
   const each = group.map((topic) => `${topic} has ${counts.get(topic)}`).join(', ')
   throw new MillraceError('CONFIG_INVALID', `Topics that are joined need the same number of partitions: ${each}.`, {
     fix: 'Read one of them through `repartition(name, { partitions })`, or use a globalTable.',

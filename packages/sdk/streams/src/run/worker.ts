@@ -38,9 +38,9 @@ export async function startWorker(
     let counts = new Map<string, number>()
     const versions = await checkTopology(client, given, {
       ...settings,
-      prepare: async (stored) => void (counts = await prepareTopics(client, given, settings, stored)),
+      prepare: async (topology, stored) => void (counts = await prepareTopics(client, topology, settings, stored)),
     })
-    await completeConfigs(client, given, settings.log)
+    await completeConfigs(client, versions.topology, settings.log)
     await checkTableAccess(client, given, settings.log)
     const directory = resolveStateDir(settings, given.name)
     await world.disk.mkdir(directory)

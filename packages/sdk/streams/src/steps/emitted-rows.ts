@@ -6,7 +6,7 @@ import type { Job } from '../task/jobs.ts'
 import { plainKeys } from '../task/keys.ts'
 import type { StepContext } from '../task/step-context.ts'
 import type { Store, StoreSpec } from '../task/store.ts'
-import { type Lookup, orNothing, type ReadableTable, StoredRecord } from './tables.ts'
+import { keyStores, type Lookup, orNothing, type ReadableTable, StoredRecord } from './tables.ts'
 
 /** What a step has emitted for one row of a table, as JSON data. */
 export type Emission = readonly unknown[]
@@ -88,7 +88,7 @@ export class EmittedRows<E extends Emission> {
   private *reconcileAll(): Job {
     const { context, skipped } = this
     const { table, store } = this.emitter
-    for (const name of table.reads) yield* context.scan(name).each((key) => this.reconcile(key))
+    for (const name of keyStores(table, context)) yield* context.scan(name).each((key) => this.reconcile(key))
     // Also check the keys that have a recorded output but may no longer be in the table. If a changed filter excludes a
     // row, that row's deletion never reaches this step, so its output must be retracted here.
     yield* context.scan(store).each((key) => this.reconcile(key))

@@ -2,7 +2,7 @@ import type { Row } from '../row.ts'
 import type { Job } from '../task/jobs.ts'
 import type { StepContext } from '../task/step-context.ts'
 import type { Store } from '../task/store.ts'
-import { applyTo, emitComputed, orNothing, type ReadableTable, StoredRecord, type TableFunction } from './tables.ts'
+import { applyTo, emitComputed, keyStores, orNothing, type ReadableTable, StoredRecord, type TableFunction } from './tables.ts'
 
 export interface TableFilter {
   readonly table: ReadableTable
@@ -75,7 +75,7 @@ export class TableFilterOperator {
     const { table, store, id } = this.filter
     if (!this.context.adopting.has(store)) return
     const lookup = table.read(this.context)
-    for (const name of table.reads)
+    for (const name of keyStores(table, this.context))
       yield* this.context.scan(name).each((key) => {
         const { value = null, timestamp = 0 } = orNothing(() => lookup(key)).value ?? {}
         if (this.passes(key, value, timestamp) === false) this.leftOut.set(key, id, timestamp)

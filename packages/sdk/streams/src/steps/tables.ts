@@ -23,6 +23,13 @@ export interface ReadableTable {
   readonly read: TableReader<unknown, unknown>
   /** The stores from which the table's values are computed. */
   readonly reads: readonly string[]
+  /** The stores that take the place of copies in `reads` if the task runs without their `Detour`. */
+  readonly originals?: readonly string[]
+}
+
+/** Returns the stores of the task that together have all keys of a table. */
+export function keyStores({ reads, originals = [] }: ReadableTable, context: StepContext): string[] {
+  return [...reads, ...originals].filter((store) => context.hasStore(store))
 }
 
 export type TableFunction = RecordFunction<unknown, unknown, unknown>

@@ -15,6 +15,7 @@ export interface StepContext {
   readonly partition: number
   /** Returns a store that the step lists in `stores` or `reads`. */
   store<K, V>(name: string): Store<K, V>
+  hasStore(name: string): boolean
   scan<K>(store: string): KeyScan<K>
   /** Runs a job that emits nothing, before the task starts. */
   load(job: Job): void

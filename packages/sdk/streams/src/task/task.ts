@@ -302,6 +302,7 @@ export class Task {
       pending: this.pendingWork(node.name),
       output: (output) => forwarder(options.subTopology, { node: node.name, output }, receivers),
       store: <K, V>(name: string) => (this.stores.get(name) ?? host.global(name)) as Store<K, V>,
+      hasStore: (name) => this.stores.has(name),
       receiver: (name) => receivers.get(name) as Receive,
       emitEach: this.fanOut.createEmitter(node),
       adopting: this.adopting,

@@ -1,6 +1,7 @@
 import { MillraceError } from '@millrace/base'
 import type { Client } from '@millrace/client'
 import type { Description } from '../../graph/describe.ts'
+import { findMisaligned } from '../../graph/detours.ts'
 import { compareTopologies, differenceAsText, topologyFingerprint } from '../../graph/difference.ts'
 import { versionNumber } from '../../graph/history.ts'
 import { buildOutline } from '../../graph/outline.ts'
@@ -38,6 +39,8 @@ export interface VersionCheck {
    */
   readonly changes: readonly string[]
   readonly refusals: readonly Incompatibility[]
+  /** The problems that `strictGuards` would turn into refusals, if there are any. */
+  readonly warnings?: readonly Incompatibility[]
 }
 
 /**
@@ -47,13 +50,12 @@ export interface VersionCheck {
 export async function checkVersion(
   client: Client,
   program: Description,
-  { dropState = [] }: Pick<CheckOptions, 'dropState'> = {},
+  { dropState = [], ...guards }: Pick<CheckOptions, 'dropState' | 'strictGuards'> = {},
 ): Promise<VersionCheck> {
-  const topology = buildOutline(program)
-  const comparison = await compareWithStored(client, topology)
-  const { stored } = comparison
+  const comparison = await compareWithStored(client, buildOutline(program))
+  const { stored, topology } = comparison
   const ofSteps = await startupIncompatibilities(client, comparison, dropState)
-  const refusals = ofSteps.length > 0 ? ofSteps : await topicIncompatibilities(client, topology)
+  const { refusals, warnings = [] } = ofSteps.length > 0 ? { refusals: ofSteps } : await topicIncompatibilities(client, topology, guards)
   const changes = refusals.length > 0 ? [] : await describeChanges(client, comparison)
   return {
     application: program.application,
@@ -61,6 +63,7 @@ export async function checkVersion(
     storedVersion: stored === null ? null : versionNumber(stored),
     changes,
     refusals,
+    ...(warnings.length > 0 && { warnings }),
   }
 }
 
@@ -69,20 +72,19 @@ export async function checkApp(program: Description, options: CheckOptions): Pro
   const { connection, dropState } = checkSettings(options)
   const { client, release } = openClient(connection, program.application)
   try {
-    return await checkVersion(client, program, { dropState })
+    return await checkVersion(client, program, { dropState, strictGuards: options.strictGuards ?? false })
   } finally {
     await release()
   }
 }
 
-async function topicIncompatibilities(client: Client, topology: Topology): Promise<Incompatibility[]> {
+async function topicIncompatibilities(client: Client, topology: Topology, guards: Pick<CheckOptions, 'strictGuards'>): Promise<Pick<VersionCheck, 'refusals' | 'warnings'>> {
   try {
     await checkNames(client, topology, new WarningLog(PROCESS, topology.name))
-    await checkTopics(client, topology)
-    return []
+    return findMisaligned(topology, (await checkTopics(client, topology)).counts, guards)
   } catch (error) {
     if (!(error instanceof MillraceError && error.code === 'CONFIG_INVALID')) throw error
-    return [{ step: null, why: error.message, fix: error.fix ?? '' }]
+    return { refusals: [{ step: null, why: error.message, fix: error.fix ?? '' }] }
   }
 }
 

@@ -1,6 +1,7 @@
 import { type Logger, MillraceError, restoreCount } from '@millrace/base'
 import { AuthorizationError, type Client } from '@millrace/client'
 import { describe, type Description } from '../../graph/describe.ts'
+import { bypassDetours } from '../../graph/detours.ts'
 import { compareTopologies, differenceAsText } from '../../graph/difference.ts'
 import {
   findEarlierVersion,
@@ -51,7 +52,7 @@ export interface StartOptions {
    * Called after the compatibility check has passed, and before the new version is stored. If the callback rejects, the
    * version is not stored.
    */
-  readonly prepare?: (stored: Description | undefined) => Promise<void>
+  readonly prepare?: (topology: Topology, stored: Description | undefined) => Promise<void>
 }
 
 /** The topology to start, together with the version stored in the cluster. */
@@ -83,12 +84,12 @@ export async function checkTopology(client: Client, given: Topology, options: St
         'a newer version of the application is running, and keeps its tasks',
       )
     else await addKeyFormats(client, stored, description)
-    await prepare?.(stored.description)
+    await prepare?.(topology, stored.description)
     return { topology, version: own, history: historyUntil(own, stored.history) }
   }
   const refusals = await startupIncompatibilities(client, comparison, dropState)
   if (refusals.length > 0) throw incompatibleError(`This version of ${given.name} would lose state`, refusals)
-  await prepare?.(stored?.description)
+  await prepare?.(topology, stored?.description)
   const next = await buildSuccessor(client, comparison)
   await store(client, next)
   const changes = stored === null ? '' : differenceAsText(compareTopologies(stored.description, description))
@@ -156,7 +157,8 @@ export async function compareWithStored(client: Client, given: Topology): Promis
   const stored = await storedVersion(client, given.name)
   const before = stored?.description
   const isSorted = before === undefined || before.hasSortedKeys === true
-  const topology = withNames(isSorted ? withSortedKeys(given, before) : given, before)
+  const routed = bypassDetours(given, before)
+  const topology = withNames({ ...routed, ...(isSorted && withSortedKeys(routed, before)) }, before)
   const description = withGracePeriods(describe(topology), before)
   const isSame =
     JSON.stringify(before?.parts) === JSON.stringify(description.parts) &&

@@ -1,0 +1,63 @@
+// Releases before 0.3 did not repartition for different key formats or for the key of a lookup. That is right with one
+// partition, and with formats that write the same bytes. A `Detour` would move such a step and those after it to other
+// tasks, away from their state. So a step that has run without its detour continues that way until it is renamed.
+import type { Description } from './describe.ts'
+import type { Incompatibility } from './incompatibilities.ts'
+import type { Detour, Input, Node } from './node.ts'
+import { buildTopology, dependencies, type Topology } from './topology.ts'
+
+/** Removes the detours without which the stored version runs, and lists them in `bypassed`. */
+export function bypassDetours(topology: Topology, stored: Description | undefined): Required<Pick<Topology, 'bypassed'>> & Topology {
+  const { name, nodes, bypassed = [] } = topology
+  const known = stored?.bypassed ?? stored?.parts.flatMap((part) => part.nodes.map((node) => node.name)) ?? []
+  const removed = new Map<string, Detour>()
+  // Rows that have taken one detour need the later ones too.
+  const moved = new Set<string>()
+  for (const node of inOrder(nodes)) {
+    const { detour } = node
+    if (detour && known.includes(detour.step) && !moved.has(detour.from.node)) removed.set(node.name, detour)
+    else if (detour || dependencies(node, nodes).some((other) => moved.has(other))) moved.add(node.name)
+  }
+  if (removed.size === 0) return { ...topology, bypassed }
+  const rewire = (node: Node): Node => {
+    if (node.kind !== 'step') return node
+    const inputs = node.inputs.map((input): Input => removed.get(input.node)?.from ?? input)
+    return { ...node, inputs, reads: [...new Set(node.reads.flatMap(originals))] }
+  }
+  const originals = (store: string): string[] => removed.get(store)?.reads.flatMap(originals) ?? [store]
+  const kept = nodes.filter((node) => !removed.has(node.name)).map(rewire)
+  return { ...buildTopology(name, inOrder(kept)), bypassed: [...removed.values()] }
+}
+
+/** Sorts nodes topologically. Those of an outline are grouped by sub-topology instead. */
+function inOrder(nodes: readonly Node[]): Node[] {
+  const byName = new Map(nodes.map((node) => [node.name, node]))
+  const sorted = new Set<Node>()
+  const visit = (node: Node | undefined): void => {
+    if (node === undefined || sorted.has(node)) return
+    for (const name of [...dependencies(node, nodes), node.detour?.from.node ?? '']) visit(byName.get(name))
+    sorted.add(node)
+  }
+  nodes.forEach(visit)
+  return [...sorted]
+}
+
+/** Returns the steps that run on several partitions without their detours. Those that may be right only warn. */
+export function findMisaligned(
+  { parts, bypassed = [] }: Topology,
+  counts: ReadonlyMap<string, number>,
+  { strictGuards = false }: { readonly strictGuards?: boolean },
+): Record<'refusals' | 'warnings', Incompatibility[]> {
+  const found = { refusals: [] as Incompatibility[], warnings: [] as Incompatibility[] }
+  for (const [step, detours] of Map.groupBy(bypassed, (detour) => detour.step)) {
+    const { sources = [] } = parts.find(({ steps }) => steps.some(({ name }) => name === step)) ?? {}
+    if (sources.every(({ topic }) => counts.get(topic) === 1)) continue
+    const isRequired = detours.some((detour) => detour.isRequired)
+    found[isRequired || strictGuards ? 'refusals' : 'warnings'].push({
+      step,
+      why: `${step} ${isRequired ? 'misses' : 'may miss'} rows in other partitions: it was started by a release that did not repartition for different key formats or for the option key`,
+      fix: `Rename ${step} and the stateful steps after it, and add their old names to dropState: its input is then repartitioned.${isRequired ? '' : ' If both key formats write the same bytes, pass the same format object to both sides instead.'}`,
+    })
+  }
+  return found
+}
