@@ -34,6 +34,8 @@ export class Inputs {
    * records. A long wait may mean that an open transaction is blocking them.
    */
   private readonly heldSince = new Map<Input, number>()
+  /** The last known end offset of each input, including the records of open transactions and those behind them. */
+  private readonly ends = new Map<Input, number>()
   private isFetchingEnds = false
   private wake: (() => void) | null = null
   private isWoken = false
@@ -96,14 +98,15 @@ export class Inputs {
   }
 
   /**
-   * The topics that may have unprocessed records: those with buffered records, and those not yet seen to be caught up.
-   * After a recent outage, all topics are included.
+   * The topics that may have unprocessed records: those with buffered records, those with records that an open
+   * transaction hides, and those not yet seen to be caught up. After a recent outage, all topics are included.
    */
   get unread(): string[] {
     const unseen = this.all.filter((input) => input.head === undefined && !this.atEnd.has(input))
     if (unseen.length > 0 && !this.isFetchingEnds) void this.fetchEndOffsets(unseen)
     if (this.outages.partitions.isRecent || this.outages.cluster.isRecent) return this.all.map(({ topic }) => topic)
-    return this.all.filter((input) => input.head !== undefined || unseen.includes(input)).map(({ topic }) => topic)
+    const isBehind = (input: Input): boolean => unseen.includes(input) || input.offset < (this.ends.get(input) ?? 0)
+    return this.all.filter((input) => input.head !== undefined || isBehind(input)).map(({ topic }) => topic)
   }
 
   /** The offsets after the records that were consumed. */
@@ -158,8 +161,8 @@ export class Inputs {
       const partitions = inputs.map(({ topic, partition }) => ({ topic, partition }))
       const ends = await this.outages.partitions.observe(admin.partitionOffsets(partitions, 'latest'))
       if (ends.includes(null)) this.outages.partitions.note()
-      // An open transaction can block an input. After the idle timeout, stop waiting for the transaction, and treat the
-      // last stable offset as the end of the partition.
+      // An open transaction can block an input. After the idle timeout, the other inputs stop waiting for it. The
+      // blocked input still counts as `unread`, so it holds back the watermark.
       const limit = this.world.now() - 2 * this.idleMs
       const isOverdue = (input: Input): boolean => (this.heldSince.get(input) ?? Infinity) < limit
       const stable = inputs.some(isOverdue) ? await admin.partitionOffsets(partitions, 'last-stable') : ends
@@ -167,6 +170,7 @@ export class Inputs {
         this.guard(() => {
           const now = this.world.now()
           for (const [at, input] of inputs.entries()) {
+            this.ends.set(input, ends[at] ?? 0)
             if (input.skipMarkers() >= (ends[at] ?? Infinity)) this.heldSince.delete(input)
             else if (!this.heldSince.has(input)) this.heldSince.set(input, now)
             if (input.offset >= ((isOverdue(input) ? stable : ends)[at] ?? Infinity)) this.atEnd.set(input, now)
