@@ -86,6 +86,11 @@ export function repartitionTopic(application: string, name: string): string {
   return `${application}-${name}-repartition`
 }
 
+/** The topic that stores an application's topology. A reset deletes it, so its ID identifies the application's life. */
+export function topologyTopic(application: string): string {
+  return `${application}-topology`
+}
+
 const GLOBALS = -1
 
 /**

@@ -3,8 +3,9 @@ import type { Client, NewOffset } from '@millrace/client'
 import { type TopicOrigin, topicOrigin } from '@millrace/client/internal'
 import { describe } from '../../graph/describe.ts'
 import { Lineage } from '../../graph/lineage.ts'
-import { changelogTopic } from '../../graph/topology.ts'
+import { changelogTopic, topologyTopic } from '../../graph/topology.ts'
 import { inputTopics, type Logs, readLogs } from '../input/logs.ts'
+import { findTopics } from '../topics.ts'
 import { readCommitMetadata, wasSetManually } from './offset-metadata.ts'
 import { type ProcessedOffset, type ProcessedScope, readProcessed } from './processed-offsets.ts'
 import { ownTopics, reachedChangelogs, type ResumeFacts } from './resume.ts'
@@ -25,6 +26,8 @@ export async function readResumeFacts(client: Client, task: Known): Promise<Resu
   if (others.length > 0)
     for (const metadata of await client.admin.describeTopics(others)) ids.set(metadata.name, metadata.topicId)
 
+  const stored = topologyTopic(task.topology.name)
+  for (const { topicId } of await findTopics(client, [stored])) ids.set(stored, topicId)
   const own = task.committed.filter(({ topic, partition }) => partition === task.partition && inputs.includes(topic))
   if (own.length < inputs.length)
     await checkStillMissing(
@@ -37,7 +40,7 @@ export async function readResumeFacts(client: Client, task: Known): Promise<Resu
   const isUncertain = fed.length > 0 && (own.length < inputs.length || own.some(wasSetManually) || own.some(hasOtherId))
   const processed = isUncertain ? await readProcessed(client, task) : new Map<string, ProcessedOffset>()
   const origins = new Map<string, TopicOrigin | null>()
-  if ([...own, ...processed.values()].some(hasOtherId) && (await readOrigin(client, `${task.topology.name}-topology`)))
+  if ([...own, ...processed.values()].some(hasOtherId) && (await readOrigin(client, stored)))
     for (const topic of ids.keys()) origins.set(topic, await readOrigin(client, topic))
   const unapplied = own.length === 0 ? await findUnapplied(client, task, logs) : null
   return { ...task, lineage, logs, ids, origins, processed, unapplied }

@@ -17,7 +17,7 @@ import type { NodeDescription } from '../../graph/describe.ts'
 import { formatList } from '../../graph/difference.ts'
 import type { History } from '../../graph/history.ts'
 import { type Lineage, topicsReadBy } from '../../graph/lineage.ts'
-import { changelogTopic, storesOf } from '../../graph/topology.ts'
+import { changelogTopic, storesOf, topologyTopic } from '../../graph/topology.ts'
 import { type StoreStartOffsets, resolveStartOffsets } from './changelog-start-offsets.ts'
 import { inputTopics, type Log, type Logs, type TaskScope } from '../input/logs.ts'
 import {
@@ -95,7 +95,7 @@ export function decideResumption(facts: ResumeFacts): Resumption {
   }
   const feedsState = inputs.some(({ steps }) => steps.length > 0)
   const isOfEarlierRelease = inputs.some(({ commit }) => commit && readCommitMetadata(commit).offset === undefined)
-  const topics = [...ownTopics(facts), ...inputs.map(({ topic }) => topic)]
+  const topics = [topologyTopic(facts.topology.name), ...ownTopics(facts), ...inputs.map(({ topic }) => topic)]
   return {
     ...found,
     offsets: starts.map(({ topic, offset }) => ({ topic, partition, offset })),
@@ -157,6 +157,11 @@ function describeInput(facts: ResumeFacts, topic: string): Input | undefined {
  */
 function localOffsets(facts: ResumeFacts, inputs: readonly Input[]): StatePosition['offsets'] {
   const { topology, subTopology, partition, position, since, ids, unapplied } = facts
+  const own = ownTopics(facts)
+  const kept = own.filter((topic) => position.topicIds[topic] === ids.get(topic))
+  // Only the topology's topic shows a reset to a task that has no internal topics of its own.
+  const [before, present] = [position.topicIds[topologyTopic(topology.name)], ids.get(topologyTopic(topology.name))]
+  const offsets = kept.length === 0 && before && before !== present ? {} : position.offsets
   // A task without offsets has either lost them or is new. A new task skips the checks below, because its changelogs
   // may hold records of dropped steps with the same names. A task is new only if all of these are true:
   // - Other tasks still have offsets.
@@ -166,11 +171,9 @@ function localOffsets(facts: ResumeFacts, inputs: readonly Input[]): StatePositi
     facts.committed.every((commit) => commit.partition !== partition) ||
     Object.keys(position.changelogs).length > 0 ||
     subTopology.steps.some(({ name, stores }) => stores.length > 0 && since[name] === undefined)
-  if (!mayHaveRun || inputs.some(({ commit }) => commit !== undefined)) return position.offsets
+  if (!mayHaveRun || inputs.some(({ commit }) => commit !== undefined)) return offsets
   const expired = `The group ${topology.name} has no offsets for partition ${partition} any more`
   const fix = `${SET_OFFSETS} Or delete ${START_OVER}`
-  const own = ownTopics(facts)
-  const kept = own.filter((topic) => position.topicIds[topic] === ids.get(topic))
   const deleted = own.filter((topic) => position.topicIds[topic] !== undefined && !kept.includes(topic))
   if (deleted.length > 0 && kept.length > 0)
     refuse(`${expired}, and ${deleted.join(' and ')} was deleted, but not ${kept.join(' and ')}.`, fix)
@@ -179,7 +182,7 @@ function localOffsets(facts: ResumeFacts, inputs: readonly Input[]): StatePositi
     !own.includes(topic) && isOfDeletedTopic(facts, last) && position.topicIds[topic] !== topicId
   const problem = `the state in ${unapplied} contains records that it has processed. They would be counted twice.`
   if (unapplied !== null && !inputs.every(isNew)) refuse(`${expired}, but ${problem}`, fix)
-  return deleted.length === 0 ? position.offsets : {}
+  return deleted.length === 0 ? offsets : {}
 }
 
 function findStart(
