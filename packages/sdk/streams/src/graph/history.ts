@@ -60,6 +60,11 @@ export function findEarlierVersion(program: Description, { description }: Stored
   return topologyId(program) === topologyId(description) ? undefined : description.earlier?.[topologyId(program)]
 }
 
+/** Whether the stored version has returned to the topology of an earlier one. */
+export function isRollback({ description }: StoredVersion): boolean {
+  return description.earlier?.[topologyId(description)] !== undefined
+}
+
 /** Returns the history as of `version`, for a worker of that older version that restarts. */
 export function historyUntil(version: number, history: History): History {
   return {

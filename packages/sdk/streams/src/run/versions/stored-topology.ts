@@ -7,6 +7,7 @@ import {
   findEarlierVersion,
   type History,
   historyUntil,
+  isRollback,
   nextVersion,
   NO_HISTORY,
   type StoredVersion,
@@ -137,7 +138,7 @@ async function lostInRestore(client: Client, { application, internalTopics }: De
 /**
  * Returns the topology's existing version number, or undefined if the topology must be stored as a new version. A
  * topology that ran earlier keeps its old number while other workers are running. It becomes a new version (a rollback)
- * if no worker is running, or if `dropState` names a step of the newer version.
+ * if no worker is running, if `dropState` names a step of the newer version, or if it brings dropped steps back.
  */
 async function knownVersion(
   client: Client,
@@ -147,10 +148,19 @@ async function knownVersion(
   if (stored === null) return undefined
   if (isSame) return versionNumber(stored)
   const own = findEarlierVersion(description, stored)
-  const goesBack = compareTopologies(stored.description, description).losesState.some(({ step }) =>
-    dropState.includes(step),
-  )
-  return own !== undefined && !goesBack && (await isRunning(client, description.application)) ? own : undefined
+  const { added, losesState } = compareTopologies(stored.description, description)
+  if (own === undefined || losesState.some(({ step }) => dropState.includes(step))) return undefined
+  // With its old number, a version whose steps were dropped could not take over any task that has run without them.
+  const restoresSteps = added.length > 0 && losesState.length === 0
+  if (restoresSteps && (isRollback(stored) || (await hasLeftAllTasks(client, stored, own)))) return undefined
+  return (await isRunning(client, description.application)) ? own : undefined
+}
+
+/** Whether the rollout that replaced a version is complete. */
+async function hasLeftAllTasks(client: Client, { description }: StoredVersion, version: number): Promise<boolean> {
+  const topics = description.parts.flatMap(({ nodes }) => topicsReadBy(nodes))
+  const commits = (await client.admin.groups.offsets(description.application)).filter(({ topic }) => topics.includes(topic))
+  return commits.length > 0 && commits.every((commit) => (readCommitMetadata(commit).version ?? 0) > version)
 }
 
 export async function compareWithStored(client: Client, given: Topology): Promise<Comparison> {
