@@ -181,7 +181,7 @@ export function startOffsetsById(subTopology: SubTopology, storeStarts: StoreSta
  * Maps each store's name to a short ID, which changes only if the store's step changes incompatibly. The IDs must be
  * short, because they go into the metadata of every committed offset.
  */
-function storeIds({ nodes }: SubTopology): ReadonlyMap<string, string> {
+export function storeIds({ nodes }: SubTopology): ReadonlyMap<string, string> {
   return new Map(
     nodes.flatMap((node) =>
       storesOf(node).map(({ name }) => {

@@ -40,6 +40,14 @@ export interface CommitMetadata {
   readonly offset?: number
   /** Identifies the changelogs downstream of this topic. */
   readonly changelogs?: ChangelogHashes | undefined
+  readonly ends?: ChangelogEnds | undefined
+}
+
+/** Lower bounds for the end offsets of a task's changelogs, keyed by store ID. */
+export interface ChangelogEnds {
+  readonly offsets: Readonly<Record<string, number>>
+  /** The ID of the topology's topic. An operator accepts a loss of state by deleting that topic. */
+  readonly topologyId: string
 }
 
 /** The stored form, in which `startOffsets` is named `lives`. */
@@ -82,9 +90,9 @@ export function encodeMetadata(own: SourceTimes, { startOffsets, ...others }: Co
   let metadata = ''
   for (const form of forms) {
     metadata = deflateRawSync(JSON.stringify([...form(), [ABOUT, details]])).toString('base64')
-    if (metadata.length <= MAX_METADATA) break
+    if (metadata.length <= MAX_METADATA) return metadata
   }
-  return metadata
+  return others.ends === undefined ? metadata : encodeMetadata(own, { ...others, startOffsets, ends: undefined })
 }
 
 export function readWatermarks(committed: NewOffset): SourceTimes {

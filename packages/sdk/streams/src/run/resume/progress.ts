@@ -7,6 +7,7 @@ import type { InputPosition } from '../input/input.ts'
 import { type CommitOrigin, type CommittedStartOffsets, committedStartOffsets } from './changelog-start-offsets.ts'
 import {
   readCommitMetadata,
+  type ChangelogEnds,
   type ChangelogHashes,
   encodeMetadata,
   readWatermarks,
@@ -53,7 +54,7 @@ export function offsetsToCommit(
   progress: Pick<Progress, 'offsets' | 'times'> &
     Partial<
       Pick<Progress, 'topicIds' | 'startOffsets' | 'unchecked' | 'version' | 'changelogs' | 'adopting' | 'schemas'>
-    >,
+    > & { readonly ends?: ChangelogEnds | undefined },
   at: number,
 ): NewOffset[] {
   const { offsets, times, topicIds = {}, startOffsets, unchecked = [], version } = progress
@@ -65,6 +66,7 @@ export function offsetsToCommit(
       schema: progress.schemas?.[topic],
       adopting: progress.adopting,
       offset,
+      ends: progress.ends,
       changelogs: progress.changelogs?.[topic],
       // Store the changelog start offsets in the commit of every input topic, because the next application version may
       // keep only one of these inputs.

@@ -54,6 +54,8 @@ export interface ResumeFacts extends TaskScope {
 
 export interface Resumption extends Progress {
   readonly storeStarts: StoreStartOffsets
+  /** Describes each input whose offset `onOutOfRange` has replaced. */
+  readonly warnings: readonly string[]
   /** The IDs of the changelogs that each input feeds, or null if no input feeds a changelog. */
   readonly states: ReadonlyMap<string, readonly string[]> | null
 }
@@ -70,6 +72,11 @@ interface Input extends Log {
   readonly last: ProcessedOffset | undefined
   /** The stateful steps that this input feeds. */
   readonly steps: readonly NodeDescription[]
+}
+
+interface Start {
+  readonly offset: number
+  readonly warning?: string
 }
 
 const SET_OFFSETS =
@@ -100,6 +107,7 @@ export function decideResumption(facts: ResumeFacts): Resumption {
     ...found,
     offsets: starts.map(({ topic, offset }) => ({ topic, partition, offset })),
     ...(Object.keys(local).length === 0 && inputs.every(isUnread) && { adopting: [] }),
+    warnings: starts.flatMap(({ warning }) => warning ?? []),
     storeStarts: resolveStartOffsets({ ...facts, ...found }),
     unchecked: starts.filter(({ isUnchecked }) => isUnchecked).map(({ topic }) => topic),
     topicIds: Object.fromEntries(topics.map((topic) => [topic, ids.get(topic) ?? ''])),
@@ -189,7 +197,7 @@ function findStart(
   facts: ResumeFacts,
   input: Input,
   local: StatePosition['offsets'],
-): { readonly offset: number; readonly isUnchecked: boolean } {
+): Start & { readonly isUnchecked: boolean } {
   const { topology, subTopology, position, ids } = facts
   const { topic, topicId, commit, isLost, last } = input
   // Detect whether the input topic was recreated. Deleting a topic also deletes its committed offsets, so if there is
@@ -204,22 +212,26 @@ function findStart(
   const wanted = commit?.offset ?? (isRecreated ? (position.offsets[topic] ?? last?.offset ?? 0) : stored)
   const wasUnchecked = commit !== undefined && readCommitMetadata(commit).isUnchecked === true
   return {
-    offset: withinLog(facts, input, wanted ?? input.earliest, isRecreated),
+    ...withinLog(facts, input, wanted ?? input.earliest, isRecreated),
     isUnchecked: isRecreated || wasUnchecked || (isLost && isOfDeletedTopic(facts, last)),
   }
 }
 
-function withinLog(facts: ResumeFacts, input: Input, wanted: number, isRecreated: boolean): number {
+function withinLog(facts: ResumeFacts, input: Input, wanted: number, isRecreated: boolean): Start {
   const { topic, earliest, latest } = input
-  if (!isRecreated && wanted >= earliest && wanted <= latest) return wanted
-  if (facts.onOutOfRange !== 'fail') return input[facts.onOutOfRange]
+  if (!isRecreated && wanted >= earliest && wanted <= latest) return { offset: wanted }
   const problem = isRecreated
     ? `has offsets from ${earliest} to ${latest} now: the topic was deleted and recreated`
     : wanted < earliest
       ? `begins at offset ${earliest} now: records were deleted before they were processed`
       : `ends at offset ${latest} now: the topic was recreated or has lost records`
+  const place = `offset ${wanted} of topic ${topic} partition ${facts.partition}, which ${problem}`
+  if (facts.onOutOfRange !== 'fail') {
+    const offset = input[facts.onOutOfRange]
+    return { offset, warning: `onOutOfRange resumes the task at offset ${offset} instead of ${place}` }
+  }
   return refuse(
-    `The task must resume at offset ${wanted} of topic ${topic} partition ${facts.partition}, which ${problem}.`,
+    `The task must resume at ${place}.`,
     isRecreated
       ? `To get the old topic back, see "millrace topic undelete ${topic}". If the new one is a copy with the same offsets, set the group to offset ${wanted} of this partition with "millrace group reset-offsets". Only if all its records are new, set onOutOfRange to 'earliest' to process them, or to 'latest' to skip them.`
       : "Set onOutOfRange to 'earliest' to resume at the first remaining record, or to 'latest' to resume with new records.",

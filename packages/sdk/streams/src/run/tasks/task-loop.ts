@@ -12,6 +12,7 @@ import { Inputs, type InputsDeps } from '../input/inputs.ts'
 import { MarkerWriter } from '../commit/markers.ts'
 import type { RunSettings } from '../options.ts'
 import type { CommitRecord, Outputs } from '../commit/outputs.ts'
+import { changelogEnds } from '../resume/changelog-ends.ts'
 import { offsetsToCommit, type Progress } from '../resume/progress.ts'
 import { readSampleKeys } from '../input/sample-keys.ts'
 import type { State } from '../state/state.ts'
@@ -93,6 +94,7 @@ export class TaskLoop implements Disposable {
   private readonly failures: Failures
   private readonly commitRecords: CommitRecords
   private readonly prepare: ReturnType<typeof preparation>
+  private readonly changelogEnds: ReturnType<typeof changelogEnds>
   private readonly pollMs: number
   private records: CommitRecord[] = []
   /** The size of the values that were read and written since the last commit. */
@@ -122,6 +124,7 @@ export class TaskLoop implements Disposable {
     this.markers = new MarkerWriter(deps.world, deps.counts, written)
     this.failures = new Failures({ ...deps, written, send: (record) => this.send(record) })
     this.commitRecords = new CommitRecords(deps, written)
+    this.changelogEnds = changelogEnds(deps, progress)
     this.prepare = preparation(subTopology.sources)
     this.pollMs = subTopology.sinks.some(({ role }) => role === 'repartition') ? REPARTITION_POLL_MS : POLL_INTERVAL_MS
     const writers = writerTasks(topology, subTopology, (writer) => countTasks(writer, deps.counts))
@@ -342,7 +345,7 @@ export class TaskLoop implements Disposable {
     const { records } = this
     this.records = []
     this.bytes = 0
-    const progress = { ...this.progress, offsets, times, adopting }
+    const progress = { ...this.progress, offsets, times, adopting, ends: this.changelogEnds(deps.state.position, changes) }
     const sent = await deps.outputs.commit({
       records,
       changes: this.commitRecords.ofChanges(changes, this.wallClock),

@@ -10,6 +10,7 @@ import {
 import { type SubTopology, taskId } from '../../graph/topology.ts'
 import type { InputWatch } from '../input/input-watch.ts'
 import { AtLeastOnce, type Commit, ExactlyOnce, type Outputs } from '../commit/outputs.ts'
+import { checkChangelogEnds } from '../resume/changelog-ends.ts'
 import { startOffsetsById } from '../resume/changelog-start-offsets.ts'
 import { checkNoTransaction, checkSameTopics, type TaskScope } from '../input/logs.ts'
 import { lostTombstones, uncheckedTopics } from '../state/lost-tombstones.ts'
@@ -233,6 +234,8 @@ export class TaskRunner {
     const facts = await readResumeFacts(client, { ...known, onBlocked: (input) => this.fenceIfRemoved(input) })
     if (!isTransactional) checkNoTransaction(task, facts.logs)
     const decided = decideResumption(facts)
+    checkChangelogEnds(facts, decided)
+    for (const warning of decided.warnings) log.warn({ task: this.id }, warning)
     const found = { ...decided, version, unchecked: await uncheckedTopics({ ...task, progress: decided }) }
     const outputs = this.withProcessedOffsets(given, found)
     const offsets = new Map(found.offsets.map(({ topic, offset }) => [topic, offset]))

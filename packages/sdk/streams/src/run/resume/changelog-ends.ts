@@ -1,0 +1,48 @@
+// A backup can lack the records of a changelog, and an undeleted changelog can lack its last ones. The topic keeps its
+// ID in both cases. Each commit therefore records how long the changelogs are at least.
+import { MillraceError } from '@millrace/base'
+import { changelogTopic, readsTopic, topologyTopic } from '../../graph/topology.ts'
+import type { StoreChange } from '../../task/store.ts'
+import type { TaskScope } from '../input/logs.ts'
+import type { StatePosition } from '../state/state.ts'
+import { storeIds } from './changelog-start-offsets.ts'
+import { type ChangelogEnds, readCommitMetadata } from './offset-metadata.ts'
+import type { Progress } from './progress.ts'
+import type { ResumeFacts } from './resume.ts'
+
+/** Returns a function that computes the `ChangelogEnds` of a commit from the state before it. */
+export function changelogEnds(
+  { topology, subTopology }: TaskScope,
+  { topicIds }: Progress,
+): (position: StatePosition, changes: readonly StoreChange[]) => ChangelogEnds | undefined {
+  const ids = [...storeIds(subTopology)]
+  const topologyId = topicIds[topologyTopic(topology.name)]
+  return (position, changes) => {
+    if (ids.length === 0 || topologyId === undefined) return undefined
+    const ends = { ...position.changelogs }
+    for (const { store } of changes) ends[store] = (ends[store] ?? 0) + 1
+    return { topologyId, offsets: Object.fromEntries(ids.map(([store, id]) => [id, ends[store] ?? 0])) }
+  }
+}
+
+/** Throws if a changelog is shorter than it was at the task's last commit. */
+export function checkChangelogEnds(facts: ResumeFacts, { added = [] }: Progress): void {
+  const { topology, subTopology, partition, logs } = facts
+  const [ids, stored] = [storeIds(subTopology), topologyTopic(topology.name)]
+  const own = facts.committed.filter((commit) => commit.partition === partition && readsTopic(subTopology, commit.topic))
+  for (const { ends } of own.map(readCommitMetadata)) {
+    if (ends === undefined || ends.topologyId !== facts.ids.get(stored)) continue
+    for (const store of subTopology.stores.filter(({ name }) => !added.includes(name))) {
+      const topic = changelogTopic(topology.name, store)
+      const [end = 0, latest = 0] = [ends.offsets[ids.get(store.name) ?? ''], logs.get(topic)?.latest]
+      if (latest >= end) continue
+      throw new MillraceError(
+        'REQUEST_REFUSED',
+        `The changelog ${topic} has lost state: its partition ${partition} ends at offset ${latest}, but had reached offset ${end} at the task's last commit.`,
+        {
+          fix: `Restore it from a backup that has its records. To start its step without state, rename the step and add the old name to dropState. To continue with the incomplete state, delete the topic ${stored}.`,
+        },
+      )
+    }
+  }
+}
