@@ -95,8 +95,31 @@ export async function prepareTopics(
     ({ name }, at, all) => !existing.has(name) && all.findIndex((other) => other.name === name) === at,
   )
   if (stored !== undefined) await checkNotDeleted(client, stored, missing)
-  await createTopics(client, missing)
+  const awaited = stored === undefined ? [] : await findAwaited(client, stored, missing, settings)
+  await createTopics(client, missing.filter(({ name }) => !awaited.includes(name)))
   return counts
+}
+
+/**
+ * Returns the deleted changelogs and outputs for which the tasks must wait. A new topic would block the undelete of the
+ * old one, so it is created only if the cluster is known to have no backups.
+ */
+async function findAwaited(
+  { admin }: Client,
+  { application, parts, internalTopics }: Description,
+  missing: readonly NewTopic[],
+  { strictGuards, log }: Pick<RunSettings, 'strictGuards' | 'log'>,
+): Promise<string[]> {
+  const known = [...internalTopics.map(({ name }) => name), ...parts.flatMap(({ nodes }) => nodes.map(({ topic }) => topic))]
+  const deleted = missing.map(({ name }) => name).filter((name) => known.includes(name))
+  if (deleted.length === 0 || (await admin.groups.offsets(application)).every(({ offset }) => offset === 0)) return []
+  const mayHaveBackups = (): Promise<boolean> => admin.backupStatus().then((status) => status !== null, () => true)
+  const waits = strictGuards || (await mayHaveBackups())
+  for (const topic of deleted) {
+    const advice = `its tasks wait for it: run "millrace topic undelete ${topic}", or create it yourself`
+    log.warn({}, `the topic ${topic} was deleted, and ${waits ? advice : 'is created again without its records'}`)
+  }
+  return waits ? deleted : []
 }
 
 /**
