@@ -40,7 +40,7 @@ export const STREAMS_BUGS: readonly PlantedBug[] = [
   ]),
   shownBy('cut-for-days', 'a global table continues after days without its topic', [
     GLOBAL,
-    'isTooOld(comparedAt, this.deps.world.wallMs())',
+    'isTooOld(comparedAt, this.deps.world.wallMs(), retentionMs)',
     'false',
   ]),
   shownBy('recreate-global', 'a global topic that was recreated with fewer partitions grows unnoticed', [

@@ -2,12 +2,13 @@ import { EventEmitter, once } from 'node:events'
 import { join } from 'node:path'
 import { ErrorCode, isRetriable, partitionKey, undeleteCount } from '@millrace/base'
 import { type ConsumedRecord, KafkaError } from '@millrace/client'
+import { DELETE_RETENTION_MS } from '../../graph/describe.ts'
 import { preparation } from '../../task/source.ts'
 import type { Store } from '../../task/store.ts'
 import { Task } from '../../task/task.ts'
 import { type Backlog, readMerged } from '../input/merged-partitions.ts'
 import { restoreCounts, predatesRestore } from '../resume/restore-counts.ts'
-import { isTooOld } from './restore.ts'
+import { isTooOld, tombstoneRetentionMs } from './restore.ts'
 import { SUFFIX_SEPARATOR, State } from './state.ts'
 import { tableSchemas } from '../versions/table-schemas.ts'
 import { CACHE_BYTES, type TaskDeps } from '../tasks/task-loop.ts'
@@ -20,6 +21,10 @@ import { sleep } from '../world.ts'
  * can confirm that the tables are up to date.
  */
 const COMPARE_MS = 600_000
+/** The retention of tombstones that is assumed for a topic whose settings the user may not read. */
+const UNKNOWN_RETENTION_MS = 3_600_000
+/** The shortest retention with which a running worker can keep up by comparing more often. */
+const MIN_RETENTION_MS = 10_000
 /**
  * A suffix for keys in the state's offset map. The entry with this suffix holds the end offset that the partition had
  * when the table was last compared with its topic.
@@ -42,6 +47,13 @@ export class GlobalTables {
   private readonly task: Task
   private readonly prepare: ReturnType<typeof preparation>
   private readonly events = new EventEmitter().setMaxListeners(0)
+  /** How long each topic keeps tombstones. */
+  private readonly retentions = new Map<string, number>()
+  /**
+   * The time for which the loaded tables are trusted, whatever the retention. Without it, a table that takes longer to
+   * load than its topic keeps tombstones would be rebuilt forever.
+   */
+  private trustedMs = 0
   private isLoaded = true
   private restarting = new AbortController()
   private readonly closing = new AbortController()
@@ -154,7 +166,8 @@ export class GlobalTables {
     const { signal } = (this.restarting = new AbortController())
     const startedAt = this.deps.world.wallMs()
     const backlogs = await this.positions(startedAt)
-    await this.apply(readMerged(this.deps, backlogs, signal), startedAt)
+    await this.apply(readMerged(this.deps, backlogs, signal), startedAt, this.isLoaded ? this.retentionMs : undefined)
+    if (!this.isLoaded && !signal.aborted) this.noteLoad(this.deps.world.wallMs() - startedAt)
     const offsets = { ...this.state.position.offsets }
     for (const { assignment, end } of backlogs) {
       const name = partitionKey(assignment)
@@ -168,6 +181,17 @@ export class GlobalTables {
     return backlogs
   }
 
+  private get retentionMs(): number {
+    return Math.max(this.trustedMs, Math.min(...this.retentions.values()))
+  }
+
+  private noteLoad(durationMs: number): void {
+    this.trustedMs = Math.min(DELETE_RETENTION_MS, Math.max(MIN_RETENTION_MS, 2 * durationMs))
+    for (const [topic, retentionMs] of this.retentions)
+      if (retentionMs < this.trustedMs)
+        this.deps.settings.log.warn({}, `the global table ${topic} can miss deletions: set delete.retention.ms of its topic to at least ${this.trustedMs}, and allow describe-configs on it`)
+  }
+
   /** Applies new records until the tables are next due to be checked against their topics. */
   private async tail(backlogs: readonly Backlog[]): Promise<void> {
     const { world, client } = this.deps
@@ -178,9 +202,9 @@ export class GlobalTables {
       const offset = offsets[partitionKey(assignment)]
       return offset === undefined ? assignment : { ...assignment, from: { offset } }
     })
-    const timer = world.after(COMPARE_MS, () => this.restarting.abort())
+    const timer = world.after(Math.min(COMPARE_MS, this.retentionMs / 4), () => this.restarting.abort())
     try {
-      await this.apply(client.consumer({ assign, signal }).batches(), completeAt)
+      await this.apply(client.consumer({ assign, signal }).batches(), completeAt, this.retentionMs)
     } finally {
       timer.cancel()
     }
@@ -190,9 +214,9 @@ export class GlobalTables {
    * Applies batches of records to the tables. Restarts loading if too much time has passed since `comparedAt`, as after
    * a long outage or a suspended process. Compaction may by then have removed tombstones that were not yet read.
    */
-  private async apply(batches: AsyncIterable<readonly ConsumedRecord[]>, comparedAt: number): Promise<void> {
+  private async apply(batches: AsyncIterable<readonly ConsumedRecord[]>, comparedAt: number, retentionMs?: number): Promise<void> {
     for await (const records of batches) {
-      if (isTooOld(comparedAt, this.deps.world.wallMs())) return this.restarting.abort()
+      if (isTooOld(comparedAt, this.deps.world.wallMs(), retentionMs)) return this.restarting.abort()
       await this.add(records)
     }
   }
@@ -213,17 +237,20 @@ export class GlobalTables {
     for (const described of await client.admin.describeTopics(topics, { signal })) {
       const { name: topic, topicId, partitions } = described
       this.counts.set(topic, partitions.length)
+      const retentionMs = (await tombstoneRetentionMs(client, topic, { signal })) ?? UNKNOWN_RETENTION_MS
+      this.retentions.set(topic, retentionMs)
       const restores = restoreCounts([described])
       const topicPartitions = partitions.map((_, partition) => ({ topic, partition }))
       const earliest = await client.admin.partitionOffsets(topicPartitions, 'earliest', { signal })
       const ends = await client.admin.partitionOffsets(topicPartitions, 'last-stable', { signal })
       await this.rewindIfGrown(topicPartitions.map(partitionKey))
       const { offsets, changelogs, topicIds, completeAt } = state.position
+      const isStale = isTooOld(completeAt, now, Math.max(this.trustedMs, retentionMs))
       const isUsable = topicPartitions.every((topicPartition, at) => {
         const [offset, end] = [offsets[partitionKey(topicPartition)], ends[at] ?? Infinity]
         // A new partition is read from the beginning.
         if (offset === undefined) return true
-        return offset >= (earliest[at] ?? 0) && offset <= end && (offset === end || !isTooOld(completeAt, now))
+        return offset >= (earliest[at] ?? 0) && offset <= end && (offset === end || !isStale)
       })
       // Rebuild the table if its topic was recreated, its reader schema has changed, or its topic was undeleted. An
       // undeleted topic can reuse the offsets of lost records. Store the schema ID and the undelete count as if they

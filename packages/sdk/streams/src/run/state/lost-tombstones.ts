@@ -5,7 +5,7 @@ import { type SubTopology, tableSource } from '../../graph/topology.ts'
 import { latin1 } from '../../task/keys.ts'
 import type { StoreSpec } from '../../task/store.ts'
 import type { Progress } from '../resume/progress.ts'
-import { isTooOld } from './restore.ts'
+import { isTooOld, tombstoneRetentionMs } from './restore.ts'
 import type { State } from './state.ts'
 import type { World } from '../world.ts'
 
@@ -31,7 +31,8 @@ export async function uncheckedTopics(deps: Omit<LostTombstonesDeps, 'partition'
   for (const topic of new Set(subTopology.stores.flatMap((store) => store.topic ?? []))) {
     // Group offsets take days to expire, so expired offsets imply a long downtime.
     const isExpired = (committed === 'none' || committed === 'others') && state.position.offsets[topic] !== undefined
-    const wasAway = isExpired || (committedAt !== null && isTooOld(committedAt, deps.world.wallMs()))
+    const retentionMs = committedAt === null ? null : await tombstoneRetentionMs(deps.client, topic)
+    const wasAway = isExpired || (committedAt !== null && isTooOld(committedAt, deps.world.wallMs(), retentionMs ?? undefined))
     if (unchecked.includes(topic) || (wasAway && (await isCompacted(deps, topic)))) found.push(topic)
   }
   return found
@@ -39,7 +40,7 @@ export async function uncheckedTopics(deps: Omit<LostTombstonesDeps, 'partition'
 
 /**
  * Yields a tombstone for each key that is still in a table but is gone from the table's topic. Such keys remain if the
- * topic was recreated, or if the task was down for over a day and compaction removed the real tombstones meanwhile.
+ * topic was recreated, or if the task was down for so long that compaction removed the real tombstones meanwhile.
  */
 export async function* lostTombstones(deps: LostTombstonesDeps): AsyncGenerator<ConsumedRecord> {
   const { subTopology, progress } = deps

@@ -1,5 +1,5 @@
 import { MillraceError } from '@millrace/base'
-import type { Client, ConsumedRecord, Consumer } from '@millrace/client'
+import { type CallOptions, type Client, type ConsumedRecord, type Consumer, isAuthorizationError } from '@millrace/client'
 import { isEnvironmentError } from '../../errors.ts'
 import { DELETE_RETENTION_MS } from '../../graph/describe.ts'
 import { changelogTopic, type SubTopology, tableSource } from '../../graph/topology.ts'
@@ -14,14 +14,23 @@ import type { State, StatePosition } from './state.ts'
 import type { World } from '../world.ts'
 
 /**
- * How long tombstones are sure to remain in a changelog: the delete retention, minus a margin of one hour. Local state
- * that is older than this could miss a tombstone, and would keep the deleted entry forever.
+ * Whether compaction may have removed tombstones that the state has not seen, so that it would keep deleted entries
+ * forever. The margin is one hour of each day of `retentionMs`.
  */
-const TOMBSTONES_KEPT_MS = DELETE_RETENTION_MS - 3_600_000
+export function isTooOld(completeAt: number, now: number, retentionMs: number = DELETE_RETENTION_MS): boolean {
+  return now - completeAt > (retentionMs * 23) / 24
+}
 
-/** Whether compaction may have removed tombstones that the state has not seen. */
-export function isTooOld(completeAt: number, now: number): boolean {
-  return now - completeAt > TOMBSTONES_KEPT_MS
+/** Returns how long a topic keeps tombstones, but at most a day. Returns null if the user may not read its settings. */
+export async function tombstoneRetentionMs({ admin }: Client, topic: string, options: CallOptions = {}): Promise<number | null> {
+  try {
+    const configs = new Map((await admin.topicConfigs(topic, options)).map(({ name, value }) => [name, value]))
+    const own = configs.get('cleanup.policy')?.includes('compact') ? configs.get('delete.retention.ms') : null
+    return Math.min(Number(own ?? Infinity), DELETE_RETENTION_MS)
+  } catch (error) {
+    if (isAuthorizationError(error)) return null
+    throw error
+  }
 }
 
 /**
