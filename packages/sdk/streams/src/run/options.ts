@@ -78,6 +78,8 @@ export interface RunOptions extends StreamsConnection {
    * Default: 20 s.
    */
   readonly closeTimeout?: Duration
+  /** How long a task may have work without making progress before `health().live` is false. Default: 5 minutes. */
+  readonly stallTimeout?: Duration
   /**
    * Receives the worker's log messages, such as errors after which it retries. A pino logger works. Default: warnings
    * and errors go to `process.emitWarning`.
@@ -104,6 +106,7 @@ export interface RunSettings extends Required<Pick<RunOptions, Defaulted>> {
   readonly commitMs: number
   readonly sessionTimeoutMs: number
   readonly closeTimeoutMs: number
+  readonly stallTimeoutMs: number
   readonly queryTimeoutMs: number
 }
 
@@ -123,12 +126,13 @@ const RUN = optionNames<RunOptions>(
     queryTimeout: any,
     sessionTimeout: any,
     closeTimeout: any,
+    stallTimeout: any,
     log: any,
     clock: any,
   },
   {
     refusal: refusedSecurity,
-    instead: { signal: 'call close() of the worker' },
+    instead: { signal: 'call close() of the worker', stallTimeoutMs: 'use stallTimeout' },
   },
 )
 
@@ -158,6 +162,7 @@ export function runSettings(world: World, options: RunOptions, application: stri
     commitMs: positiveMs(commitInterval, 'commitInterval'),
     sessionTimeoutMs: positiveMs(sessionTimeout, 'sessionTimeout'),
     closeTimeoutMs: positiveMs(closeTimeout, 'closeTimeout'),
+    stallTimeoutMs: positiveMs(options.stallTimeout ?? '5m', 'stallTimeout'),
     queryTimeoutMs: durationMs(options.queryTimeout ?? '30s', 'queryTimeout'),
   }
   for (const name of ['guarantee', 'onOutOfRange'] as const)

@@ -1,8 +1,10 @@
 import { ErrorCode, MillraceError, isRetriable } from '@millrace/base'
-import { KafkaError, type WorkGroup, type WorkPart, AuthorizationError, findAuthorizationError } from '@millrace/client'
+import { type Health, KafkaError, type WorkGroup, type WorkPart, AuthorizationError, findAuthorizationError } from '@millrace/client'
+import type { HealthMonitor, HealthSample } from '@millrace/client/internal'
 import { subTopologyName, type SubTopology, type Topology } from '../graph/topology.ts'
 import { type ClientHandle, openClient } from './connection.ts'
 import { GlobalTables } from './state/global-tables.ts'
+import { sampleTasks } from './health.ts'
 import { InputWatch } from './input/input-watch.ts'
 import { StateCleaner } from './state/state-cleaner.ts'
 import { inputTopics } from './input/logs.ts'
@@ -64,6 +66,7 @@ export class Worker implements AsyncDisposable {
   private readonly standbys: Standbys
   private readonly queries: Queries
   private readonly watch: InputWatch
+  private readonly monitor: HealthMonitor
   private readonly runners = new Map<string, TaskRunner>()
   /** The tasks that are still stopping. They are tracked here because the group does not wait for dropped tasks. */
   private readonly stopping = new Set<Promise<void>>()
@@ -71,6 +74,7 @@ export class Worker implements AsyncDisposable {
   private readonly end = Promise.withResolvers<void>()
   private ended: Promise<void> = this.end.promise
   private globals: GlobalTables | null = null
+  private failure: { readonly error: Error } | null = null
   private closing: Promise<void> | null = null
 
   /** @internal */
@@ -122,6 +126,8 @@ export class Worker implements AsyncDisposable {
       changed: (change) => this.adapt(change),
     })
     this.group = this.createGroup()
+    const { stallTimeoutMs } = settings
+    this.monitor = client.monitorHealth({ name: `application ${topology.name}`, stallTimeoutMs, sample: () => this.sample() })
   }
 
   /**
@@ -151,6 +157,14 @@ export class Worker implements AsyncDisposable {
    */
   locate(store: string, key: unknown): Promise<string | null> {
     return this.queries.locate(store, key)
+  }
+
+  /**
+   * Answers a readiness or liveness probe. The worker is ready when it is a member of its group and all its tasks run.
+   * It is live unless an error has stopped it, or a task has had work without progress for `stallTimeout`.
+   */
+  health(): Health {
+    return this.monitor.health()
   }
 
   /** The current metrics of this worker, as plain numbers. It fetches the end offsets from the cluster. */
@@ -184,6 +198,11 @@ export class Worker implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.close()
+  }
+
+  private sample(): HealthSample {
+    const tasks = sampleTasks([...this.runners.values()])
+    return { ...tasks, failure: this.failure, ...(!this.members.isJoined && { notReady: 'joining the group' }) }
   }
 
   private createGroup(): WorkGroup {
@@ -236,11 +255,13 @@ export class Worker implements AsyncDisposable {
     const { topology, settings } = this.deps
     const error = unwrapDenial(thrown, topology, settings.deadLetterTopic)
     settings.log.error({ error }, 'stopping the worker')
+    this.failure ??= { error }
     this.queries.close(error)
     void this.shutDown().then(() => this.end.reject(error))
   }
 
   private shutDown(): Promise<void> {
+    this.monitor.close()
     this.watch.close()
     this.queries.close()
     this.closing ??= Promise.all([this.group.close(), this.standbys.close()])

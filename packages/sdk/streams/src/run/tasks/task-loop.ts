@@ -103,6 +103,7 @@ export class TaskLoop implements Disposable {
   private committed: string
   private progress: Progress
   private hasProcessed = false
+  private isWriting = false
   /**
    * True while a commit waits for the asynchronous steps to drain. Timers do not fire during that time, because they
    * could keep starting new calls and delay the commit forever.
@@ -209,6 +210,13 @@ export class TaskLoop implements Disposable {
   get positions(): readonly (InputPosition & { readonly eventTime: number })[] {
     const times = this.task.eventTimes()
     return this.inputs.offsets.map((position) => ({ ...position, eventTime: times.get(position.topic) ?? -Infinity }))
+  }
+
+  /** Describes the uncommitted work in words that change with each step of progress, or is null if there is none. */
+  get work(): string | null {
+    const { count } = this.task.pending
+    const { records, commits } = this.counts
+    return count === 0 && !this.isWriting ? null : `record ${records}, commit ${commits + 1}, ${count} in asynchronous steps`
   }
 
   /** Each step's counters, such as the number of late records, keyed by step name. */
@@ -341,6 +349,7 @@ export class TaskLoop implements Disposable {
       task.written()
       return deps.saveState()
     }
+    this.isWriting = true
     const completeAt = this.deps.world.wallMs()
     const { records } = this
     this.records = []
@@ -360,6 +369,7 @@ export class TaskLoop implements Disposable {
     // Measure the interval from the end of the commit, so that slow commits still leave time to process records.
     this.committedAt = this.deps.world.now()
     this.counts.commits++
+    this.isWriting = false
     this.purge(offsets)
     await deps.saveState()
   }
