@@ -2,14 +2,15 @@ import { Draw, type World } from '@millrace/base'
 import { json } from '@millrace/client'
 import { Violation } from '@millrace/history-checker'
 import { type Incarnation, SimBucket } from '@millrace/sim-world'
-import { MemoryDisk, SimulatedProgram, type State } from '../../../../../sdk/streams/test/model/index.ts'
+import { AuditedProgram, MemoryDisk, SimulatedProgram, type State } from '../../../../../sdk/streams/test/model/index.ts'
 import type { ClientProcess } from '../../workload/programs/client-process.ts'
 import type { Brokers } from '../../workload/streams/episode-deps.ts'
 import { Episodes } from '../../workload/streams/episodes.ts'
 import { Judge } from '../../workload/streams/judge.ts'
-import { PRICES, type StreamsPlan } from '../../workload/streams/plan.ts'
+import { PRICES, type StreamsPlan, type UntidyEpisode } from '../../workload/streams/plan.ts'
 import { Site } from '../../workload/streams/site.ts'
 import { SnapshotBucket } from '../../workload/streams/snapshot-bucket.ts'
+import { UNTIDY_TOPICS, UntidyWorld } from '../../workload/streams/untidy-world.ts'
 import { type MachineDeps, WorkerMachine } from '../../workload/streams/worker-machine.ts'
 import { Writer } from '../../workload/streams/writer.ts'
 import { hostOf } from '../plan/action.ts'
@@ -84,6 +85,7 @@ export class StreamsRun implements ScenarioRun, Brokers {
 
   private async operate(process: ClientProcess): Promise<void> {
     const { streams: plan, site, draw } = this
+    if (plan.untidy !== undefined) return this.operateUntidily(process, plan.untidy)
     const program = new SimulatedProgram({ ...plan, isUpgraded: plan.episodes.includes('upgrade') }, (app) => {
       if (plan.hasGlobalTables) app.globalTable(PRICES, { value: json() })
     })
@@ -119,7 +121,19 @@ export class StreamsRun implements ScenarioRun, Brokers {
     Object.assign(this.counts, { acked: writer.acked, valuesRead: judge.resultCount })
   }
 
-  private createMachines(program: SimulatedProgram): WorkerMachine[] {
+  private async operateUntidily(process: ClientProcess, episodes: readonly UntidyEpisode[]): Promise<void> {
+    const { streams: plan, site, draw } = this
+    const program = new AuditedProgram(plan.seed)
+    const client = process.client()
+    const machines = this.createMachines(program)
+    const judge = new Judge({ program, inputs: UNTIDY_TOPICS, machines, site, process }, client)
+    const world = new UntidyWorld({ plan, program, site, draw, process, client, machines, judge })
+    await world.play(episodes)
+    await judge.checkResults()
+    Object.assign(this.counts, { acked: world.sent, valuesRead: judge.resultCount })
+  }
+
+  private createMachines(program: MachineDeps['program']): WorkerMachine[] {
     const { streams: plan, site, draw } = this
     const failed = (error: unknown): void =>
       this.deps.driver.fail(new Violation('workers-never-fail', errorStack(error)))

@@ -10,7 +10,7 @@ import type { Site } from './site.ts'
 import { createWorld, STATE_DIR, type WorkerMachine } from './worker-machine.ts'
 
 export interface JudgeDeps {
-  readonly program: SimulatedProgram
+  readonly program: Pick<SimulatedProgram, 'app' | 'text' | 'compare' | 'revisedOutputs'>
   readonly inputs: readonly string[]
   readonly machines: readonly WorkerMachine[]
   readonly site: Site

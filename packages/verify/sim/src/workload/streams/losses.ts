@@ -1,3 +1,4 @@
+import { assertInvariant } from '../../invariants/assert-invariant.ts'
 import type { EpisodeDeps } from './episode-deps.ts'
 import { PRICES } from './plan.ts'
 import type { WorkerMachine } from './worker-machine.ts'
@@ -31,8 +32,9 @@ export class Losses {
   }
 
   /**
-   * Deletes an internal topic and later undeletes it. In between, an operator or a starting worker may create a
-   * temporary topic with the same name. Workers may refuse to run during that time. They must not commit anything that
+   * Deletes an internal topic and later undeletes it. In between, an operator may create a temporary topic
+   * with the same name, but a starting worker must not.
+   * Workers may refuse to run during that time. They must not commit anything that
    * would be lost when the original topic replaces the temporary topic.
    */
   async replaceInternalTopic(
@@ -49,7 +51,10 @@ export class Losses {
         for (const machine of machines) machine.kill()
         for (const machine of machines) machine.start()
         await process.sleep(2 * plan.sessionTimeoutMs)
-      } else await client.admin.createTopic({ name, partitions: partitions.length })
+        const isCreated = (await client.admin.listTopics()).some((topic) => topic.name === name)
+        assertInvariant(!isCreated, 'workers-await-undelete', () => `a worker has created ${name} again`)
+      }
+      if (kind === 'changelog') await client.admin.createTopic({ name, partitions: partitions.length })
       await this.write(8)
       for (const machine of machines) machine.kill()
       if ((await client.admin.listTopics()).some((topic) => topic.name === name)) await client.admin.deleteTopic(name)

@@ -21,6 +21,9 @@ const LOSSES: Partial<Record<Theme, Partial<StreamsPlan>>> = {
   'added partitions': { episodes: ['undelete-repartition'] },
 }
 
+const UNTIDY_EPISODES = ['stall', 'stall', 'redeploy', 'redeploy', 'redeploy', 'reset', 'silence', 'crash'] as const
+
+export type UntidyEpisode = (typeof UNTIDY_EPISODES)[number]
 export type WorkerFault = (typeof WORKER_FAULTS)[number]
 export type Episode =
   | WorkerFault
@@ -59,6 +62,8 @@ export interface StreamsPlan {
   readonly sessionTimeoutMs: number
   readonly errorsPer1000: number
   readonly episodes: readonly Episode[]
+  /** If set, an audited program goes through these episodes instead. See `UntidyWorld`. */
+  readonly untidy?: readonly UntidyEpisode[]
 }
 
 type Theme = keyof typeof THEMES
@@ -114,6 +119,11 @@ export function drawStreams(seed: number, draw: Draw): StreamsPlan {
     ...THEMES[theme](draw),
   }
   if (Math.floor(seed / THEME_NAMES.length) % 8 === 4) return { ...plan, ...LOSSES[theme] }
+  if (Math.floor(seed / THEME_NAMES.length) % 8 === 7) {
+    const untidy = Array.from({ length: 6 }, () => draw.pick(UNTIDY_EPISODES))
+    const idleMs = draw.pick([1_000, 2_000])
+    return { ...plan, guarantee: 'exactlyOnce', sessionTimeoutMs: 3_000, idleMs, episodes: [], untidy }
+  }
   if (theme === 'outage' || theme === 'global tables') return plan
   // Every fourth seed of a theme has rolling upgrades.
   const round = Math.floor(seed / THEME_NAMES.length) % 4

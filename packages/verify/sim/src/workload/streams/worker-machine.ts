@@ -17,7 +17,7 @@ export const STATE_DIR = 'state'
 
 export interface MachineDeps {
   readonly plan: StreamsPlan
-  readonly program: SimulatedProgram
+  readonly program: Pick<SimulatedProgram, 'app' | 'dropState'>
   readonly site: Site
   readonly draw: Draw
   readonly snapshots: SnapshotBucket
