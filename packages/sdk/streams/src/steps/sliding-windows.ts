@@ -70,7 +70,10 @@ export class SlidingOperator {
     }
     const { value: before = EMPTY, timestamp } = this.slides.entry(key)
     const firstOpenEnd = Math.max(closed, (before.closed ?? -Infinity) + 1)
-    if (time + this.sizeMs < firstOpenEnd) return forwardLate(this.context, this.late, row)
+    // If the record's own window has closed, only an open window of another record can account for it.
+    const isOpen = (start: number): boolean => start + this.sizeMs >= firstOpenEnd
+    if (time < firstOpenEnd && !this.changedStarts(before.instants, time, false).some(isOpen))
+      return forwardLate(this.context, this.late, row)
     const { instants, isNew } = this.addValue(before.instants, time, value)
     if (isNew) {
       this.setTimer(time + 1, key)
@@ -78,7 +81,7 @@ export class SlidingOperator {
     }
     this.slides.set(key, { instants, closed: before.closed }, Math.max(timestamp, time))
     if (this.step.emit === 'onClose') return
-    const starts = this.changedStarts(instants, time, isNew).filter((start) => start + this.sizeMs >= firstOpenEnd)
+    const starts = this.changedStarts(instants, time, isNew).filter(isOpen)
     for (const [start, states] of windowStates(instants, starts, this.sizeMs, this.step.combined))
       this.emitResult(key, start, states, row)
   }

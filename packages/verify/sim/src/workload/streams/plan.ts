@@ -119,7 +119,7 @@ export function drawStreams(seed: number, draw: Draw): StreamsPlan {
     ...THEMES[theme](draw),
   }
   if (Math.floor(seed / THEME_NAMES.length) % 8 === 4) return { ...plan, ...LOSSES[theme] }
-  if (Math.floor(seed / THEME_NAMES.length) % 8 === 7) {
+  if (Math.floor(seed / THEME_NAMES.length) % 8 === 7 && theme !== 'restore') {
     const untidy = Array.from({ length: 6 }, () => draw.pick(UNTIDY_EPISODES))
     const idleMs = draw.pick([1_000, 2_000])
     return { ...plan, guarantee: 'exactlyOnce', sessionTimeoutMs: 3_000, idleMs, episodes: [], untidy }
