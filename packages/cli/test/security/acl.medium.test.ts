@@ -102,3 +102,13 @@ describe('millrace acl', () => {
     expect((await acl('add', '--topic', 't', '--user', 'ann', '--allow', 'fly')).stderr).toContain('read')
   })
 })
+
+it("warns about a prefix that covers another user's streams application, and refuses it with strict guards", async () => {
+  const add = (name: string) => acl('add', '--for', 'streams', '--user', name, '--name', name)
+  const stderr = expect.stringContaining('prefix sales- also allow')
+  expect(await add('sales-eu')).toMatchObject({ code: 0, stderr: '' })
+  expect(await add('sales')).toMatchObject({ code: 0, stderr })
+  await cluster.client.admin.configs.alter([{ type: 'broker', name: '', changes: { 'strict.guards.enable': 'true' } }])
+  expect(await add('sales-us')).toMatchObject({ code: 1, stderr })
+  expect(await cluster.client.admin.acls.list({ principal: 'User:sales-us' })).toEqual([])
+})

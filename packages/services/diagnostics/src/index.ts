@@ -1,5 +1,5 @@
 export { checkAddresses } from './doctor/addresses.ts'
-export { checkBackups, checkBucket } from './doctor/bucket.ts'
+export { checkBackups, checkBucket, checkExcludedState } from './doctor/bucket.ts'
 export { backupText } from './judge/backups.ts'
 export { stateKindText } from './judge/budgets.ts'
 export { checkCertificates } from './doctor/certificates.ts'

@@ -23,7 +23,7 @@ export async function checkStreams(file: string, options: CheckOptions): Promise
         const check = await checkVersion(client, program, { dropState: options.dropState ?? [] })
         if (check.outcome === 'refuse') commandProcess().exitCode = 1
         if (options.json === true) printJson(check)
-        else print(`${formatLines(check).join('\n')}\n`)
+        else print(`${[...formatLines(check), ...formatWarnings(check)].join('\n')}\n`)
       }
     },
     { outlivesReader: true },
@@ -69,4 +69,8 @@ function formatLines({ application, outcome, storedVersion, changes, refusals }:
   return outcome === 'go-on'
     ? [`${canResume}.`]
     : [`${canResume}, with changes:`, ...changes.map((change) => `- ${change}`)]
+}
+
+function formatWarnings({ warnings = [] }: VersionCheck): string[] {
+  return warnings.flatMap(({ why, fix }) => [`Warning: ${why}`, `  ${fix}`])
 }

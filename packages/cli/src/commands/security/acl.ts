@@ -4,6 +4,7 @@ import { confirm, type ConfirmOptions } from '../../confirm.ts'
 import { type ClusterOptions, withClient } from '../../connect.ts'
 import { UsageError } from '../../failure.ts'
 import { note, print, printError, printJson, printTable } from '../../output.ts'
+import { checkPrefix } from './shared-prefix.ts'
 
 type ResourceType = NewAcl['resourceType']
 
@@ -61,8 +62,9 @@ export async function listAcls(options: AclOptions): Promise<void> {
 export async function addAcls(options: AclOptions): Promise<void> {
   const acls = buildAcls(options)
   if (options.dryRun === true) return printAcls(acls, options)
-  await withClient(options, async ({ admin }) => {
-    await admin.acls.create(acls)
+  await withClient(options, async (client) => {
+    if (options.for === 'streams') await checkPrefix(client, options.name ?? '', toPrincipal(options.user ?? ''))
+    await client.admin.acls.create(acls)
     if (options.json === true) return acls.forEach(printJson)
     if (options.for !== undefined) printAcls(acls, options)
     print(`${acls.length === 1 ? 'The ACL was' : `${acls.length} ACLs were`} added.\n`)

@@ -35,7 +35,7 @@ export interface Application {
   readonly kind: ApplicationKind
   /** The topics that the application reads. For `producer`, `outbox` and `send-back`, the topics that it writes. */
   readonly topics?: readonly string[]
-  /** The topics that a streams application reads with `app.table`. */
+  /** The topics that a streams application reads with `app.table` or `app.globalTable`. */
   readonly tables?: readonly string[]
   /** The topics to which the application writes its results. */
   readonly outputs?: readonly string[]
@@ -161,8 +161,8 @@ export const APPLICATION_ACLS: Readonly<Record<ApplicationKind, Row>> = {
     description: 'a streams application',
     required: ['name'],
     grants: [
-      ['topic', '{topics}', ['read'], 'Streams and global tables'],
-      ['topic', '{tables}', ['read', 'describe-configs'], 'Tables, and whether they are compacted'],
+      ['topic', '{topics}', ['read'], 'Streams'],
+      ['topic', '{tables}', ['read', 'describe-configs'], 'Tables and global tables, and how they are compacted'],
       ['topic', '{outputs}', ['write', 'describe-configs'], 'Results, and their limits'],
       ['topic', '{deadLetterTopic}', ['write', 'describe-configs'], 'Dead letters, and their limits'],
       ['topic', '{name}-*', ['create', 'read', 'write', 'describe-configs'], 'Internal topics'],

@@ -16,8 +16,8 @@ export function applicationOf(app: App, { onError }: Pick<RunOptions, 'onError'>
     kind: 'streams',
     user: app.name,
     name: app.name,
-    topics: topicsOf('stream', 'global'),
-    tables: topicsOf('table'),
+    topics: topicsOf('stream'),
+    tables: topicsOf('table', 'global'),
     outputs: topicsOf('topic'),
     ...(typeof onError === 'object' && { deadLetterTopic: onError.deadLetter }),
   }

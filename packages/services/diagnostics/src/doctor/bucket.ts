@@ -1,4 +1,5 @@
 import { listText } from '@millrace/base'
+import type { Admin } from '@millrace/client'
 import { parseBackupStatus, backupText, diagnoseBackups } from '../judge/backups.ts'
 import { parseSamples } from '../watch/metrics-text.ts'
 import { type CheckResult, orOk } from './check-result.ts'
@@ -79,4 +80,18 @@ export function checkBackups(reports: BrokerReports): readonly CheckResult[] {
   if (status.pointAt !== null) return orOk('backups', [], backupText(status))
   const fix = unlessBlocked('Wait for the first one, or run millrace backup now.')
   return [{ check: 'backups', severity: 'warning', message: backupText(status), fix }]
+}
+
+const STREAMS_TOPIC = /-(changelog|repartition|topology|topology-offsets)$/
+
+/** Reports the internal topics of streams applications that are excluded from restore points. */
+export async function checkExcludedState(admin: Admin, reports: BrokerReports): Promise<readonly CheckResult[]> {
+  if (!parseBackupStatus(reports.settings ?? new Map())?.uncoveredTopics) return []
+  const topics = (await admin.listTopics()).map(({ name }) => name).filter((name) => STREAMS_TOPIC.test(name))
+  if (topics.length === 0) return []
+  const configs = await admin.configs.describe(topics.map((name) => ({ type: 'topic', name })), { documentation: false })
+  const excluded = topics.filter((_, at) => configs[at]?.some(({ name, value }) => name === 'backup.enable' && value === 'false'))
+  if (excluded.length === 0) return []
+  const message = `Restore points do not cover ${listText(excluded)}, so a restore loses the state of a streams application.`
+  return [{ check: 'backups', severity: 'warning', message, fix: 'Set backup.enable=true on these topics.' }]
 }
