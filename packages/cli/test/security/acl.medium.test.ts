@@ -108,7 +108,7 @@ it("warns about a prefix that covers another user's streams application, and ref
   const stderr = expect.stringContaining('prefix sales- also allow')
   expect(await add('sales-eu')).toMatchObject({ code: 0, stderr: '' })
   expect(await add('sales')).toMatchObject({ code: 0, stderr })
-  await cluster.client.admin.configs.alter([{ type: 'broker', name: '', changes: { 'strict.guards.enable': 'true' } }])
+  await cluster.client.admin.configs.alter([{ type: 'broker', changes: { 'strict.guards.enable': 'true' } }])
   expect(await add('sales-us')).toMatchObject({ code: 1, stderr })
   expect(await cluster.client.admin.acls.list({ principal: 'User:sales-us' })).toEqual([])
 })

@@ -29,8 +29,8 @@ export async function checkPrefix({ admin }: Client, name: string, principal: st
 
 async function isStrict(admin: Admin): Promise<boolean> {
   try {
-    const { brokers } = await admin.describeCluster()
-    const [settings = []] = await admin.configs.describe([{ type: 'broker', name: String(brokers[0]?.id) }])
+    const { controllerId } = await admin.describeCluster()
+    const [settings = []] = await admin.configs.describe([{ type: 'broker', name: String(controllerId) }])
     return hasStrictGuards(new Map(settings.map(({ name, value }) => [name, value ?? ''])))
   } catch (error) {
     if (isAuthorizationError(error)) return false
