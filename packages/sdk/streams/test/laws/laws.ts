@@ -74,7 +74,8 @@ export const LAWS: Readonly<Record<string, Law>> = {
   },
 
   async *'every input is accounted for'(program) {
-    const run = await new Run(program, { partitions: program.random.pick([1, 1, 3]) }).finish(drawInput(program, UNTIDY))
+    const input = drawInput(program, { length: 80, disorderMs: program.random.pick([4000, 15_000]) })
+    const run = await new Run(program, { partitions: program.random.pick([1, 1, 3]) }).finish(input)
     for (const error of run.errors) yield `a valid record fails: ${error.message}`
     for (const flow of program.flows) {
       const { name, keeps = [] } = flow
@@ -106,10 +107,11 @@ export const LAWS: Readonly<Record<string, Law>> = {
 
   async *'a row that has failed leaves no trace once it is replaced'(program) {
     const tables = program.tables.filter(({ hasHistory }) => !hasHistory)
-    if (tables.length === 0) return
-    const input = drawInput(program)
+    const steps = tables.filter(({ inputs }) => inputs.length > 0)
+    if (steps.length === 0) return
+    const input = drawInput(program, { length: 80, tombstones: 0.35 })
     const dirty = input.flatMap((arrival) => {
-      const value = { id: 'bad', ref: program.random.pick(KEYS), x: 1, bad: program.random.pick(tables).name }
+      const value = { id: 'bad', ref: program.random.pick(KEYS), x: 1, bad: program.random.pick(steps).name }
       return program.random.chance(0.5) ? [{ ...arrival, value }, arrival] : arrival
     })
     const [clean, run] = [await new Run(program).send(input), await new Run(program).send(dirty)]

@@ -28,15 +28,15 @@ export interface Result {
 }
 
 /** Draws input with tombstones, missing keys and pauses. Event times are up to `disorderMs` in the past. */
-export function drawInput({ random, topics }: Program, { disorderMs = 0, length = 40, keys = KEYS } = {}): Arrival[] {
+export function drawInput({ random, topics }: Program, { disorderMs = 0, length = 40, tombstones = 0.15 } = {}): Arrival[] {
   let now = START
   return Array.from({ length }, (_, at) => {
     now += random.int(1, random.chance(0.05) ? 40_000 : 1500)
-    const value = { id: `r${at}`, ref: random.pick(keys), x: random.int(0, 9) }
+    const value = { id: `r${at}`, ref: random.pick(KEYS), x: random.int(0, 9) }
     return {
       topic: random.pick(topics),
-      key: random.chance(0.03) ? null : random.pick(keys),
-      value: random.chance(0.15) ? null : value,
+      key: random.chance(0.03) ? null : random.pick(KEYS),
+      value: random.chance(tombstones) ? null : value,
       timestamp: now - (random.chance(0.3) ? random.int(0, disorderMs) : 0),
       now,
       header: random.int(0, 3),
