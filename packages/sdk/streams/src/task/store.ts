@@ -3,6 +3,7 @@ import type { Format, FormatContext, RecordHeader } from '@millrace/client'
 import { SmallJson } from '../json/small-json.ts'
 import type { StoredDetails } from '../row.ts'
 import type { KeyCodec } from './keys.ts'
+import { findLostType } from './lost-types.ts'
 import { withOwnBytes } from './own-bytes.ts'
 import { extendedJson } from './state-format.ts'
 import { asBytes, INTERNAL_BYTES, NO_LIMITS, RefusedError, sizeRefusal, type TopicLimits } from './topic-limits.ts'
@@ -123,6 +124,9 @@ const ENTRY_BYTES = 200
  */
 const SAMPLE_INTERVAL = 61
 
+/** Every Nth stored value is read back, to find formats that change their values. */
+const READ_BACK_INTERVAL = 1021
+
 interface Entry<K, V> extends StoreEntry<V> {
   readonly key: K
   value: V | undefined
@@ -150,6 +154,7 @@ export interface StoreOptions {
   readonly checks?: boolean
   /** Whether a crash can leave a commit partially written. */
   readonly mayRepeat?: boolean
+  readonly warn?: ((message: string) => void) | undefined
 }
 
 /**
@@ -181,6 +186,8 @@ export class TaskStore<K, V> implements Store<K, V> {
   private readonly limits: () => TopicLimits
   private readonly checks: boolean
   private readonly partialMark: StoreSpec<K, V>['partialMark']
+  private readonly warn: StoreOptions['warn']
+  private untilReadBack = 0
   private recent = new Entries<K, V>()
   private older = new Entries<K, V>()
   private dirty: Entry<K, V>[] = []
@@ -200,6 +207,7 @@ export class TaskStore<K, V> implements Store<K, V> {
     this.freezes = freezes
     this.limits = limits
     this.checks = checks
+    this.warn = options.warn
     this.partialMark = options.mayRepeat === true ? spec.partialMark : undefined
     this.context = { key: { topic, part: 'key' }, value: { topic, part: 'value' } }
   }
@@ -321,7 +329,20 @@ export class TaskStore<K, V> implements Store<K, V> {
     entry.isStored = change.value !== null
     entry.value = withOwnBytes(entry.value, bytes)
     entry.headers = withOwnBytes(entry.headers, bytes)
+    if (change.value !== null && this.untilReadBack-- === 0) this.readBack(entry.value, change.value)
     return change
+  }
+
+  private readBack(value: unknown, bytes: Uint8Array): void {
+    if (this.warn === undefined) return
+    const { name, value: format } = this.spec
+    try {
+      const lost = findLostType(value, format.decode(bytes, this.context.value))
+      if (lost === null) this.untilReadBack = READ_BACK_INTERVAL
+      else this.warn(`the format of the state store ${name} does not preserve ${lost}, so results can change after a restart: store plain JSON data`)
+    } catch (error) {
+      this.warn(`the format of the state store ${name} cannot read what it has written: ${errorMessage(error)}`)
+    }
   }
 
   private withPartialMark(changes: StoreChange[]): StoreChange[] {

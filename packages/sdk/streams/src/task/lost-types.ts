@@ -1,0 +1,18 @@
+const TYPES = [Date, Map, Set, Uint8Array]
+
+/**
+ * Returns the name of a type that a value has before it is stored, but not after it is read back, or null. JSON, for
+ * example, turns a `Date` into a string and a `Set` into an empty object. The cache hides that until a restart.
+ */
+export function findLostType(value: unknown, restored: unknown, seen: Set<object> = new Set()): string | null {
+  if (typeof value === 'number') return restored === null ? String(value) : null
+  if (typeof value !== 'object' || value === null || restored === undefined || seen.has(value)) return null
+  const type = TYPES.find((candidate) => value instanceof candidate)
+  if (type !== undefined) return restored instanceof type ? null : type.name
+  seen.add(value)
+  for (const [name, part] of Object.entries(value)) {
+    const lost = findLostType(part, Reflect.get(Object(restored) as object, name), seen)
+    if (lost !== null) return lost
+  }
+  return null
+}
