@@ -4,6 +4,7 @@ import { THEME_NAMES } from '../../../src/workload/streams/plan.ts'
 
 const SEEDS = [
   ...THEME_NAMES.map((theme, at) => [theme, THEME_NAMES.length + at] as const),
+  ['an untidy world', 49] as const,
   ['a standby follows re-created internal topics', 104] as const,
   ['an upgrade removes a task that has an open transaction', 154] as const,
 ]

@@ -1,0 +1,55 @@
+import { type App, count, streams } from '@millrace/streams'
+import { expect, it } from 'vitest'
+import { Inputs } from '../../src/run/input/inputs.ts'
+import { PROCESS } from '../../src/run/process-world.ts'
+import { startCluster, startWorker, stateFolder } from './workers.ts'
+
+const ORDER = { key: 'ada', value: 'tea' }
+
+function shop({ counts = false } = {}): App {
+  const app = streams('shop')
+  const orders = app.stream('orders')
+  orders.to('copies')
+  if (counts) orders.aggregate('totals', { n: count() })
+  return app
+}
+
+it('an input behind an open transaction stays unread after the others have stopped waiting for it', async () => {
+  await using cluster = await startCluster({ topics: { orders: { records: [ORDER] }, prices: {} } })
+  const { client } = cluster
+  const deps = { world: PROCESS, client, settings: { clock: null }, idleMs: 100, watch: { outage: { isRecent: false } } }
+  await using producer = client.producer({ transactionalId: 'prices' })
+  await producer.transaction(async (open) => {
+    await open.send({ topic: 'prices', value: '3' })
+    const inputs = new Inputs(deps, ['orders', 'prices'].map((topic) => ({ topic, partition: 0, offset: 0 })), 50)
+    while (inputs.heads().length === 0) await inputs.wait(50)
+    expect(inputs.unread).toContain('prices')
+    inputs.close()
+  })
+})
+
+it('a stateless task starts over after a reset, although it has kept its directory', async () => {
+  await using cluster = await startCluster({ topics: { orders: { records: [ORDER] } }, timeoutMs: 60_000 })
+  const stateDir = await stateFolder()
+  for (const copies of [1, 2]) {
+    await using worker = await startWorker(cluster, shop(), { stateDir })
+    expect(await cluster.records('copies', { count: copies })).toHaveLength(copies)
+    await worker.close()
+    await cluster.client.admin.groups.delete('shop')
+    await cluster.client.admin.deleteTopic('shop-topology')
+  }
+})
+
+it('a version with a further step can be rolled out and back repeatedly', async () => {
+  await using cluster = await startCluster({ topics: { orders: {} }, timeoutMs: 60_000 })
+  let previous: AsyncDisposable | undefined
+  for (const [at, counts] of [false, true, false, true, false].entries()) {
+    const options = { stateDir: await stateFolder(), dropState: counts ? [] : ['totals'] }
+    const worker = await startWorker(cluster, shop({ counts }), options)
+    await previous?.[Symbol.asyncDispose]()
+    previous = worker
+    await cluster.send('orders', [ORDER])
+    expect(await Promise.race([worker.finished, cluster.records('copies', { count: at + 1 })])).toHaveLength(at + 1)
+  }
+  await previous?.[Symbol.asyncDispose]()
+})
