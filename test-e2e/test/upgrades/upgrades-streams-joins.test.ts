@@ -11,7 +11,8 @@ import type { Library } from '../../src/compat/streams-upgrades/every-state.ts'
 import { releasedCheckout } from '../../src/harness/cluster/released-program.ts'
 
 const checkout = await releasedCheckout('2b69e8157')
-const load = (name: string) => import(pathToFileURL(join(checkout, `packages/sdk/${name}/src/index.ts`)).href) as Promise<Library>
+const load = (name: string) =>
+  import(pathToFileURL(join(checkout, `packages/sdk/${name}/src/index.ts`)).href) as Promise<Library>
 const RELEASE: Library = { ...(await load('streams')), json: (await load('client')).json }
 const PRESENT: Library = { ...streams, json }
 const USERS = Array.from({ length: 12 }, (_, at) => `user-${at}`)
@@ -22,7 +23,11 @@ function shop(library: Library, kind: 'tables' | 'lookup', name = 'named'): stre
   const users = app.table('users', { key: library.json<string>() })
   const orders = app.stream('orders', { value: library.json<string>() })
   const counts = { n: library.count() }
-  if (kind === 'tables') orders.aggregate('counts', counts).join(name, users, {}, (own) => own).to('out')
+  if (kind === 'tables')
+    orders
+      .aggregate('counts', counts)
+      .join(name, users, {}, (own) => own)
+      .to('out')
   else orders.join(name, users, { key: String }, String).aggregate(`${name}-counts`, counts).to('out')
   return app
 }
@@ -43,19 +48,27 @@ async function counts(cluster: TestCluster): Promise<unknown[]> {
 
 /** Sends an order of each user, and runs a worker until all of them have this count, if one is given. */
 async function order(cluster: TestCluster, app: streams.App, n?: number, options = {}): Promise<void> {
-  await cluster.send('orders', USERS.map((key) => ({ key, value: JSON.stringify(key) })))
+  await cluster.send(
+    'orders',
+    USERS.map((key) => ({ key, value: JSON.stringify(key) })),
+  )
   await using _ = await run(cluster, app, options)
-  if (n === undefined) await cluster.records('out', { count: 1 }).then(() => cluster.caughtUp('shop'))
-  else await expect.poll(() => counts(cluster), { timeout: 120_000, interval: 300 }).toEqual(USERS.map(() => n))
+  if (n === undefined) return void (await cluster.records('out', { count: 1 }).then(() => cluster.caughtUp('shop')))
+  await expect.poll(() => counts(cluster), { timeout: 120_000, interval: 300 }).toEqual(USERS.map(() => n))
 }
 
-it.each(['tables', 'lookup'] as const)('a join on one partition survives an upgrade and a rollback: %s', async (kind) => {
-  await using cluster = await startShop(1)
-  await order(cluster, shop(RELEASE, kind), 1)
-  expect(await shop(PRESENT, kind).check({ ...cluster.connection, strictGuards: true })).toMatchObject({ outcome: 'go-on' })
-  await order(cluster, shop(PRESENT, kind), 2)
-  await order(cluster, shop(RELEASE, kind), 3)
-})
+it.each(['tables', 'lookup'] as const)(
+  'a join on one partition survives an upgrade and a rollback: %s',
+  async (kind) => {
+    await using cluster = await startShop(1)
+    await order(cluster, shop(RELEASE, kind), 1)
+    expect(await shop(PRESENT, kind).check({ ...cluster.connection, strictGuards: true })).toMatchObject({
+      outcome: 'go-on',
+    })
+    await order(cluster, shop(PRESENT, kind), 2)
+    await order(cluster, shop(RELEASE, kind), 3)
+  },
+)
 
 it('a join of tables that has missed rows is refused, and is complete under a new name', async () => {
   await using cluster = await startShop(3)

@@ -11,7 +11,12 @@ const TOPOLOGY = '-topology'
  */
 export async function checkPrefix({ admin }: Client, name: string, principal: string): Promise<void> {
   const prefix = `${name}-`
-  const acls = await admin.acls.list({ resourceType: 'topic', patternType: 'prefixed', operation: 'delete', permission: 'allow' })
+  const acls = await admin.acls.list({
+    resourceType: 'topic',
+    patternType: 'prefixed',
+    operation: 'delete',
+    permission: 'allow',
+  })
   const own = acls.filter((acl) => acl.principal === principal).map(({ resourceName }) => resourceName)
   const started = (await admin.listTopics())
     .filter((topic) => topic.name.endsWith(TOPOLOGY) && topic.name.startsWith(prefix))

@@ -1,4 +1,4 @@
-// The rule of partitioning. A row is in the partition of its key, encoded in the key format of its `Origin`, unless that
+// The rule of partitioning. A row is in the partition of its key, encoded in the format of its `Origin`, unless that
 // says `isRekeyed` or `isMisplaced`. A keyed step needs all its inputs partitioned by the same key in the same format,
 // and gets them through the functions of this file. `run/topics.ts` makes the partition counts agree.
 import { type Format, text } from '@millrace/client'
@@ -44,14 +44,20 @@ export function partitionByLookup<K, V>(
   { step, like, selectKey }: Target & { readonly selectKey: (value: unknown, record: StreamRecord) => unknown },
 ): Origin<K, V> {
   const [keys, context] = [forState<unknown>(origin.key), { topic: origin.keyTopic ?? step, part: 'key' } as const]
-  const leave = rekey(({ key, headers }) => [
-    ...headers,
-    { key: OWN_KEY, value: key === null ? null : asBytes(keys.encode(key, context)) },
-  ], (row) => selectKey(row.value, row) ?? null)
-  const arrive = rekey(({ headers }) => headers.slice(0, -1), ({ headers }) => {
-    const own = headers.at(-1)?.value ?? null
-    return own && keys.decode(own, context)
-  })
+  const leave = rekey(
+    ({ key, headers }) => [
+      ...headers,
+      { key: OWN_KEY, value: key === null ? null : asBytes(keys.encode(key, context)) },
+    ],
+    (row) => selectKey(row.value, row) ?? null,
+  )
+  const arrive = rekey(
+    ({ headers }) => headers.slice(0, -1),
+    ({ headers }) => {
+      const own = headers.at(-1)?.value ?? null
+      return own && keys.decode(own, context)
+    },
+  )
   const input = builder.detour({ step, from: origin.input, reads: [], isRequired: false }, () => {
     const keyed = builder.step({ type: 'keyBy', name: `${step}-lookup-key`, inputs: [origin.input], create: leave })
     const moved = builder.repartition(withKeysOf(like, { ...origin, input: keyed }), `${step}-by-lookup`)

@@ -11,7 +11,14 @@ import { branch, filter, flatMap, keyBy, map, merge, peek } from '../steps/state
 import { changes } from '../steps/tables.ts'
 import { type Aggregates, type AnyAggregates, combine, type ReversibleAggregates } from './aggregates.ts'
 import { type AsyncOptions, type PredictOptions, mapAsync, predict } from './async.ts'
-import { type Builder, hasSameKeyBytes, type Origin, type TableOrigin, withSameKeys, type KeyOption } from './builder.ts'
+import {
+  type Builder,
+  hasSameKeyBytes,
+  type Origin,
+  type TableOrigin,
+  withSameKeys,
+  type KeyOption,
+} from './builder.ts'
 import { joinForeignKey } from './foreign-key.ts'
 import {
   type AsOfOptions,

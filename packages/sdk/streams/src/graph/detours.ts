@@ -7,7 +7,10 @@ import type { Detour, Input, Node } from './node.ts'
 import { buildTopology, dependencies, type Topology } from './topology.ts'
 
 /** Removes the detours without which the stored version runs, and lists them in `bypassed`. */
-export function bypassDetours(topology: Topology, stored: Description | undefined): Required<Pick<Topology, 'bypassed'>> & Topology {
+export function bypassDetours(
+  topology: Topology,
+  stored: Description | undefined,
+): Required<Pick<Topology, 'bypassed'>> & Topology {
   const { name, nodes, bypassed = [] } = topology
   const known = stored?.bypassed ?? stored?.parts.flatMap((part) => part.nodes.map((node) => node.name)) ?? []
   const removed = new Map<string, Detour>()

@@ -22,7 +22,9 @@ export function copyDigits(from: object, to: object): void {
 /** Returns the bytes from which a value with a long integer was parsed, unless the value has been changed since. */
 export function originalBytes(value: unknown): Uint8Array | undefined {
   const text = isUsed ? originals.get(value as object) : undefined
-  return text !== undefined && JSON.stringify(value) === JSON.stringify(JSON.parse(text)) ? Buffer.from(text) : undefined
+  return text !== undefined && JSON.stringify(value) === JSON.stringify(JSON.parse(text))
+    ? Buffer.from(text)
+    : undefined
 }
 
 /** Looks only at every 16th byte and its neighbours, because a long integer must cover one of them. */

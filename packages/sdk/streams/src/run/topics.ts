@@ -12,6 +12,7 @@ import { ANY_TIME, describe, type Description, LARGE } from '../graph/describe.t
 import { findMisaligned } from '../graph/detours.ts'
 import { incompatibleError } from '../graph/incompatibilities.ts'
 import type { RunSettings } from './options.ts'
+import { wasSetManually } from './resume/offset-metadata.ts'
 import { processedTopic } from './resume/processed-offsets.ts'
 import { changelogTopic, joinedTopics, type SubTopology, type Topology, writersOf, taskId } from '../graph/topology.ts'
 
@@ -96,7 +97,10 @@ export async function prepareTopics(
   )
   if (stored !== undefined) await checkNotDeleted(client, stored, missing)
   const awaited = stored === undefined ? [] : await findAwaited(client, stored, missing, settings)
-  await createTopics(client, missing.filter(({ name }) => !awaited.includes(name)))
+  await createTopics(
+    client,
+    missing.filter(({ name }) => !awaited.includes(name)),
+  )
   return counts
 }
 
@@ -110,10 +114,19 @@ async function findAwaited(
   missing: readonly NewTopic[],
   { strictGuards, log }: Pick<RunSettings, 'strictGuards' | 'log'>,
 ): Promise<string[]> {
-  const known = [...internalTopics.map(({ name }) => name), ...parts.flatMap(({ nodes }) => nodes.map(({ topic }) => topic))]
+  const known = [
+    ...internalTopics.map(({ name }) => name),
+    ...parts.flatMap(({ nodes }) => nodes.map(({ topic }) => topic)),
+  ]
   const deleted = missing.map(({ name }) => name).filter((name) => known.includes(name))
-  if (deleted.length === 0 || (await admin.groups.offsets(application)).every(({ offset }) => offset === 0)) return []
-  const mayHaveBackups = (): Promise<boolean> => admin.backupStatus().then((status) => status !== null, () => true)
+  const commits = deleted.length === 0 ? [] : await admin.groups.offsets(application)
+  // An operator who has also reset the offsets wants the application to start over.
+  if (commits.every((commit) => commit.offset === 0 || wasSetManually(commit))) return []
+  const mayHaveBackups = (): Promise<boolean> =>
+    admin.backupStatus().then(
+      (status) => status !== null,
+      () => true,
+    )
   const waits = strictGuards || (await mayHaveBackups())
   for (const topic of deleted) {
     const advice = `its tasks wait for it: run "millrace topic undelete ${topic}", or create it yourself`
@@ -283,7 +296,11 @@ function missingInput(application: string, topic: string): never {
 export function checkChosenCounts({ parts }: Topology): void {
   const sinks = parts.flatMap((subTopology) => subTopology.sinks)
   const counts = new Map(sinks.flatMap(({ topic, partitions }) => (partitions ? [[topic, partitions] as const] : [])))
-  for (const group of joinedTopics(parts)) checkGroup(group.filter((topic) => counts.has(topic)), counts)
+  for (const group of joinedTopics(parts))
+    checkGroup(
+      group.filter((topic) => counts.has(topic)),
+      counts,
+    )
 }
 
 function checkGroup(group: readonly string[], counts: PartitionCounts): void {

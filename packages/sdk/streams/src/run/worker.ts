@@ -1,5 +1,12 @@
 import { ErrorCode, MillraceError, isRetriable } from '@millrace/base'
-import { type Health, KafkaError, type WorkGroup, type WorkPart, AuthorizationError, findAuthorizationError } from '@millrace/client'
+import {
+  type Health,
+  KafkaError,
+  type WorkGroup,
+  type WorkPart,
+  AuthorizationError,
+  findAuthorizationError,
+} from '@millrace/client'
 import type { HealthMonitor, HealthSample } from '@millrace/client/internal'
 import { subTopologyName, type SubTopology, type Topology } from '../graph/topology.ts'
 import { type ClientHandle, openClient } from './connection.ts'
@@ -127,7 +134,11 @@ export class Worker implements AsyncDisposable {
     })
     this.group = this.createGroup()
     const { stallTimeoutMs } = settings
-    this.monitor = client.monitorHealth({ name: `application ${topology.name}`, stallTimeoutMs, sample: () => this.sample() })
+    this.monitor = client.monitorHealth({
+      name: `application ${topology.name}`,
+      stallTimeoutMs,
+      sample: () => this.sample(),
+    })
   }
 
   /**

@@ -66,7 +66,11 @@ export function asOf({ stores, keepMs, waitMs, table, kind, merge }: AsOfJoin): 
       // The key's latest value may have expired before the table has emitted its deletion. Detect this by looking the
       // key up with and without the TTL, and comparing the values. Comparing timestamps would be unreliable: if the
       // table is itself a join, a row's timestamp can move backwards when one side expires.
-      const isCurrent = lookup !== undefined && version !== undefined && version === items.at(-1) && lookup(row.key).timestamp <= version.time
+      const isCurrent =
+        lookup !== undefined &&
+        version !== undefined &&
+        version === items.at(-1) &&
+        lookup(row.key).timestamp <= version.time
       const unexpired = isCurrent ? lookup(row.key, undefined, row.timestamp) : undefined
       const hasExpired = isCurrent && !isDeepStrictEqual(unexpired?.value, lookup(row.key).value)
       const found = (hasExpired ? unexpired : version)?.value ?? null

@@ -133,8 +133,7 @@ export function subscribe({ name, keyOf, kind, merge, left, right }: ForeignKeyJ
     const reference = references(context, keyOf, right.keys)
     const encode = (key: unknown): string => left.keys.encode(key) || EMPTY_KEY
     const send = (row: Row, [, , to]: Referrer, message: Omit<Subscription, 'partition'>): void => {
-      if (to !== undefined)
-        emit(new Row(right.keys.decode(to), { ...message, partition } satisfies Subscription, row))
+      if (to !== undefined) emit(new Row(right.keys.decode(to), { ...message, partition } satisfies Subscription, row))
     }
     const rows = new EmittedRows<Referrer>(context, {
       table: left.table,
@@ -208,7 +207,11 @@ export function respond(store: string, right: Side): OperatorFactory {
 }
 
 /** The old value of a row for which `wasLost` is true. */
-const LOST = new OldValue<null>(() => null, { timestamp: -Infinity }, () => true)
+const LOST = new OldValue<null>(
+  () => null,
+  { timestamp: -Infinity },
+  () => true,
+)
 
 /**
  * Joins the right side's responses (input 0) with the left table (input 1). The results must be stored, because the
@@ -243,7 +246,11 @@ export function resolve({ name: store, keyOf, kind, merge, left: { table }, righ
       // Ignore an error here, because the `subscribe` step has already reported it.
       const refersTo = orNothing(() => reference(left)).value
       // If the response is outdated, the row that it was meant for must still be deleted.
-      if (lost !== null && refersTo?.of !== (row.value as SubscriptionResponse).of && results.get(row.key) === undefined)
+      if (
+        lost !== null &&
+        refersTo?.of !== (row.value as SubscriptionResponse).of &&
+        results.get(row.key) === undefined
+      )
         change(new Row(row.key, null, row, lost), () => null)
       // A row without a foreign key will receive no response, so update its result now.
       if (refersTo === null) return change(row, () => (left !== null && kind === 'left' ? merge(left, null) : null))

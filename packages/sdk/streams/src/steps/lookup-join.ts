@@ -41,7 +41,8 @@ export function tableJoin({ left, right, kind, merge }: TablePair, store: string
     const emitted = context.store<unknown, 1>(store)
     const emit = (row: Row): void => {
       if (row.value === null && !row.isLost) emitted.delete(row.key, row.timestamp)
-      else if (emitted.keepsHeaders || emitted.get(row.key) === undefined) emitted.set(row.key, 1, row.timestamp, row.headers)
+      else if (emitted.keepsHeaders || emitted.get(row.key) === undefined)
+        emitted.set(row.key, 1, row.timestamp, row.headers)
       output(row)
     }
     const pair = (key: unknown, since?: number): Joinable => {

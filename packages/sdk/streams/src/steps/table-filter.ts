@@ -2,7 +2,15 @@ import type { Row } from '../row.ts'
 import type { Job } from '../task/jobs.ts'
 import type { StepContext } from '../task/step-context.ts'
 import type { Store } from '../task/store.ts'
-import { applyTo, emitComputed, keyStores, orNothing, type ReadableTable, StoredRecord, type TableFunction } from './tables.ts'
+import {
+  applyTo,
+  emitComputed,
+  keyStores,
+  orNothing,
+  type ReadableTable,
+  StoredRecord,
+  type TableFunction,
+} from './tables.ts'
 
 export interface TableFilter {
   readonly table: ReadableTable

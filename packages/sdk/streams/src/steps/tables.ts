@@ -1,5 +1,13 @@
 import type { OperatorFactory } from '../graph/node.ts'
-import { NO_HEADERS, OldValue, refusePromise, Row, type RecordFunction, type StoredDetails, type StreamRecord } from '../row.ts'
+import {
+  NO_HEADERS,
+  OldValue,
+  refusePromise,
+  Row,
+  type RecordFunction,
+  type StoredDetails,
+  type StreamRecord,
+} from '../row.ts'
 import type { StepContext } from '../task/step-context.ts'
 import type { StoreEntry } from '../task/store.ts'
 import { expiresAt, type Expiry, expiringStore, type OnExpired } from './expiry.ts'
@@ -111,7 +119,11 @@ export function storeTable(store: string, expiry: Expiry | null = null): Operato
 /** Notifies the steps downstream of a table that an entry has expired. */
 export function emitDeletion(emit: (row: Row) => void, result = (value: unknown): unknown => value): OnExpired {
   return (key, entry, timestamp) => {
-    const old = new OldValue(() => result(entry.value), entry, () => true)
+    const old = new OldValue(
+      () => result(entry.value),
+      entry,
+      () => true,
+    )
     emit(new Row(key, null, { timestamp, headers: NO_HEADERS }, old))
   }
 }
@@ -159,7 +171,10 @@ export class StoredRecord<K, V> implements StreamRecord<K, V> {
   readonly #headers: StoredDetails['headers']
   readonly #lookups: StepContext['lookups']
 
-  constructor({ key, value, timestamp, headers }: StoredDetails & { readonly key: K; readonly value: V }, lookups: StepContext['lookups']) {
+  constructor(
+    { key, value, timestamp, headers }: StoredDetails & { readonly key: K; readonly value: V },
+    lookups: StepContext['lookups'],
+  ) {
     this.key = key
     this.value = value
     this.timestamp = timestamp
@@ -189,7 +204,9 @@ export function readMapped<K, V, R>(
     return (key, since, at) => {
       const { value, timestamp, headers } = lookup(key, since, at)
       if (value === undefined) return { value: undefined, timestamp }
-      const record = headers ? { key, value, timestamp, headers } : new StoredRecord({ key, value, timestamp }, context.lookups)
+      const record = headers
+        ? { key, value, timestamp, headers }
+        : new StoredRecord({ key, value, timestamp }, context.lookups)
       return { value: lookUp(context, () => change(value, record)), timestamp, headers }
     }
   }

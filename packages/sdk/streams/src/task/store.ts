@@ -339,7 +339,10 @@ export class TaskStore<K, V> implements Store<K, V> {
     try {
       const lost = findLostType(value, format.decode(bytes, this.context.value))
       if (lost === null) this.untilReadBack = READ_BACK_INTERVAL
-      else this.warn(`the format of the state store ${name} does not preserve ${lost}, so results can change after a restart: store plain JSON data`)
+      else
+        this.warn(
+          `the format of the state store ${name} does not preserve ${lost}, so results can change after a restart: store plain JSON data`,
+        )
     } catch (error) {
       this.warn(`the format of the state store ${name} cannot read what it has written: ${errorMessage(error)}`)
     }

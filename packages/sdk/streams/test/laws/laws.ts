@@ -32,7 +32,9 @@ function exactFlows({ flows }: Program): Flow[] {
 /** Follows some records with a changed copy, which arrives at the same time and so moves no watermark. */
 function withCopies({ random }: Program, input: readonly Arrival[], change: (value: Value) => Partial<Arrival>) {
   return input.flatMap((arrival) =>
-    arrival.value !== null && random.chance(0.3) ? [arrival, { ...arrival, ...change(arrival.value as Value) }] : arrival,
+    arrival.value !== null && random.chance(0.3)
+      ? [arrival, { ...arrival, ...change(arrival.value as Value) }]
+      : arrival,
   )
 }
 
@@ -80,7 +82,9 @@ export const LAWS: Readonly<Record<string, Law>> = {
     for (const flow of program.flows) {
       const { name, keeps = [] } = flow
       const found = idsIn([...run.read(`out-${name}`), ...run.read(`late-${name}`)])
-      const missing = keeps.flatMap((input) => run.read(`out-${input.name}`)).filter(({ value }) => !found.has(value?.id))
+      const missing = keeps
+        .flatMap((input) => run.read(`out-${input.name}`))
+        .filter(({ value }) => !found.has(value?.id))
       const { late: _, ...skips } = run.worker.counters(name)
       const counted = Object.values(skips).reduce((sum, count) => sum + count, 0)
       if (missing.length > counted) yield `${name}: ${missing.length - counted} records vanish, as ${missing[0]?.text}`
@@ -102,7 +106,12 @@ export const LAWS: Readonly<Record<string, Law>> = {
       key: 'bad',
       value: { ...value, ref: 'bad', bad: program.random.pick(program.flows).name },
     }))
-    yield* compare(exactFlows(program), await new Run(program).finish(input), await new Run(program).finish(dirty), 'bad')
+    yield* compare(
+      exactFlows(program),
+      await new Run(program).finish(input),
+      await new Run(program).finish(dirty),
+      'bad',
+    )
   },
 
   async *'a row that has failed leaves no trace once it is replaced'(program) {
@@ -124,7 +133,12 @@ export const LAWS: Readonly<Record<string, Law>> = {
     const input = drawInput(program)
     const timestamp = program.random.pick([START + 400 * DAY_MS, 1000 * START])
     const dirty = withCopies(program, input, (value) => ({ key: 'bad', value: { ...value, ref: 'bad' }, timestamp }))
-    yield* compare(exactFlows(program), await new Run(program).finish(input), await new Run(program).finish(dirty), 'bad')
+    yield* compare(
+      exactFlows(program),
+      await new Run(program).finish(input),
+      await new Run(program).finish(dirty),
+      'bad',
+    )
   },
 
   async *'an absurd time does not pass to the results of other records'(program) {
@@ -169,7 +183,8 @@ export const LAWS: Readonly<Record<string, Law>> = {
     // A value with the field `raw` has changed its format.
     const isRounded = ({ text: json }: Result): boolean => /"long"(?!.*"raw")/.test(json) && !json.includes(LONG)
     for (const { name } of program.flows)
-      if ([...run.read(`out-${name}`), ...run.read(`late-${name}`)].some(isRounded)) yield `${name}: a number is rounded`
+      if ([...run.read(`out-${name}`), ...run.read(`late-${name}`)].some(isRounded))
+        yield `${name}: a number is rounded`
   },
 
   async *'state follows what is live'(program) {

@@ -66,7 +66,12 @@ function window(draw: (program: Program) => WindowOptions): Operator {
   }
 }
 
-function lookup(program: Program, name: string, inputs: Flow[], join: (merge: ReturnType<typeof pair>) => Values): void {
+function lookup(
+  program: Program,
+  name: string,
+  inputs: Flow[],
+  join: (merge: ReturnType<typeof pair>) => Values,
+): void {
   const picksRight = program.random.chance(0.3)
   const joined = join(picksRight ? (left, right) => (right ?? left) as Value : pair(name))
   const isTimed = program.app.topology().nodes.some((node) => node.name === name && 'keepMs' in node)
@@ -125,7 +130,10 @@ const OPERATORS: Readonly<Record<string, Operator>> = {
   joinStream(program, name) {
     const inputs = [program.stream(), program.stream()] as const
     const { before = 0, after = 0 } = program.some({ before: [2000, 9000], after: [2000, 9000] })
-    const options = { ...program.some({ ...JOIN, late: [0, '5s'] }), within: before === after ? after : { before, after } }
+    const options = {
+      ...program.some({ ...JOIN, late: [0, '5s'] }),
+      within: before === after ? after : { before, after },
+    }
     const joined = inputs[0].data.join(name, inputs[1].data, options, pair(name))
     joined.late.to(`late-${name}`, undefined, { key: text })
     const keeps = inputs.slice(0, JOIN.kind.indexOf(options.kind ?? 'inner'))

@@ -28,7 +28,10 @@ export interface Result {
 }
 
 /** Draws input with tombstones, missing keys and pauses. Event times are up to `disorderMs` in the past. */
-export function drawInput({ random, topics }: Program, { disorderMs = 0, length = 40, tombstones = 0.15 } = {}): Arrival[] {
+export function drawInput(
+  { random, topics }: Program,
+  { disorderMs = 0, length = 40, tombstones = 0.15 } = {},
+): Arrival[] {
   let now = START
   return Array.from({ length }, (_, at) => {
     now += random.int(1, random.chance(0.05) ? 40_000 : 1500)
@@ -67,7 +70,8 @@ export class Run {
     this.batches.add(batch.buffer)
     for (const { topic, key, value, timestamp, now, header } of input) {
       await this.advance(now - worker.now)
-      const text = typeof value === 'string' ? value : `{"long":${LONG},"at":${timestamp},${JSON.stringify(value).slice(1)}`
+      const text =
+        typeof value === 'string' ? value : `{"long":${LONG},"at":${timestamp},${JSON.stringify(value).slice(1)}`
       worker.send({
         topic: topic.name,
         key: key === null ? null : fetched(topic.key.encode(key, { topic: topic.name, part: 'key' })),

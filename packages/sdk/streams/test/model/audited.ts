@@ -60,10 +60,15 @@ export class AuditedProgram {
   private build(): App {
     const app = streams('model')
     const value = json<AuditedEvent>()
-    app.stream('s0', { value }).map(({ id }): Receipt => ({ path: 'copied', ids: [id] })).to('out')
+    app
+      .stream('s0', { value })
+      .map(({ id }): Receipt => ({ path: 'copied', ids: [id] }))
+      .to('out')
     const events = app.stream('s1', { value })
     for (const [path, stream] of Object.entries({ windowed: events, rekeyed: events.keyBy(({ id }) => `${id % 3}`) })) {
-      const windows = (stream as typeof events).window(this.window).aggregate(path, { ids: collect(({ id }: AuditedEvent) => id) }, { emit: 'onClose' })
+      const windows = (stream as typeof events)
+        .window(this.window)
+        .aggregate(path, { ids: collect(({ id }: AuditedEvent) => id) }, { emit: 'onClose' })
       windows.map(({ ids }): Receipt => ({ path, ids })).to('out')
       windows.late.map(({ id }): Receipt => ({ path, ids: [id], isLate: true })).to('out')
     }

@@ -82,7 +82,10 @@ it("a table's functions get the headers of rows that were restored from the chan
   await using cluster = await startCluster({ topics: { rides: {}, users }, timeoutMs: 60_000 })
   const app = streams('tally')
   const regions = app.table('users').map((_, { headers }) => String(headers[0]?.value))
-  app.stream('rides').join('placed', regions, {}, (_, region) => region).to('out')
+  app
+    .stream('rides')
+    .join('placed', regions, {}, (_, region) => region)
+    .to('out')
   for (const count of [1, 2]) {
     await using _ = await startWorker(cluster, app, { stateDir: await stateFolder() })
     await cluster.send('rides', [RIDE])

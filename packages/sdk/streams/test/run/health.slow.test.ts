@@ -7,7 +7,10 @@ it('a worker is live while it is idle or the brokers are down, but not while a c
   await using cluster = await startCluster({ topics: { orders: {} }, timeoutMs: 60_000 })
   const answer = Promise.withResolvers<string>()
   const app = streams('shop')
-  app.stream('orders').mapAsync(() => answer.promise).to('out')
+  app
+    .stream('orders')
+    .mapAsync(() => answer.promise)
+    .to('out')
   await using worker = await startWorker(cluster, app, { stateDir: await stateFolder(), stallTimeout: 500, log: LOG })
   const health = () => expect.poll(() => worker.health(), { timeout: 60_000 })
   await health().toEqual({ ready: true, live: true, reason: 'application shop: idle' })

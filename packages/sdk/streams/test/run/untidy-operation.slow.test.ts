@@ -17,11 +17,21 @@ function shop({ counts = false } = {}): App {
 it('an input behind an open transaction stays unread after the others have stopped waiting for it', async () => {
   await using cluster = await startCluster({ topics: { orders: { records: [ORDER] }, prices: {} } })
   const { client } = cluster
-  const deps = { world: PROCESS, client, settings: { clock: null }, idleMs: 100, watch: { outage: { isRecent: false } } }
+  const deps = {
+    world: PROCESS,
+    client,
+    settings: { clock: null },
+    idleMs: 100,
+    watch: { outage: { isRecent: false } },
+  }
   await using producer = client.producer({ transactionalId: 'prices' })
   await producer.transaction(async (open) => {
     await open.send({ topic: 'prices', value: '3' })
-    const inputs = new Inputs(deps, ['orders', 'prices'].map((topic) => ({ topic, partition: 0, offset: 0 })), 50)
+    const inputs = new Inputs(
+      deps,
+      ['orders', 'prices'].map((topic) => ({ topic, partition: 0, offset: 0 })),
+      50,
+    )
     while (inputs.heads().length === 0) await inputs.wait(50)
     expect(inputs.unread).toContain('prices')
     inputs.close()

@@ -11,8 +11,10 @@ const name = (_: unknown, user: string | null): string | null => user
 const JOINS: Readonly<Record<string, Join>> = {
   'by the option key': (orders, users) => orders.join('named', users, { key: String }, name),
   'after repartition': (orders, users) => orders.keyBy(String).repartition('moved').join('named', users, {}, name),
-  'after aggregate': (orders, users) => orders.keyBy(String).aggregate('n', { n: count() }).join('named', users, {}, name),
-  'as of a time': (orders, users) => orders.keyBy(String).repartition('moved').asOf('named', users, { keep: '1h' }, name),
+  'after aggregate': (orders, users) =>
+    orders.keyBy(String).aggregate('n', { n: count() }).join('named', users, {}, name),
+  'as of a time': (orders, users) =>
+    orders.keyBy(String).repartition('moved').asOf('named', users, { keep: '1h' }, name),
 }
 
 function shop(join: Join): App {

@@ -25,7 +25,12 @@ it.each([5, 500_000])('a record that is %i hours ahead dates only its own result
   const driver = testDriver(app)
   const times = [driver.now + hours * 3_600_000, driver.now]
   for (const timestamp of times) driver.topic('orders').send({ key: 'a', value: 'tea', timestamp })
-  expect(driver.topic('out').read().map(({ timestamp }) => timestamp)).toEqual(times)
+  expect(
+    driver
+      .topic('out')
+      .read()
+      .map(({ timestamp }) => timestamp),
+  ).toEqual(times)
 })
 
 it.each([
@@ -34,7 +39,9 @@ it.each([
 ] as const)('a delayed record of a %s join meets its partner, unless that was given up', (kind, pairs, late) => {
   const app = streams('shop')
   const options = { within: { after: '15m' }, kind } as const
-  const joined = app.stream('orders', { value }).join('paid', app.stream('payments', { value }), options, (...pair) => pair)
+  const joined = app
+    .stream('orders', { value })
+    .join('paid', app.stream('payments', { value }), options, (...pair) => pair)
   joined.filter((_, { key }) => key === 'a').to('out')
   joined.late.to('late')
   const driver = testDriver(app)
@@ -72,7 +79,10 @@ it('a model may return a typed array, and reuse it', async () => {
   const app = streams('shop')
   const scores = new Float32Array(1)
   const model = ([word = '']: readonly string[]) => scores.fill(word.length) as unknown as number[]
-  app.stream('words', { value }).predict(model, { maxBatch: 1 }, (word, score) => word + score).to('out')
+  app
+    .stream('words', { value })
+    .predict(model, { maxBatch: 1 }, (word, score) => word + score)
+    .to('out')
   const driver = testDriver(app)
   for (const word of ['tea', 'milk']) driver.topic('words').send({ value: word })
   await driver.settled()

@@ -89,8 +89,13 @@ export async function checkExcludedState(admin: Admin, reports: BrokerReports): 
   if (!parseBackupStatus(reports.settings ?? new Map())?.uncoveredTopics) return []
   const topics = (await admin.listTopics()).map(({ name }) => name).filter((name) => STREAMS_TOPIC.test(name))
   if (topics.length === 0) return []
-  const configs = await admin.configs.describe(topics.map((name) => ({ type: 'topic', name })), { documentation: false })
-  const excluded = topics.filter((_, at) => configs[at]?.some(({ name, value }) => name === 'backup.enable' && value === 'false'))
+  const configs = await admin.configs.describe(
+    topics.map((name) => ({ type: 'topic', name })),
+    { documentation: false },
+  )
+  const excluded = topics.filter((_, at) =>
+    configs[at]?.some(({ name, value }) => name === 'backup.enable' && value === 'false'),
+  )
   if (excluded.length === 0) return []
   const message = `Restore points do not cover ${listText(excluded)}, so a restore loses the state of a streams application.`
   return [{ check: 'backups', severity: 'warning', message, fix: 'Set backup.enable=true on these topics.' }]

@@ -47,7 +47,14 @@ export class CommitRecords {
     const { partition } = this
     const toRecord = ({ store, key, value, timestamp, rowHeaders }: StoreChange): CommitRecord => {
       const topic = this.topics.get(store) as string
-      const record = { topic, partition, key, value, headers: changelogHeaders(rowHeaders), timestamp: toTimestamp(timestamp) }
+      const record = {
+        topic,
+        partition,
+        key,
+        value,
+        headers: changelogHeaders(rowHeaders),
+        timestamp: toTimestamp(timestamp),
+      }
       return withAnyTime(record, this.written.limits(topic), now)
     }
     return inOrder(changes).map((group) => group.map(toRecord))

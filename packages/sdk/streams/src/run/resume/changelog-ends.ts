@@ -6,7 +6,7 @@ import type { StoreChange } from '../../task/store.ts'
 import type { TaskScope } from '../input/logs.ts'
 import type { StatePosition } from '../state/state.ts'
 import { storeIds } from './changelog-start-offsets.ts'
-import { type ChangelogEnds, readCommitMetadata } from './offset-metadata.ts'
+import { type ChangelogEnds, readCommitMetadata, wasSetManually } from './offset-metadata.ts'
 import type { Progress } from './progress.ts'
 import type { ResumeFacts } from './resume.ts'
 
@@ -29,8 +29,10 @@ export function changelogEnds(
 export function checkChangelogEnds(facts: ResumeFacts, { added = [] }: Progress): void {
   const { topology, subTopology, partition, logs } = facts
   const [ids, stored] = [storeIds(subTopology), topologyTopic(topology.name)]
-  const own = facts.committed.filter((commit) => commit.partition === partition && readsTopic(subTopology, commit.topic))
-  for (const { ends } of own.map(readCommitMetadata)) {
+  const own = facts.committed.filter(
+    (commit) => commit.partition === partition && readsTopic(subTopology, commit.topic),
+  )
+  for (const { ends } of own.filter((commit) => !wasSetManually(commit)).map(readCommitMetadata)) {
     if (ends === undefined || ends.topologyId !== facts.ids.get(stored)) continue
     for (const store of subTopology.stores.filter(({ name }) => !added.includes(name))) {
       const topic = changelogTopic(topology.name, store)

@@ -189,7 +189,10 @@ export class GlobalTables {
     this.trustedMs = Math.min(DELETE_RETENTION_MS, Math.max(MIN_RETENTION_MS, 2 * durationMs))
     for (const [topic, retentionMs] of this.retentions)
       if (retentionMs < this.trustedMs)
-        this.deps.settings.log.warn({}, `the global table ${topic} can miss deletions: set delete.retention.ms of its topic to at least ${this.trustedMs}, and allow describe-configs on it`)
+        this.deps.settings.log.warn(
+          {},
+          `the global table ${topic} can miss deletions: set delete.retention.ms of its topic to at least ${this.trustedMs}, and allow describe-configs on it`,
+        )
   }
 
   /** Applies new records until the tables are next due to be checked against their topics. */
@@ -214,7 +217,11 @@ export class GlobalTables {
    * Applies batches of records to the tables. Restarts loading if too much time has passed since `comparedAt`, as after
    * a long outage or a suspended process. Compaction may by then have removed tombstones that were not yet read.
    */
-  private async apply(batches: AsyncIterable<readonly ConsumedRecord[]>, comparedAt: number, retentionMs?: number): Promise<void> {
+  private async apply(
+    batches: AsyncIterable<readonly ConsumedRecord[]>,
+    comparedAt: number,
+    retentionMs?: number,
+  ): Promise<void> {
     for await (const records of batches) {
       if (isTooOld(comparedAt, this.deps.world.wallMs(), retentionMs)) return this.restarting.abort()
       await this.add(records)

@@ -32,7 +32,8 @@ export async function uncheckedTopics(deps: Omit<LostTombstonesDeps, 'partition'
     // Group offsets take days to expire, so expired offsets imply a long downtime.
     const isExpired = (committed === 'none' || committed === 'others') && state.position.offsets[topic] !== undefined
     const retentionMs = committedAt === null ? null : await tombstoneRetentionMs(deps.client, topic)
-    const wasAway = isExpired || (committedAt !== null && isTooOld(committedAt, deps.world.wallMs(), retentionMs ?? undefined))
+    const wasAway =
+      isExpired || (committedAt !== null && isTooOld(committedAt, deps.world.wallMs(), retentionMs ?? undefined))
     if (unchecked.includes(topic) || (wasAway && (await isCompacted(deps, topic)))) found.push(topic)
   }
   return found

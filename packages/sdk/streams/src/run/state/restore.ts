@@ -1,5 +1,11 @@
 import { MillraceError } from '@millrace/base'
-import { type CallOptions, type Client, type ConsumedRecord, type Consumer, isAuthorizationError } from '@millrace/client'
+import {
+  type CallOptions,
+  type Client,
+  type ConsumedRecord,
+  type Consumer,
+  isAuthorizationError,
+} from '@millrace/client'
 import { isEnvironmentError } from '../../errors.ts'
 import { DELETE_RETENTION_MS } from '../../graph/describe.ts'
 import { changelogTopic, type SubTopology, tableSource } from '../../graph/topology.ts'
@@ -22,7 +28,11 @@ export function isTooOld(completeAt: number, now: number, retentionMs: number = 
 }
 
 /** Returns how long a topic keeps tombstones, but at most a day. Returns null if the user may not read its settings. */
-export async function tombstoneRetentionMs({ admin }: Client, topic: string, options: CallOptions = {}): Promise<number | null> {
+export async function tombstoneRetentionMs(
+  { admin }: Client,
+  topic: string,
+  options: CallOptions = {},
+): Promise<number | null> {
   try {
     const configs = new Map((await admin.topicConfigs(topic, options)).map(({ name, value }) => [name, value]))
     const own = configs.get('cleanup.policy')?.includes('compact') ? configs.get('delete.retention.ms') : null
@@ -219,7 +229,10 @@ function tableChange(
       const row = readRow(source, record, 0)
       if (row === null) return []
       const key = keys.encode(row.key, { topic, part: 'key' })
-      const value = row.value === null ? null : encodeAsRead(row.value, format, { read: row.bytes, context: { topic, part: 'value' } })
+      const value =
+        row.value === null
+          ? null
+          : encodeAsRead(row.value, format, { read: row.bytes, context: { topic, part: 'value' } })
       const rowHeaders = keepsHeaders ? value && extendedJson.encode(row.headers) : undefined
       return [{ store, key, value, timestamp: row.timestamp, rowHeaders }]
     } catch (error) {

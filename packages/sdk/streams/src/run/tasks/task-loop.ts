@@ -216,7 +216,9 @@ export class TaskLoop implements Disposable {
   get work(): string | null {
     const { count } = this.task.pending
     const { records, commits } = this.counts
-    return count === 0 && !this.isWriting ? null : `record ${records}, commit ${commits + 1}, ${count} in asynchronous steps`
+    return count === 0 && !this.isWriting
+      ? null
+      : `record ${records}, commit ${commits + 1}, ${count} in asynchronous steps`
   }
 
   /** Each step's counters, such as the number of late records, keyed by step name. */
@@ -354,7 +356,13 @@ export class TaskLoop implements Disposable {
     const { records } = this
     this.records = []
     this.bytes = 0
-    const progress = { ...this.progress, offsets, times, adopting, ends: this.changelogEnds(deps.state.position, changes) }
+    const progress = {
+      ...this.progress,
+      offsets,
+      times,
+      adopting,
+      ends: this.changelogEnds(deps.state.position, changes),
+    }
     const sent = await deps.outputs.commit({
       records,
       changes: this.commitRecords.ofChanges(changes, this.wallClock),

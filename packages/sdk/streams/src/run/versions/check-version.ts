@@ -55,7 +55,8 @@ export async function checkVersion(
   const comparison = await compareWithStored(client, buildOutline(program))
   const { stored, topology } = comparison
   const ofSteps = await startupIncompatibilities(client, comparison, dropState)
-  const { refusals, warnings = [] } = ofSteps.length > 0 ? { refusals: ofSteps } : await topicIncompatibilities(client, topology, guards)
+  const { refusals, warnings = [] } =
+    ofSteps.length > 0 ? { refusals: ofSteps } : await topicIncompatibilities(client, topology, guards)
   const changes = refusals.length > 0 ? [] : await describeChanges(client, comparison)
   return {
     application: program.application,
@@ -78,7 +79,11 @@ export async function checkApp(program: Description, options: CheckOptions): Pro
   }
 }
 
-async function topicIncompatibilities(client: Client, topology: Topology, guards: Pick<CheckOptions, 'strictGuards'>): Promise<Pick<VersionCheck, 'refusals' | 'warnings'>> {
+async function topicIncompatibilities(
+  client: Client,
+  topology: Topology,
+  guards: Pick<CheckOptions, 'strictGuards'>,
+): Promise<Pick<VersionCheck, 'refusals' | 'warnings'>> {
   try {
     await checkNames(client, topology, new WarningLog(PROCESS, topology.name))
     return findMisaligned(topology, (await checkTopics(client, topology)).counts, guards)

@@ -159,7 +159,9 @@ async function knownVersion(
 /** Whether the rollout that replaced a version is complete. */
 async function hasLeftAllTasks(client: Client, { description }: StoredVersion, version: number): Promise<boolean> {
   const topics = description.parts.flatMap(({ nodes }) => topicsReadBy(nodes))
-  const commits = (await client.admin.groups.offsets(description.application)).filter(({ topic }) => topics.includes(topic))
+  const commits = (await client.admin.groups.offsets(description.application)).filter(({ topic }) =>
+    topics.includes(topic),
+  )
   return commits.length > 0 && commits.every((commit) => (readCommitMetadata(commit).version ?? 0) > version)
 }
 

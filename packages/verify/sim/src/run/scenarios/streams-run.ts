@@ -2,7 +2,12 @@ import { Draw, type World } from '@millrace/base'
 import { json } from '@millrace/client'
 import { Violation } from '@millrace/history-checker'
 import { type Incarnation, SimBucket } from '@millrace/sim-world'
-import { AuditedProgram, MemoryDisk, SimulatedProgram, type State } from '../../../../../sdk/streams/test/model/index.ts'
+import {
+  AuditedProgram,
+  MemoryDisk,
+  SimulatedProgram,
+  type State,
+} from '../../../../../sdk/streams/test/model/index.ts'
 import type { ClientProcess } from '../../workload/programs/client-process.ts'
 import type { Brokers } from '../../workload/streams/episode-deps.ts'
 import { Episodes } from '../../workload/streams/episodes.ts'
