@@ -81,7 +81,7 @@ it("a table's functions get the headers of rows that were restored from the chan
   const users = { records: [{ ...RIDE, headers: [{ key: 'region', value: Buffer.from('eu') }] }] }
   await using cluster = await startCluster({ topics: { rides: {}, users }, timeoutMs: 60_000 })
   const app = streams('tally')
-  const regions = app.table('users').map((_, { headers }) => String(headers[0]?.value))
+  const regions = app.table('users').map((_, { headers }) => Buffer.from(headers[0]?.value ?? '').toString())
   app
     .stream('rides')
     .join('placed', regions, {}, (_, region) => region)
