@@ -4,7 +4,7 @@ import { responseError } from '../cluster/check-response.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { ConnectionPool } from '../cluster/connection-pool.ts'
 import { type Denials, denialsAmong, MetadataRefresher } from '../cluster/metadata-refresher.ts'
-import { type FetchPosition, fetchRecords } from '../consumer/fetch-requests.ts'
+import { type FetchPosition, fetchRecords, throttledFetchBytes } from '../consumer/fetch-requests.ts'
 import { ClosedError, KafkaError } from '../errors.ts'
 import type { TopicPartition } from '../records/topic-partition.ts'
 import type { ClientTimer } from '../world.ts'
@@ -57,12 +57,6 @@ const BUSY_WAIT_MS = 20
 const BACKOFF_PER_PARTITION_MS = 0.25
 const PARTITION_BYTES = 1024 * 1024
 const MAX_BYTES = 8 * 1024 * 1024
-/**
- * While throttled fetches return no data, the fetch size is halved at this interval. Apache Kafka sends no data at all
- * if the response would exceed the quota that is left in its ten-second window, so a smaller fetch may succeed.
- */
-const HALVED_AFTER_MS = 5_000
-const MIN_BYTES = 16 * 1024
 /**
  * The longest throttle time that is honored. A broker can ask for a pause of several days, but the reader tries again
  * sooner, in case the quota has been raised.
@@ -294,7 +288,7 @@ export class BatchReader {
 
 function maxBytesFor(reads: readonly PendingRead[], nowMs: number): number {
   const sinceMs = reads.reduce((first, { withheldAtMs }) => Math.min(first, withheldAtMs ?? nowMs), nowMs)
-  return Math.max(MIN_BYTES, MAX_BYTES / 2 ** Math.floor((nowMs - sinceMs) / HALVED_AFTER_MS))
+  return throttledFetchBytes(MAX_BYTES, nowMs - sinceMs)
 }
 
 function readKey({ topic, topicId, partition }: PendingRead): string {

@@ -12,13 +12,14 @@ import { principal } from '../security/principal.ts'
 import type { Authenticator } from '../security/sasl.ts'
 import type { TlsConnector } from '../security/tls.ts'
 import type { Telemetry } from '../telemetry/telemetry.ts'
-import { type ClientSocket, type ClientWorld, afterPendingIo } from '../world.ts'
+import type { ClientSocket, ClientWorld } from '../world.ts'
 import { ApiVersions } from './api-versions.ts'
 import { markDenials } from './denials.ts'
 import { FrameAssembler } from './frame-assembler.ts'
 import type { InFlightRequest, OutgoingRequest } from './outgoing-request.ts'
 import { ResponseDecoder } from './response-decoder.ts'
 import { closedEarly, socketError, withOrigin } from './socket-errors.ts'
+import { Throttle } from './throttle.ts'
 
 export interface ConnectionOptions {
   readonly world: ClientWorld
@@ -64,6 +65,7 @@ export class Connection {
    * timed out, up to `requestTimeoutMs`, so that a broker that is merely slow is eventually reached.
    */
   readonly promptMs: number
+  readonly throttle: Throttle
   private readonly socket: ClientSocket
   private readonly options: ConnectionOptions
   /** In-flight requests, in the order in which they were sent. */
@@ -107,6 +109,7 @@ export class Connection {
     this.promptMs = Math.min(Math.max(minMs, options.connectTimeoutMs), options.requestTimeoutMs)
     this.address = address
     this.options = options
+    this.throttle = new Throttle(options.world)
     this.versions = new ApiVersions(this.name)
     this.frames = new FrameAssembler(options.maxFrameBytes, (frame) => this.receive(frame))
     this.decoder = new ResponseDecoder(options.world, (error) => this.fail(error))
@@ -133,9 +136,9 @@ export class Connection {
     return this.broken.promise.catch((error: Error) => error)
   }
 
-  /** Whether no request is in flight. */
+  /** Whether the broker would start a request at once, because none is in flight and the client is not throttled. */
   get isIdle(): boolean {
-    return this.waiting.length === 0 && this.held === null
+    return this.waiting.length === 0 && this.held === null && this.throttle.endsAt <= this.options.world.now()
   }
 
   /**
@@ -239,16 +242,13 @@ export class Connection {
    */
   private async withTimeout<T>(timeoutMs: number, problem: string, promise: Promise<T>): Promise<T> {
     const late = Promise.withResolvers<never>()
-    let isOver = false
-    const timer = afterPendingIo(this.options.world, timeoutMs, () => {
-      if (isOver) return
+    const timer = this.throttle.timeout(timeoutMs, () => {
       this.fail(new TimeoutError(problem))
       late.reject(this.failure)
     })
     try {
       return await Promise.race([promise, late.promise])
     } finally {
-      isOver = true
       timer.cancel()
     }
   }
@@ -316,13 +316,9 @@ export class Connection {
     const parts = this.encode(api, version, request)
     const id = this.correlationId
     return new Promise((resolve, reject) => {
-      const late = (): void => {
-        const isOpen =
-          this.waiting.includes(waiting) || this.held?.some((outgoing) => outgoing.waiting === waiting) === true
-        if (isOpen)
-          this.fail(new TimeoutError(`${this.name} did not respond to the ${api.name} request within ${timeoutMs} ms`))
-      }
-      const timer = afterPendingIo(this.options.world, timeoutMs, late)
+      const timer = this.throttle.timeout(timeoutMs, () =>
+        this.fail(new TimeoutError(`${this.name} did not respond to the ${api.name} request within ${timeoutMs} ms`)),
+      )
       const waiting: InFlightRequest = { id, api, version, resolve, reject, timer, sentAt: this.options.world.now() }
       this.transmit({ parts, waiting }, { isSasl })
     })
@@ -388,6 +384,7 @@ export class Connection {
     if (waiting === undefined || id !== waiting.id)
       throw new ProtocolError(`response to request ${id}, expected ${waiting?.id ?? 'none'}`)
     const value = this.decoder.decode(waiting, frame)
+    this.throttle.observe(value)
     this.waiting.shift()
     this.responses++
     this.respondedAt = this.options.world.now()

@@ -8,7 +8,7 @@ export interface InFlightRequest {
   readonly version: number
   readonly resolve: (value: unknown) => void
   readonly reject: (error: Error) => void
-  readonly timer: ClientTimer
+  readonly timer: Pick<ClientTimer, 'cancel'>
   readonly sentAt: number
 }
 

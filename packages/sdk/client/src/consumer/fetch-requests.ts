@@ -46,6 +46,17 @@ export interface FetchSettings {
 const FetchByNameApi = withMaxVersion(12, FetchApi)
 /** The first Fetch version in which the broker uses the last fetched epoch to detect log divergence. */
 const DETECTS_DIVERGENCE = 12
+/**
+ * While throttled fetches return no data, the fetch size is halved at this interval. Apache Kafka sends no data at all
+ * if the response would exceed the quota that is left in its ten-second window, so a smaller fetch may succeed.
+ */
+const HALVED_AFTER_MS = 5_000
+const MIN_BYTES = 16 * 1024
+
+/** Returns the size of the next fetch, after a quota has kept the responses empty for `withheldMs`. */
+export function throttledFetchBytes(bytes: number, withheldMs: number): number {
+  return Math.min(bytes, Math.max(MIN_BYTES, Math.floor(bytes / 2 ** Math.floor(withheldMs / HALVED_AFTER_MS))))
+}
 
 /** The offset from which a partition is read. */
 export interface FetchPosition extends IdentifiedPartition {

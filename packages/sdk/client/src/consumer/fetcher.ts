@@ -9,7 +9,7 @@ import { BatchReader, measureBatches } from '../records/batch-reader.ts'
 import type { TopicPartition } from '../records/topic-partition.ts'
 import { backoff } from '../retry.ts'
 import { needing } from '../security/authorization-error.ts'
-import { type FetchPosition, fetchRecords, type FetchSettings, forTopic } from './fetch-requests.ts'
+import { type FetchPosition, fetchRecords, type FetchSettings, forTopic, throttledFetchBytes } from './fetch-requests.ts'
 import { WHOLE_LOG, type Cursor, type FetchRange, type OwnedPartition } from './cursor.ts'
 import { OffsetFetcher } from './offset-fetcher.ts'
 import { IN_SYNC_CHECK_MS, ReadReplicas } from './read-replicas.ts'
@@ -57,6 +57,8 @@ export class Fetcher {
   private readonly deps: FetcherDeps
   private readonly settings: FetchSettings
   private readonly brokersInFlight = new Set<number>()
+  /** For each broker, the time since which a quota has kept its responses empty. */
+  private readonly withheldSince = new Map<number, number>()
   private readonly refresher: MetadataRefresher
   private readonly replicas: ReadReplicas
   private readonly offsetFetcher: OffsetFetcher
@@ -150,7 +152,9 @@ export class Fetcher {
     const { maxWaitMs, minBytes, maxPartitionBytes, committedOnly, onFetch } = this.settings
     const sentMs = cluster.world.now()
     const positions = cursors.map((cursor) => requestedPosition(cursor, broker))
-    const query = { broker, positions, maxBytes: bytes, rack: this.rackFor(cursors) }
+    const withheldSince = this.withheldSince.get(broker) ?? sentMs
+    const maxBytes = throttledFetchBytes(bytes, sentMs - withheldSince)
+    const query = { broker, positions, maxBytes, rack: this.rackFor(cursors) }
     const options = {
       minBytes,
       committedOnly,
@@ -166,6 +170,8 @@ export class Fetcher {
     if (signal.aborted) return
     if (response instanceof Error) this.handleFetchFailure(response, positions)
     else {
+      if (response.throttleTimeMs > 0 && response.responses.length === 0) this.withheldSince.set(broker, withheldSince)
+      else this.withheldSince.delete(broker)
       this.handleFetchResponse(response, positions)
       onFetch?.({
         type: 'response',

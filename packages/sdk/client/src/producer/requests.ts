@@ -97,6 +97,8 @@ export class ProduceRequests {
    * request waits for this promise, so that batches are sent in order.
    */
   private readonly lastSent = new Map<number, Promise<void>>()
+  /** The connection that last carried a request to each broker. */
+  private readonly connections = new Map<number, Connection>()
 
   constructor({ cluster, options, size, inFlight, ids, signal, beforeRequest }: RequestDeps) {
     this.cluster = cluster
@@ -115,6 +117,12 @@ export class ProduceRequests {
   close(): void {
     this.stopLending?.()
     this.pool.close()
+  }
+
+  /** The time until which a broker throttles this producer. */
+  throttledUntil(leader: number): number {
+    const connection = this.connections.get(leader)
+    return connection?.open === true ? connection.throttle.endsAt : Number.NEGATIVE_INFINITY
   }
 
   /** Sends one request to a leader. Never rejects: resolves with a response or an error for each batch, in order. */
@@ -142,6 +150,7 @@ export class ProduceRequests {
       this.cluster.giveConnection(this.pool, leader)
       const watch = { pool: this.pool, leader, partitions, mayAbandon: () => this.mayAbandon(leader) }
       return await sendToLeader(this.cluster, watch, async (connection) => {
+        this.connections.set(leader, connection)
         this.size.adaptTo(connection.version(ProduceApi))
         this.beforeRequest(connection)
         for (const { batch } of batches) batch.attempted()

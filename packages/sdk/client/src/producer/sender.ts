@@ -37,6 +37,8 @@ export interface SenderHooks {
 const REFRESH_AGE = 0.9
 /** Keyless records fill the batch of a busy leader for at least this long, so that batches stay large. */
 const MIN_FILL_MS = 5
+/** How often a throttled producer checks whether the connection has closed or the leader has changed. */
+const THROTTLE_CHECK_MS = 1_000
 
 /**
  * Sends the batches of all partitions to their leaders, and retries them until they are written or fail permanently.
@@ -290,6 +292,12 @@ export class ProducerSender {
     queue.missingSince = null
     const request = requests.get(leader) ?? { batches: [], bytes: 0 }
     if (this.inFlight.to(leader).length >= this.options.maxInFlight) return false
+    // A batch waits out the throttle time in its queue, where it can still expire or be withdrawn.
+    const throttledUntil = this.requests.throttledUntil(leader)
+    if (throttledUntil > now) {
+      this.wakeAt(Math.min(throttledUntil, now + THROTTLE_CHECK_MS), now)
+      return false
+    }
     const bytes = this.size.estimate(queue.topic, queue.nextBytes)
     const isCompatible = canShareRequest(request.batches[0]?.batch.delivery, queue.head?.delivery)
     if (request.bytes > 0 && (request.bytes + bytes > this.size.capacity || !isCompatible)) {
