@@ -50,6 +50,11 @@ export class AssignmentReconciler {
     return [...this.held.values()]
   }
 
+  /** The owned partitions, and those that this member is going to start. */
+  get claimed(): readonly TopicPartition[] {
+    return [...new Map([...this.held, ...this.target]).values()]
+  }
+
   /** Returns a predicate that stays true until the member next loses all its partitions. */
   lease(): () => boolean {
     const { losses } = this

@@ -165,6 +165,8 @@ export class ConsumerProtocolMember implements Membership {
     this.hasJoined = true
     const shortestMs = Math.min(MIN_SESSION_MS, this.settings.sessionTimeoutMs)
     this.deps.session.confirmed(sentMs, Math.max(shortestMs, 3 * heartbeatIntervalMs))
+    // Every assignment is acknowledged, even if it only revokes partitions that this member has never reported.
+    if (assignment !== null) this.lastSent.owned = ''
     this.unresolved = assignment?.topicPartitions ?? this.unresolved
     if (this.unresolved !== null) await this.applyAssignment(this.unresolved)
     return this.unresolved === null ? heartbeatIntervalMs : Math.min(FIRST_INTERVAL_MS, heartbeatIntervalMs)
@@ -218,7 +220,8 @@ export class ConsumerProtocolMember implements Membership {
    */
   private request(epoch: number, version: number): ConsumerGroupHeartbeatRequest {
     const { group: groupId, instanceId, rebalanceTimeoutMs } = this.settings
-    const { owned } = this.deps.reconciler
+    // The coordinator reassigns a revoked partition as soon as it is not listed, so list those yet to be started, too.
+    const { claimed: owned } = this.deps.reconciler
     const current = { topics: JSON.stringify(this.topics), owned: JSON.stringify(this.byId(owned)) }
     const isFullRequest = epoch === JOIN || (epoch > JOIN && !this.hasResponse)
     const before = isFullRequest ? null : epoch < JOIN ? current : this.lastSent
