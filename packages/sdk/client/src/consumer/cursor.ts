@@ -175,6 +175,8 @@ export class OwnedPartition implements TopicPartition {
   epochs = new LeaderEpochs()
   /** The first offset dispatched since the last transaction; null if there is none. */
   firstUncommitted: Position | null = null
+  /** The offset after the last record that a loop has returned. Records that `onUndecodable` skips do not count. */
+  delivered = 0
   private reachedEarlier = 0
   private readonly budget: MemoryBudget
   private readonly lossController = new AbortController()

@@ -136,6 +136,7 @@ export class RecordLoop<K, V> {
 
   private deliver<T>(task: Task, value: T): T {
     this.current = task
+    task.cursor.owner.delivered = task.entry.next
     return value
   }
 

@@ -44,7 +44,7 @@ export interface GroupPartitionsDeps {
  * Starts partitions at the group's committed offsets, and releases them once their records are handled and committed.
  */
 export class GroupPartitions implements RebalanceListener {
-  /** Set when a partition is revoked or lost, if any of its records were dispatched since the last transaction. */
+  /** Set when a partition is revoked or lost, if any of its records were delivered since the last transaction. */
   hasLostProgress = false
   readonly lost: LostPartitions
   private readonly deps: GroupPartitionsDeps
@@ -209,7 +209,8 @@ export class GroupPartitions implements RebalanceListener {
   }
 
   private remove(owned: OwnedPartition, state: 'released' | 'lost'): void {
-    if (owned.isHeld && owned.firstUncommitted !== null) this.hasLostProgress = true
+    const { firstUncommitted, delivered } = owned
+    if (owned.isHeld && firstUncommitted !== null && delivered > firstUncommitted.offset) this.hasLostProgress = true
     if (owned.isHeld)
       this.previouslyOwned.set(partitionKey(owned), Math.max(owned.lostAt, state === 'lost' ? owned.reached : 0))
     this.deps.fetchLoop.remove(owned, state)
