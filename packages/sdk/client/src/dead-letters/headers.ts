@@ -1,6 +1,7 @@
 // Reads the headers that the writers of dead letters add to a record.
 import { createHash } from 'node:crypto'
 import type { ConsumedRecord, RecordHeader } from '../records/record.ts'
+import { readRetried } from '../records/retried.ts'
 import { isInternal } from './origin.ts'
 import type { DeadLetter, DeadLetterFailure } from './types.ts'
 
@@ -115,8 +116,8 @@ export function parseDeadLetter(record: ConsumedRecord): DeadLetter {
   const { topic, partition, offset, timestamp, value } = record
   // Writers append their headers, so the last recognized header identifies the most recent writer.
   const writer = record.headers.map(detectWriter).findLast((detected) => detected !== undefined)
-  const { fields, headers } = split(record.headers, writer)
-  const failure = { ...UNKNOWN, ...writer?.failure(fields) }
+  const { fields, headers: own } = split(record.headers, writer)
+  const { failure, headers } = unwrapRetry({ ...record, headers: own }, { ...UNKNOWN, ...writer?.failure(fields) })
   const key = hasSubstituteKey(record, failure) ? null : record.key
   const isBare = failure.writer === 'share-group' ? key === null && value === null : fields.has('missing')
   const state = !failure.origin || isInternal(failure.origin) ? 'no-origin' : isBare ? 'no-payload' : 'waiting'
@@ -128,6 +129,21 @@ export function parseDeadLetter(record: ConsumedRecord): DeadLetter {
 export function headersToSend({ headers, timesSentBack }: DeadLetter): readonly RecordHeader[] {
   const count = { key: SENT_BACK, value: Buffer.from(`${timesSentBack + 1}`) }
   return [...headers.filter(({ key }) => key !== SENT_BACK), count]
+}
+
+/**
+ * Traces a delayed retry back to its original record. A broker knows nothing of delayed retries, so its dead letters
+ * name the retry topic as their origin.
+ */
+function unwrapRetry(
+  letter: ConsumedRecord,
+  failure: DeadLetterFailure,
+): { readonly failure: DeadLetterFailure; readonly headers: readonly RecordHeader[] } {
+  const { record, failures } = readRetried({ ...letter, topic: failure.origin ?? '' })
+  const { topic: origin, partition: originPartition, offset: originOffset, headers } = record
+  if (failures === 0) return { failure, headers }
+  const attempts = failures + (failure.attempts ?? 1)
+  return { failure: { ...failure, origin, originPartition, originOffset, attempts }, headers }
 }
 
 function detectWriter({ key }: RecordHeader): Writer | undefined {

@@ -2,6 +2,7 @@ import { isFinal } from '../errors.ts'
 import { DeadLetterWriter, type HandlerFailure } from '../group/handling/dead-letters.ts'
 import { DelayedRetries } from '../group/handling/delayed-retries.ts'
 import { type RecordHandler, RETRY_DEFAULTS } from '../group/handling/options.ts'
+import { RecordBackups } from '../group/handling/record-backups.ts'
 import { observedHandler, type RawHandler, type RunDeps } from '../group/handling/run-handler.ts'
 import { withDefaults } from '../options.ts'
 import { readRetried, type Retried } from '../records/retried.ts'
@@ -39,6 +40,7 @@ export class Attempts<K, V> {
   private readonly handler: RawHandler
   private readonly deadLetters: DeadLetterWriter | null
   private readonly retries: DelayedRetries | null
+  private readonly backups = new RecordBackups()
   private isFormatWaiting = false
   /** The authorization errors already warned about. The set is cleared when a job recovers from such an error. */
   private readonly warned = new Set<string>()
@@ -73,8 +75,9 @@ export class Attempts<K, V> {
     const loading = decoder.prepare([job.record], cluster.options.retryTimeoutMs)
     if (loading !== undefined && !(await this.awaitFormats(job, loading))) return 'release'
     const { counts } = cluster.options.telemetry
-    const retried = this.retried(job)
-    for (let denials = 0; ; denials++)
+    for (let denials = 0; ; denials++) {
+      const backup = this.backups.save(job.record)
+      const retried = this.retried({ record: backup.copy, attempt: job.attempt })
       try {
         this.retries?.checkOrigin(retried)
         await this.handler(retried.record, job.record, new JobContext(job, retried.failures + 1))
@@ -82,11 +85,15 @@ export class Attempts<K, V> {
         if (denials > 0) this.warned.clear()
         return 'accept'
       } catch (error) {
+        this.backups.restore(backup)
         counts.handlerErrors++
         if (job.loss !== null) return 'release'
         if (!isAccessError(error) && !isUnavailableOutput(error)) return this.afterFailure(job, error)
         if (!(await this.waitForAccess(job, error, denials))) return 'release'
+      } finally {
+        this.backups.release(backup)
       }
+    }
   }
 
   /**
@@ -119,7 +126,7 @@ export class Attempts<K, V> {
     await Promise.all([this.deadLetters?.close(), this.retries?.close()])
   }
 
-  private retried({ record, attempt }: Job): Retried {
+  private retried({ record, attempt }: Pick<Job, 'record' | 'attempt'>): Retried {
     return this.retries === null ? { record, failures: attempt - 1 } : readRetried(record)
   }
 
