@@ -13,13 +13,11 @@ export interface PartitionProgress extends TopicPartition {
   readonly isCaughtUp: boolean
 }
 
-/** Returns a group's progress in every partition that has a committed offset or is read by a member. */
+/** Returns a group's progress in every partition of the topics that it has committed or that a member reads. */
 export async function groupProgress(admin: Admin, group: string): Promise<readonly PartitionProgress[]> {
-  const [{ type, members, state }] = (await admin.groups.describe([group])) as [GroupDescription]
+  const [{ type, members }] = (await admin.groups.describe([group])) as [GroupDescription]
   const committed = await (type === 'share' ? admin.shareGroups : admin.groups).offsets(group)
-  // During a rebalance, a partition without a committed offset may be assigned to nobody.
-  const isRebalancing = members.length > 0 && state !== 'Stable'
-  const read = [...members.flatMap(({ assignment }) => assignment), ...(isRebalancing ? committed : [])]
+  const read = [...members.flatMap(({ assignment }) => assignment), ...committed]
   const positions = new Map<string, TopicPartition & { readonly offset: number | null }>()
   for (const topic of new Set(read.map((each) => each.topic)))
     for (const partition of (await admin.describeTopic(topic)).partitions.keys())
