@@ -126,9 +126,10 @@ export class FetchLoop {
    */
   async seek(topicPartition: TopicPartition, to: StartPosition): Promise<number> {
     const owner = this.assigned(topicPartition)
-    const isByKey = this.scheduler.mode.order === 'key'
-    if (isByKey && typeof to === 'object' && 'offset' in to && owner.cursor.queue.rewind(to.offset)) {
+    if (typeof to === 'object' && 'offset' in to) {
+      // The position moves at once, so that no commit can pass the record even if the caller does not await the seek.
       owner.seeking = null
+      if (this.scheduler.mode.order !== 'key' || !owner.cursor.queue.rewind(to.offset)) this.moveTo(owner, to.offset)
       this.changed()
       return to.offset
     }
@@ -136,20 +137,7 @@ export class FetchLoop {
     owner.seeking = seeking
     try {
       const offset = await seeking
-      const { topicId, range } = owner.cursor
-      if (owner.seeking !== seeking || !owner.isHeld) return offset
-      // `firstUncommitted` is where the consumer rewinds to if the open transaction aborts. Keep it after a forward
-      // seek, so that an abort still redelivers all records of the transaction, including those being handled now.
-      if (owner.firstUncommitted !== null && offset <= owner.firstUncommitted.offset) owner.firstUncommitted = null
-      owner.replaceCursor({
-        topicId:
-          range.unresolvedStart === 'committed'
-            ? (this.deps.cluster.cachedTopic(owner.topic)?.topicId ?? topicId)
-            : topicId,
-        start: { offset, epoch: -1 },
-        // The end offset may still have to be looked up.
-        unresolvedStart: range.unresolvedStart !== null && range.untilEnd ? { offset } : null,
-      })
+      if (owner.seeking === seeking && owner.isHeld) this.moveTo(owner, offset)
       return offset
     } finally {
       if (owner.seeking === seeking) owner.seeking = null
@@ -265,6 +253,20 @@ export class FetchLoop {
     this.turn?.timer.cancel()
     for (const { cursor } of this.owners.values()) cursor.queue.discard()
     this.notify()
+  }
+
+  private moveTo(owner: OwnedPartition, offset: number): void {
+    const { topicId, range } = owner.cursor
+    // `firstUncommitted` is where the consumer rewinds to if the open transaction aborts. Keep it after a forward seek,
+    // so that an abort still redelivers all records of the transaction, including those being handled now.
+    if (owner.firstUncommitted !== null && offset <= owner.firstUncommitted.offset) owner.firstUncommitted = null
+    owner.replaceCursor({
+      topicId:
+        range.unresolvedStart === 'committed' ? (this.deps.cluster.cachedTopic(owner.topic)?.topicId ?? topicId) : topicId,
+      start: { offset, epoch: -1 },
+      // The end offset may still have to be looked up.
+      unresolvedStart: range.unresolvedStart !== null && range.untilEnd ? { offset } : null,
+    })
   }
 
   private async resolveOffset(topicPartition: TopicPartition, from: StartPosition): Promise<number> {

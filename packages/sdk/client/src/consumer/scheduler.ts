@@ -183,9 +183,10 @@ export class Scheduler {
     if (entry.isDone) owner.cursor.queue.releaseKey(entry.key)
   }
 
-  /** Whether a partition that is being revoked has no more work. */
+  /** Whether a partition that is being revoked has no more work. A seek must end, so that its target is committed. */
   isDrained(owner: OwnedPartition): boolean {
-    return !owner.isHeld || (owner.running === 0 && (!mayDispatch(owner) || findOvertaken(owner.cursor) === -1))
+    if (!owner.isHeld) return true
+    return owner.running === 0 && owner.seeking === null && (!mayDispatch(owner) || findOvertaken(owner.cursor) === -1)
   }
 
   /** Frees memory that starved partitions need. Returns the time at which the next review is due. */

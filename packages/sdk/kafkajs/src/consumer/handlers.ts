@@ -75,7 +75,7 @@ async function callEachBatch(
   // seeks make the batch stale.
   const isStale = (): boolean => hasSought() || (!hasEnded && batch.interruption === 'seek')
   const seekPast = (offset: number): void => {
-    if (!isStale() && batch.interruption !== 'rebalance')
+    if (!isStale() && !(hasEnded && batch.interruption === 'rebalance'))
       controls.resolve({ topic, partition, offset: Math.max(0, offset + 1) })
   }
   const resolve = (offset: number): void => {

@@ -6,6 +6,8 @@ import type { TopicSelection } from './types.ts'
 interface ControlsDeps {
   readonly consumer: GroupConsumer
   readonly commitsSeeks: boolean
+  /** Whether the assigned partitions are about to be revoked. */
+  readonly isRebalancing: () => boolean
   readonly fail: (error: unknown) => void
 }
 
@@ -32,7 +34,7 @@ export class PartitionControls {
 
   /**
    * Records the assignment, and applies the stored pauses and seeks to it. Called before the first record of a new
-   * assignment is delivered, and with an empty list before partitions are revoked.
+   * assignment is delivered, and with an empty list once the partitions are revoked.
    */
   setAssignment(partitions: readonly TopicPartition[]): void {
     this.assigned = new Map(partitions.map((partition) => [partitionKey(partition), partition]))
@@ -55,6 +57,7 @@ export class PartitionControls {
     for (const partition of partitions?.map(Number) ?? [])
       if (isPaused === state.isPaused) state.exceptions.delete(partition)
       else state.exceptions.add(partition)
+    if (this.deps.isRebalancing()) return
     for (const partition of this.assigned.values())
       if (partition.topic === topic && this.isPaused(partition) === isPaused) this.deps.consumer[call](partition)
   }
@@ -83,19 +86,25 @@ export class PartitionControls {
     void this.applySeek(seek)
   }
 
-  /** Applies a seek. If a rebalance interrupts it, the seek is kept for the next assignment. */
+  /**
+   * Applies a seek, even during a rebalance, because the last commit must not pass a message that a handler has asked
+   * for again. Unless its target is committed in time, such a seek is also kept for the next assignment.
+   */
   private async applySeek(seek: Seek): Promise<void> {
-    const { consumer, commitsSeeks, fail } = this.deps
+    const { consumer, commitsSeeks, isRebalancing, fail } = this.deps
     const { assigned } = this
     const partition = assigned.get(partitionKey(seek))
     if (partition === undefined) return
+    const isCurrent = (): boolean => this.assigned === assigned && this.seeks.get(partitionKey(seek)) === seek
     try {
       const offset = await consumer.seek(partition, seek.to)
-      if (this.assigned !== assigned || this.seeks.get(partitionKey(seek)) !== seek) return
-      this.seeks.delete(partitionKey(seek))
-      if (commitsSeeks) await consumer.commit([{ ...partition, offset }])
+      if (!isCurrent()) return
+      if (!isRebalancing()) this.seeks.delete(partitionKey(seek))
+      if (!commitsSeeks) return
+      await consumer.commit([{ ...partition, offset }])
+      if (isCurrent()) this.seeks.delete(partitionKey(seek))
     } catch (error) {
-      if (this.assigned === assigned) fail(error)
+      if (this.assigned === assigned && !isRebalancing()) fail(error)
     }
   }
 }

@@ -83,7 +83,7 @@ export class Runner {
     const consumer = this.createConsumer(concurrency)
     const onCommit = (topics: unknown): void => session.emitter.emit(EVENTS.COMMIT_OFFSETS, { ...this.member, topics })
     const commits = new Commits({ session, groupId, consumer, onCommit, fail: this.fail }, config)
-    const controls = new PartitionControls({ consumer, commitsSeeks: commits.isAutomatic, fail: this.fail })
+    const controls = new PartitionControls({ consumer, commitsSeeks: commits.isAutomatic, isRebalancing: () => this.isRebalancing, fail: this.fail })
     this.consumer = consumer
     this.commits = commits
     this.controls = controls
@@ -274,7 +274,6 @@ export class Runner {
     } else {
       this.isRebalancing = true
       this.joinStartMs = Date.now()
-      this.controls.setAssignment([])
       // Programs match on the words "The group is rebalancing".
       session.logger.warn('The group is rebalancing', { groupId, memberId })
       this.announce(async () => {

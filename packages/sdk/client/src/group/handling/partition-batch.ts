@@ -79,7 +79,8 @@ export class TaskBatch<K, V> implements PartitionBatch<K, V> {
         `batch.markHandled: ${offset} is not among the offsets ${this.#firstOffset} to ${this.#lastOffset} of the batch`,
         { fix: 'Pass the offset of the last handled record, or use consumer.seek.' },
       )
-    if (!this.#hasEnded && cursor.isLive) cursor.queue.markHandled(entry, offset)
+    // A seek whose offset is still being looked up may ask for these records again.
+    if (!this.#hasEnded && cursor.isLive && cursor.owner.seeking === null) cursor.queue.markHandled(entry, offset)
   }
 
   readonly yieldIfNeeded = (): Promise<void> | null => {
