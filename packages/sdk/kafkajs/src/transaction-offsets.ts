@@ -1,13 +1,20 @@
 import { getOrInsert } from '@millrace/base'
-import type { NewOffset } from '@millrace/client'
+import type { GroupConsumer, NewOffset, TopicPartition } from '@millrace/client'
 
 /** The offsets that a `Kafka` instance's transactions have committed, so that `uncommittedOffsets()` can omit them. */
 export class TransactionOffsets {
+  /** The running consumers, each with its group. */
+  readonly members = new Map<GroupConsumer, string>()
   private readonly byGroup = new Map<string, Map<string, number>>()
 
   add(group: string, offsets: Iterable<NewOffset>): void {
     const committed = getOrInsert(this.byGroup, group, () => new Map<string, number>())
     for (const { topic, partition, offset } of offsets) committed.set(`${topic}/${partition}`, offset)
+  }
+
+  /** Returns the metadata with which the partition's owner would commit. Later members find added partitions by it. */
+  startMark(group: string, partition: TopicPartition): string | undefined {
+    return [...this.members].flatMap(([member, own]) => (own === group && member.startMark(partition)) || [])[0]
   }
 
   has(group: string, { topic, partition, offset }: NewOffset): boolean {

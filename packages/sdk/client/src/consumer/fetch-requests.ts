@@ -8,9 +8,9 @@ import type { ConnectionPool } from '../cluster/connection-pool.ts'
 import { sendToLeader } from '../cluster/leader-watch.ts'
 
 /** One value for all topics, or a function that returns the value for a topic. */
-export type PerTopic<T extends string> = T | ((topic: string) => T)
+export type PerTopic<T extends string | boolean> = T | ((topic: string) => T)
 
-export function forTopic<T extends string>(setting: PerTopic<T>, topic: string): T {
+export function forTopic<T extends string | boolean>(setting: PerTopic<T>, topic: string): T {
   return typeof setting === 'function' ? setting(topic) : setting
 }
 

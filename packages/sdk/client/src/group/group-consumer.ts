@@ -160,7 +160,13 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
    */
   positionsKnown(): Promise<void> {
     const { fetchLoop } = this
-    return fetchLoop.until(() => fetchLoop.owned.every(({ cursor }) => cursor.range.unresolvedStart === null))
+    return fetchLoop.until(() => fetchLoop.owned.every(hasPosition))
+  }
+
+  /** @internal Returns the metadata for an offset that another client commits in place of this member. */
+  startMark(topicPartition: TopicPartition): string | undefined {
+    const owner = this.fetchLoop.find(topicPartition)
+    return owner && this.groupStart.mark(owner.cursor).metadata
   }
 
   /**
@@ -370,7 +376,7 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
     this.join(deadLetter, retries).catch((error: unknown) => {
       if (!this.stopped.aborted) this.fail(error)
     })
-    if (this.settings.from !== 'earliest' && this.settings.commitStart) void this.partitions.commitStartOffsets()
+    if (this.settings.from !== 'earliest' && this.settings.commitStart !== false) void this.partitions.commitStartOffsets()
     if (this.settings.commit === 'handled') void this.commits.autoCommit(this.settings.commitIntervalMs)
     void this.renewal.run(this.stopped)
     const { committedOnly, maxWaitMs } = this.settings
@@ -433,6 +439,10 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
     this.joinPool.close()
     await this.member.leave()
   }
+}
+
+function hasPosition({ cursor, mustCommitStart }: OwnedPartition): boolean {
+  return cursor.range.unresolvedStart === null && !mustCommitStart
 }
 
 function refusal(problem: string, fix: string): MillraceError {

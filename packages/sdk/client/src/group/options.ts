@@ -38,7 +38,7 @@ export interface GroupConsumerOptions<K = Uint8Array, V = Uint8Array>
    * `latest`, a restart or rebalance before the first commit starts at the log end again, and skips the records written
    * in between. Default true.
    */
-  readonly commitStart?: boolean
+  readonly commitStart?: PerTopic<boolean>
   /**
    * When offsets are committed. With `handled` (the default), the offsets of handled records are committed every
    * `commitIntervalMs`, before a partition is revoked, and at close. With `manual`, the application must call
@@ -159,7 +159,7 @@ const GROUP_CONSUMER_OPTIONS = objectOf<GroupConsumerOptions>(
     group: text,
     topics: TOPICS,
     from: orElse(oneOf('earliest', 'latest'), callback.fits),
-    commitStart: optional(flag),
+    commitStart: orElse(flag, callback.fits),
     commit: optional(oneOf('handled', 'manual')),
     commitIntervalMs: optional(numberAtLeast(1)),
     instanceId: optional(text),

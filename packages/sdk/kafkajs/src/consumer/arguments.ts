@@ -53,7 +53,6 @@ export function groupOptions(config: ConsumerConfig, concurrency = 1): Omit<Grou
     prefetchBytes: Math.max(MIB, 2 * maxBytes, Math.min(4 * concurrency * partitionBytes, MAX_CONCURRENT_BYTES)),
     committedOnly: !config.readUncommitted,
     commit: 'manual',
-    commitStart: false,
   }
 }
 

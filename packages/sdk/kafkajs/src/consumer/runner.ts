@@ -155,6 +155,8 @@ export class Runner {
         topics,
         from,
         onOutOfRange: from,
+        // Without this commit, a rebalance or crash before a partition's first commit would skip to its new end.
+        commitStart: (topic) => this.commits.isAutomatic && from(topic) === 'latest',
         assignor: assigners.map((assigner) => toAssignor(assigner, topics, this.fail)),
         onMembership: (event) => this.onMembership(event),
         onFetch: (event) => this.onFetch(event),
@@ -168,6 +170,8 @@ export class Runner {
   }
 
   private async run(concurrency: number): Promise<Error | null> {
+    const { members } = this.deps.session.transactionOffsets
+    members.set(this.consumer, this.member.groupId)
     try {
       await Promise.race([this.deps.session.connect(), this.stopping.promise])
       await this.consumer.runBatches(
@@ -177,6 +181,7 @@ export class Runner {
     } catch (error) {
       this.fail(error)
     }
+    members.delete(this.consumer)
     return this.failure
   }
 

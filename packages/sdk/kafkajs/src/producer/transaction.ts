@@ -74,11 +74,12 @@ export class TransactionHandle {
     const offsets = getOrInsert(this.offsets, consumerGroupId, () => new Map<string, NewOffset>())
     for (const { topic, partitions } of topics)
       for (const entry of partitions as { partition: number | string; offset: string; metadata?: string }[]) {
-        const { partition, offset, metadata } = entry
+        const partition = Number(entry.partition)
+        const metadata = entry.metadata || this.transactionOffsets.startMark(consumerGroupId, { topic, partition })
         offsets.set(`${topic}/${partition}`, {
           topic,
-          partition: Number(partition),
-          offset: Number(offset),
+          partition,
+          offset: Number(entry.offset),
           ...(metadata && { metadata }),
         })
       }

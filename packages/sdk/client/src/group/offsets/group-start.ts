@@ -16,6 +16,11 @@ import type { GroupOffsets } from './group-offsets.ts'
  */
 const MARK = /^partitions=(\d+)(?: since=(\d+) topics=(\w+))?$/
 
+/** Whether the metadata of an offset comes from the client rather than from the application. */
+export function isStartMark(metadata: string): boolean {
+  return MARK.test(metadata)
+}
+
 interface InitialTopic {
   readonly topicId: string
   /** How many partitions the topic had when the group began to read it. */
@@ -103,7 +108,7 @@ export class GroupStart {
 
   /** Whether this topic's partitions must have their start offset committed before their first record is delivered. */
   mustCommit(topic: string): boolean {
-    return this.settings.commitStart && this.from(topic) === 'latest'
+    return forTopic(this.settings.commitStart, topic) && this.from(topic) === 'latest'
   }
 
   /**
@@ -111,7 +116,7 @@ export class GroupStart {
    */
   mayCommit({ startOffset, committed, reached, cursor }: OwnedPartition): boolean {
     return (
-      this.settings.commitStart ||
+      forTopic(this.settings.commitStart, cursor.topic) ||
       cursor.queue.handled !== startOffset ||
       (committed !== -1 && reached > cursor.queue.handled)
     )
@@ -135,7 +140,7 @@ export class GroupStart {
    * survives in one partition of the topic.
    */
   mark(topicPartition: IdentifiedPartition): { readonly metadata?: string } {
-    const partitions = this.mustCommit(topicPartition.topic)
+    const partitions = this.from(topicPartition.topic) === 'latest'
       ? this.initialPartitionCount(topicPartition)
       : Number.POSITIVE_INFINITY
     if (partitions === Number.POSITIVE_INFINITY) return {}
