@@ -16,6 +16,7 @@ export class TransactionHandle {
   readonly opened: Promise<NativeTransaction>
   private readonly decision = Promise.withResolvers<unknown>()
   private readonly sends = new Set<Promise<unknown>>()
+  private readonly committed: TransactionOffsets
   private readonly outcome: Promise<void>
   /** The offsets to commit, by group and partition. */
   private readonly offsets = new Map<string, Map<string, NewOffset>>()
@@ -27,6 +28,7 @@ export class TransactionHandle {
 
   constructor(producer: Producer, committed: TransactionOffsets) {
     const opening = Promise.withResolvers<NativeTransaction>()
+    this.committed = committed
     this.opened = opening.promise
     this.outcome = producer.transaction(async (transaction) => {
       opening.resolve(transaction)
@@ -75,7 +77,7 @@ export class TransactionHandle {
     for (const { topic, partitions } of topics)
       for (const entry of partitions as { partition: number | string; offset: string; metadata?: string }[]) {
         const partition = Number(entry.partition)
-        const metadata = entry.metadata || this.transactionOffsets.startMark(consumerGroupId, { topic, partition })
+        const metadata = entry.metadata || this.committed.startMark(consumerGroupId, { topic, partition })
         offsets.set(`${topic}/${partition}`, {
           topic,
           partition,
